@@ -1,8 +1,8 @@
-//! A lock-free, in-process metrics engine for programs that count in their hottest loops.
+//! An in-process metrics engine for programs that record in their hottest loops.
 //!
-//! A thread records in about a nanosecond, without a lock, an atomic read-modify-write or an allocation; a background
-//! thread turns what all threads recorded into [`Snapshot`]s, each a *causally consistent cut* over all of them; pages
-//! and programs see only snapshots.
+//! Each thread updates its own shard of the counters and histograms, normally without a lock, an
+//! atomic read-modify-write or an allocation. A background thread merges the shards into immutable
+//! [`Snapshot`]s, and exporters, queries and your own code read only those.
 //!
 //! ```
 //! use tachometer::{Counter, Engine, Histogram, Unit};
@@ -11,12 +11,12 @@
 //! static LATENCY: Histogram =
 //!     Histogram::new("raft_commit_latency_seconds", "From proposal to commit.").unit(Unit::Nanoseconds);
 //!
-//! let engine = Engine::builder().start()?; // one background thread, a cut every second
+//! let engine = Engine::builder().start()?; // one background thread, a snapshot every second
 //! let timer = LATENCY.start();
 //! // … the hot loop …
 //! timer.stop();
 //! COMMITS.inc();
-//! let now = engine.refresh(); // a cut that has everything up to here
+//! let now = engine.refresh(); // takes a new snapshot
 //! assert_eq!(now.counter("raft_commits_total")?, 1);
 //! println!("p99 {:?}", now.histogram("raft_commit_latency_seconds")?.quantile_duration(0.99));
 //! # Ok::<(), tachometer::Error>(())
@@ -24,62 +24,93 @@
 //!
 //! # Recording
 //!
-//! [`Counter`], [`UpDownCounter`], [`Gauge`] and [`Histogram`] stand in a `static` (registered on first use in
-//! [`Registry::global`]) or come from a [`Registry`]; they can be cloned and sent anywhere, at the same cost. [`Timer`]s
-//! measure spans, [`group`] makes several records one, [`EnumFamily`] and [`Family`] give labelled series, and
-//! [`bundle!`] declares a struct of handles at once. [`catalogue`] has ready-made bundles.
+//! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
+//! registers itself in [`Registry::global`] on first use, or create one from a [`Registry`].
+//! Handles can be cloned and sent to other threads. A [`Timer`] measures a duration, [`group`] puts
+//! several updates into the same snapshot, [`EnumFamily`] and [`Family`] provide labelled series,
+//! and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made bundles.
 //!
-//! Recording never fails, blocks or panics, and after a thread's first record it does not allocate or call the system
-//! (a thread's first touch of a page of its shard is a page fault, as with any memory). Tests: `crates/engine/tests/allocations.rs`;
-//! instruction counts: `.ci/instructions`.
+//! Recording returns no errors and does not panic. It can allocate, make a system call or block in
+//! these cases:
 //!
-//! # Consistency: what a snapshot may and may not show
+//! - The first use of a `static` handle registers it. The first update on a thread acquires a
+//!   shard, so it must not happen in a signal handler. The first timer calibrates the clock.
+//! - The first write to a page of a shard causes a page fault, and a histogram value in a new
+//!   power-of-two range can grow the shard with `mprotect`.
+//! - [`Family::at`] takes a lock for label values that are new to the thread, and again after any
+//!   series of the family has expired. A handle from [`Family::handle`] avoids the lookup.
 //!
-//! A snapshot that [is complete](Snapshot::is_complete) is a causal cut over all threads:
+//! # Consistency
 //!
-//! 1. Each thread's records up to some point of its own program are in it, and none after.
-//! 2. If one record happens-before another, in the memory model's sense and across threads, the later is never in it
-//!    without the earlier: `finished` never exceeds `started`.
-//! 3. The records of one [`group`] are in it whole or not at all; a histogram's sum, count and buckets are always those
-//!    of the same values.
-//! 4. Nothing is lost or counted twice, and counters and histograms never go backwards from one snapshot to the next.
+//! A snapshot that [is complete](Snapshot::is_complete) is a consistent cut of all counters,
+//! up-down counters and histograms:
 //!
-//! What it may show: one thread's records without those that another made at the same time. There is no moment of wall
-//! time to which a snapshot belongs; a cut takes some microseconds. Gauges are read right after the cut and take no part
-//! in its order.
+//! 1. It contains each thread's updates up to some point in that thread's execution, and none
+//!    after it.
+//! 2. If one update happens before another, even on a different thread, it does not contain the
+//!    later update without the earlier one. For example, `finished` does not exceed `started`.
+//! 3. It contains all updates of a [`group`] or none, and a histogram's count, sum and buckets
+//!    describe the same observations.
+//! 4. It contains every update that happened before the call that took it.
 //!
-//! A thread that is stopped inside a record (preempted, or by a debugger) holds a cut up, for at most the
-//! [time limit](EngineBuilder::cut_timeout); then the snapshot is published all the same and says that it is incomplete, and [for whom](Snapshot::stragglers).
-//! It may then have a part of what that thread was recording. Point 4 holds always. A record made in a signal handler
-//! that interrupts another record of the same thread is outside all of this.
+//! In every snapshot, no update is counted twice, and counts do not decrease while their series
+//! exists. A snapshot does not correspond to one instant of wall-clock time: of two concurrent
+//! updates, it may contain either one without the other.
 //!
-//! How it works and why: the documentation of the crate `tachometer-kernel`, whose module `shard` has the protocol and its
-//! proof. `docs/verification.md` in the repository says what was model-checked, what was stressed on hardware, and what neither shows.
+//! The guarantee has these exceptions:
+//!
+//! - **Incomplete snapshots.** A cut waits for a thread that is inside an update or a group for at
+//!   most the [cut timeout](EngineBuilder::cut_timeout). The engine then publishes the snapshot,
+//!   marks it incomplete and [names the threads](Snapshot::stragglers). Preemption is enough to
+//!   cause this, so it is common when busy threads outnumber CPUs. Points 1 to 4 do not hold for
+//!   such a snapshot. The next complete snapshot contains the missing updates, but none follows
+//!   [`Engine::stop`], so stop recording threads first.
+//! - **Messages received inside a group.** A group's place in the order is fixed when it opens.
+//!   Point 2 does not cover an update that the thread learns of while the group is open. Receive
+//!   first, then open the group.
+//! - **Gauges and state sets** are read after the cut and are not part of a group. They can be
+//!   newer than the counters, and two of them can come from different moments.
+//! - **Signal handlers.** The guarantee does not cover an update that interrupts another update on
+//!   the same thread.
+//! - **Exhausted limits.** An observation is lost, and counted as lost, if the system has no memory
+//!   for its bucket. In a full [`Family`], an increment can go to the overflow series and the
+//!   matching decrement to a new series.
+//!
+//! In the repository, `docs/concepts.md` explains the guarantee and `docs/verification.md`
+//! describes how it is tested. The `shard` module of `tachometer-kernel` documents the protocol.
 //!
 //! # Cost
 //!
-//! `Counter::inc`, compiled for x86-64, is: the slot from the handle, the thread's pointer, two tests for zero, a store
-//! ("inside"), a load of the epoch, one `inc` to memory, a store ("outside"). No call, no `lock` prefix, and no branch
-//! but the two that are never taken after the first record. `tacho bench` measures every path against its hardware
-//! baseline; results stand in `benches/results/`.
+//! On x86-64, the fast path of `Counter::inc` is a few loads and stores around one add to memory,
+//! with no function call and no `lock` prefix. The time it takes depends mostly on whether that
+//! memory is in the CPU's cache. `docs/performance.md` has the measurements.
 //!
-//! Memory: 16 bytes a counter and recording thread; a histogram 640 bytes, and in each bank about 1 KiB for an octave
-//! that it has seen (at two significant figures), and 2 KiB where it was given exemplars. Shards are handed from ended threads to new ones, so memory is bounded
-//! by the largest number of threads alive at once.
+//! Each recording thread uses 16 bytes per counter and 640 bytes per histogram. At the default
+//! precision, a histogram adds about 2 KiB per thread for each power-of-two range in which it has
+//! seen values, and exemplars add more. The shard of a thread that exits passes to the next new
+//! thread. Memory therefore grows with the peak number of recording threads and is not returned
+//! when they exit.
 //!
 //! # Limits
 //!
-//! Every limit has a name, a defined behaviour and a counter: see [`limits`].
+//! [`limits`] lists the engine's limits, what happens when each is reached, and where that is
+//! reported.
 //!
 //! # Fork
 //!
-//! A forked child starts from zero: its records never reach the parent, and it never repeats what the parent recorded.
-//! Gauges are zero too. The parent's engines do nothing there; the child may start its own.
+//! In a forked child, all metrics start from zero, including gauges. The child's updates do not
+//! reach the parent. Engines inherited from the parent do nothing in the child, which can start
+//! its own.
 //!
 //! # Platforms
 //!
-//! 64-bit Linux, with `membarrier` (since 4.14). Where it is missing (another system, or a sandbox that forbids it)
-//! every record passes a real fence, about 5 to 20 ns dearer; [`barrier_mode`] and the series `tachometer_info` say so.
+//! The crate targets 64-bit Linux and uses the `membarrier` system call (Linux 4.14 or later). If
+//! that call is unavailable at startup, every update executes a memory fence instead, which is
+//! slower. [`barrier_mode`] and the `tachometer_info` series report which mode is in use.
+//!
+//! If a sandbox forbids `membarrier` after the process has started to use it, all later snapshots
+//! are incomplete and idle series stop expiring. In such a process, select [`Mode::Fence`] with
+//! [`ProcessSettings`] before the first update.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
