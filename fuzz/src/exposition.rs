@@ -104,7 +104,7 @@ pub fn run(plan: &Plan) {
     let scope = pairs(&plan.scope);
     let view = registry.scope(scope.clone());
     assert_eq!(view.is_ok(), labels_are_valid(&scope, true), "{view:?}");
-    let (scope, view) = view.map_or((Vec::new(), registry.clone()), |view| (scope, view));
+    let (scope, view) = view.map_or((Vec::new(), registry.clone()), |view| (filled(scope), view));
     let mut model = Model { scope, families: BTreeMap::new() };
     for metric in plan.metrics.iter().take(MOST_METRICS) {
         let expected = model.accepts(metric);
@@ -125,6 +125,7 @@ pub fn run(plan: &Plan) {
     let mut constant = pairs(&plan.engine);
     let mut engine = start(&constant);
     assert_eq!(engine.is_ok(), labels_are_valid(&constant, true), "{engine:?}");
+    constant = filled(constant);
     // Two series that only a constant label would make the same are the host's mistake.
     if engine.is_err() || model.collides(&constant) {
         drop(engine);
@@ -154,6 +155,12 @@ fn pairs(labels: &[(LabelName, Text)]) -> Labels {
     // Duplicates are a case to try, not the usual one.
     pairs.dedup_by(|a, b| a.0 == b.0 && a.1 == b.1);
     pairs
+}
+
+/// The labels that identify a series: an empty value is the same as no label.
+fn filled(mut labels: Labels) -> Labels {
+    labels.retain(|(_, value)| !value.is_empty());
+    labels
 }
 
 /// `[a-zA-Z_][a-zA-Z0-9_]*`, with colons too for a metric.
@@ -296,7 +303,7 @@ impl Model {
             && metric.buckets().1
             && labels_are_valid(&labels, histogram)
             && (metric.kind != Type::Family || self.accepts_family());
-        alone && self.agrees(metric, &labels)
+        alone && self.agrees(metric, &filled(labels))
     }
 
     /// A family needs names of its own on top of the view's.
@@ -357,7 +364,7 @@ impl Model {
             dynamic: false,
         });
         family.dynamic |= metric.kind == Type::Family;
-        for labels in members {
+        for labels in members.into_iter().map(filled) {
             let zero = || (metric.kind, Expected::zero(metric));
             let (_, series) = family.series.entry(labels).or_insert_with(zero);
             series.record(metric);

@@ -132,7 +132,7 @@ fn check(plan: &Plan) {
 /// The count of the series that `values` belong to.
 fn series<'a>(model: &'a mut BTreeMap<Labels, u64>, values: &[&str], limit: usize) -> &'a mut u64 {
     let pairs = KEYS.iter().zip(values).map(|(k, v)| (k.to_string(), v.to_string()));
-    let labels: Labels = pairs.collect();
+    let labels: Labels = pairs.filter(|(_, value)| !value.is_empty()).collect();
     let overflow = vec![("overflow".to_owned(), "true".to_owned())];
     let members = model.len() - usize::from(model.contains_key(&overflow));
     let too_long = values.iter().any(|value| value.len() > limits::MAX_LABEL_VALUE_BYTES);

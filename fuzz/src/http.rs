@@ -150,7 +150,7 @@ fn filtered(filter: &Filter) {
     assert_eq!(answer.status(), 200, "{query}");
     let good = |key: &str, has: Option<&str>| {
         let mut wanted = labels.iter().filter(|(wanted, _)| *wanted == key).peekable();
-        wanted.peek().is_none() || wanted.any(|(_, value)| Some(*value) == has)
+        wanted.peek().is_none() || wanted.any(|(_, value)| *value == has.unwrap_or_default())
     };
     let mut page = String::new();
     for series in stand().1.snapshot().series() {

@@ -142,7 +142,7 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
 use store::axis::{millis, since_1970};
-use tachometer_engine::inside::{Claim, Pace, Subscriber, Work};
+use tachometer_engine::inside::{Claim, Pace, Subscriber, Work, has_labels};
 use tachometer_engine::{Definition, Error, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 
@@ -286,9 +286,7 @@ impl History {
                 is
             })
         };
-        let carries = |series: &&store::series::Series| {
-            labels.iter().all(|(k, v)| series.key.label(k) == Some(v))
-        };
+        let carries = |series: &&store::series::Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
         let mut found: Vec<_> = named().filter(carries).filter_map(read).collect();
         // With an upgrade a metric may have become another: then it is what it was last.

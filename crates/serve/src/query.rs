@@ -33,8 +33,9 @@ impl Filter {
 
     pub(super) fn wants(&self, name: &str, labels: &[(String, String)]) -> bool {
         let has = |(wanted, values): &(String, Vec<String>)| {
-            let label = labels.iter().find(|label| label.0 == *wanted);
-            label.is_some_and(|label| values.contains(&label.1))
+            // An empty value matches a missing label, as in PromQL.
+            let value = labels.iter().find(|label| label.0 == *wanted).map_or("", |label| &label.1);
+            values.iter().any(|wanted| wanted == value)
         };
         (self.names.is_empty() || self.names.iter().any(|wanted| wanted == name))
             && self.labels.iter().all(has)

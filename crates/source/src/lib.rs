@@ -86,6 +86,7 @@
 #![forbid(unsafe_code)]
 
 mod command;
+mod empty_labels;
 mod error;
 mod flat;
 mod format;

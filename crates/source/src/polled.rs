@@ -140,6 +140,7 @@ impl PolledSource {
                     let part = standing.backoff.part_of(self.settings.interval);
                     standing.due = asked.elapsed.saturating_add(part);
                 }
+                samples.remove_empty_labels();
                 let oversized = samples.drop_oversized();
                 let left_out = standing.good(asked, samples, oversized);
                 self.own.left_out(left_out.counts.iter().map(|count| count.0));

@@ -4,6 +4,7 @@
 use super::SourceError;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
+use tachometer_engine::inside::has_labels;
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 
 /// What one poll of a source read: families, each with its series.
@@ -249,7 +250,7 @@ impl Samples {
         let families = self.families.iter().filter(|family| family.name == name);
         families
             .flat_map(|family| &family.series)
-            .find(|series| labels.iter().all(|(name, value)| series.label(name) == Some(value)))
+            .find(|series| has_labels(&series.labels, labels))
     }
 }
 

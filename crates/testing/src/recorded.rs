@@ -5,6 +5,7 @@ use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
 use std::sync::Arc;
+use tachometer_engine::inside::has_labels;
 use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 
 /// Labels that choose among the series of a metric: all series that have them are added up. `&[]` for all.
@@ -193,9 +194,7 @@ impl Recorded {
     pub fn assert_only_changed(&self, expected: &[(&str, Labels<'_>)]) {
         let changed = differ::changed(&self.earlier, &self.later);
         let is = |one: &Changed, (name, labels): &(&str, Labels<'_>)| {
-            let carries =
-                |label: &(&str, &str)| one.labels.iter().any(|(k, v)| (&**k, &**v) == *label);
-            one.name == *name && labels.iter().all(carries)
+            one.name == *name && has_labels(&one.labels, labels)
         };
         let mut unchanged = Vec::new();
         for wanted @ (name, labels) in expected {

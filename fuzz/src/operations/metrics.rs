@@ -89,7 +89,7 @@ pub struct Metrics {
 /// A family that singles can be of, and the values of its labels.
 pub type Single = (usize, Vec<&'static str>);
 
-/// Which series [`Metric::Single`] means. Gauges have none: a family that finds one registered by itself cannot use it.
+/// Which series [`Metric::Single`] means. Gauges have none: the model lacks members that never expire.
 pub fn single(family: u8, a: u8, b: u8) -> Single {
     let family = *pick(&[0, 1, 2, 4], family);
     let values = [word(&PEERS, a), word(&PEERS, b)];

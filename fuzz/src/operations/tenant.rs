@@ -54,7 +54,7 @@ impl Tenant {
 
     fn key(&self, name: &str, labels: &[(&str, &str)]) -> Key {
         let constant = (self.index == 1).then_some(&NODE);
-        let own = labels.iter().chain(constant);
+        let own = labels.iter().chain(constant).filter(|(_, value)| !value.is_empty());
         let mut labels: Vec<_> = own.map(|(k, v)| (k.to_string(), v.to_string())).collect();
         labels.sort();
         (name.to_owned(), labels)

@@ -122,6 +122,8 @@ impl MetricBuilder<'_> {
     }
 
     /// Adds a constant label, beside those of the registry's [`scope`](Registry::scope).
+    ///
+    /// As in Prometheus, a label with an empty value is the same as no label, and is not exported.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.push((name.into(), value.into()));
         self

@@ -37,7 +37,7 @@ impl Registry {
         definition.check()?;
         let labels = combinations
             .iter()
-            .map(|own| checked_labels([&self.scope[..], &own[..]].concat(), definition.kind))
+            .map(|own| series_labels([&self.scope[..], &own[..]].concat(), definition))
             .collect::<Result<Vec<_>, _>>()?;
         if labels.is_empty() {
             let reason = "it has no series: its label enum has no values".to_owned();
@@ -201,8 +201,22 @@ fn check_different(definition: &Definition, labels: &[Labels]) -> Result<(), Err
     }
 }
 
-/// Labels in the order of their names, checked.
-pub fn checked_labels(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Labels, Error> {
+/// Validates labels and returns their canonical form: sorted by name, without those whose value is empty.
+///
+/// In the Prometheus data model an empty label is a missing label, so both forms must identify the same series.
+pub fn checked_labels(labels: Vec<(String, String)>, kind: Kind) -> Result<Labels, Error> {
+    Ok(sorted(labels, kind)?.into_iter().filter(|(_, value)| !value.is_empty()).collect())
+}
+
+/// Like [`checked_labels`], but keeps the state label of a state set, which OpenMetrics requires even if it is empty.
+fn series_labels(labels: Vec<(String, String)>, of: &Definition) -> Result<Labels, Error> {
+    let is_state = |name: &str| of.kind == Kind::StateSet && name == of.name;
+    let labels = sorted(labels, of.kind)?.into_iter();
+    Ok(labels.filter(|(name, value)| !value.is_empty() || is_state(name)).collect())
+}
+
+/// Validates labels and sorts them by name.
+fn sorted(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Vec<(String, String)>, Error> {
     if labels.len() > MAX_LABELS {
         return Err(Error::TooMany {
             what: format!("labels on one series ({})", labels.len()),
@@ -219,5 +233,5 @@ pub fn checked_labels(mut labels: Vec<(String, String)>, kind: Kind) -> Result<L
         let reason = "the label is there twice (constant labels count too)".to_owned();
         return Err(Error::InvalidName { name: pair[0].0.clone(), reason });
     }
-    Ok(labels.into())
+    Ok(labels)
 }

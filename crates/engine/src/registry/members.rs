@@ -79,12 +79,24 @@ struct Member {
     owned: bool,
     /// It goes as soon as it has no handle and no new record; asking for it again ends that.
     forgotten: bool,
+    /// A gauge that was registered outside the family. It has no slot that counts its updates, so it never expires.
+    untracked: bool,
 }
 
 impl Member {
     fn new(labels: Labels, bound: HeldSlot) -> Member {
         let (had_handle, owned, forgotten) = (false, false, false);
-        Member { labels, bound, idle: Idle::default(), had_handle, owned, forgotten }
+        let idle = Idle::default();
+        Member { labels, bound, idle, had_handle, owned, forgotten, untracked: false }
+    }
+
+    /// The slot that lookups return; see [`gauge_slots`].
+    fn lookup_slot(&self) -> usize {
+        if self.untracked { self.bound.slot | UNTRACKED } else { self.bound.slot }
+    }
+
+    fn resolved(&self, version: u64) -> Resolved {
+        Resolved { slot: self.lookup_slot(), version, overflow: false }
     }
 }
 
@@ -160,7 +172,7 @@ impl Members {
             };
         }
         match self.join(values, None) {
-            Some((bound, version)) => Resolved { slot: bound.slot, version, overflow: false },
+            Some((_, resolved)) => resolved,
             None => self.to_overflow(),
         }
     }
@@ -218,6 +230,8 @@ impl Members {
     /// All labels of the member whose own are `own`.
     fn labels(&self, own: &[(String, String)]) -> Labels {
         let mut labels = [&self.scope[..], own].concat();
+        // The canonical form: see `checked_labels`.
+        labels.retain(|(_, value)| !value.is_empty());
         labels.sort_by(|a, b| a.0.cmp(&b.0));
         labels.into()
     }
@@ -227,11 +241,9 @@ impl Members {
         state.families.get(&self.definition.name)?.series.get(&self.labels(own))
     }
 
-    /// A series that exists becomes a member, counts and all. A gauge lacks the slot that tells whether it is in use:
-    /// what the family would record there goes to the overflow series.
-    fn adopt(&self, series: &Series) -> Option<HeldSlot> {
-        let slot = series.source.slot().filter(|_| width(self.definition.kind) == 1)?;
-        Some(HeldSlot::new(slot, series.life.clone()))
+    /// Makes an existing series a member, with its value. Fails for a gauge that is read by a callback.
+    fn adopt(series: &Series) -> Option<HeldSlot> {
+        Some(HeldSlot::new(series.source.slot()?, series.life.clone()))
     }
 
     fn allot(&self, slots: &mut Slots) -> Option<HeldSlot> {
@@ -265,7 +277,7 @@ impl Members {
 
     /// The member of `values`, which joins now if there is room and comes back if it was leaving. For a `handle`, it is said
     /// whether the member belongs to it.
-    fn join(&self, values: &[&str], handle: Option<bool>) -> Option<(HeldSlot, u64)> {
+    fn join(&self, values: &[&str], handle: Option<bool>) -> Option<(HeldSlot, Resolved)> {
         let (had_handle, owned) = (handle.is_some(), handle == Some(true));
         let registry = self.registry.upgrade()?;
         let mut slots = locks::setup();
@@ -286,15 +298,18 @@ impl Members {
             member.forgotten = false;
             member.had_handle |= had_handle;
             member.owned |= owned;
-            return Some((member.bound.clone(), version));
+            return Some((member.bound.clone(), member.resolved(version)));
         }
         let own: Vec<_> =
             self.keys.iter().zip(values).map(|(k, v)| (k.clone(), v.to_string())).collect();
         let room = table.members.len() < self.limit;
         state.evict(&self.definition.name, &self.labels(&own));
-        let bound = match self.registered(&state, &own) {
+        let registered = self.registered(&state, &own);
+        let untracked = registered.is_some() && self.definition.kind == Kind::Gauge;
+        let bound = match registered {
             _ if !room => None,
-            Some(series) => self.adopt(series),
+            // A series that cannot be adopted does not make the family full.
+            Some(series) => Some(Self::adopt(series)?),
             None => self.allot(&mut slots),
         };
         let Some(bound) = bound else {
@@ -304,10 +319,10 @@ impl Members {
         // It may have been full for want of slots alone, which others have given back.
         self.frozen.store(None);
         let labels = self.show(&mut state, &own, bound.clone());
-        table
-            .members
-            .insert(key, Member { had_handle, owned, ..Member::new(labels, bound.clone()) });
-        Some((bound, version))
+        let member = Member { had_handle, owned, untracked, ..Member::new(labels, bound.clone()) };
+        let resolved = member.resolved(version);
+        table.members.insert(key, member);
+        Some((bound, resolved))
     }
 
     /// No more may join: from now on a stranger is told so without a lock.
@@ -319,7 +334,7 @@ impl Members {
         }
         // A member that is leaving may come back, which needs the lock: leave the map open while there is one.
         if table.members.values().all(|member| !member.idle.is_leaving()) {
-            let slots = table.members.iter().map(|(k, m)| (k.clone(), m.bound.slot)).collect();
+            let slots = table.members.iter().map(|(k, m)| (k.clone(), m.lookup_slot())).collect();
             self.frozen.store(Some(Arc::new(Frozen { version, slots })));
         }
     }
@@ -338,7 +353,7 @@ impl Members {
         // What was counted then was not looked at since: that it is more now says nothing.
         let was_quiet = self.expire_after.is_none() && departures != SOME;
         let (mut gone, mut revoke, mut all_held) = (Vec::new(), false, true);
-        for (key, member) in &mut table.members {
+        for (key, member) in table.members.iter_mut().filter(|(_, member)| !member.untracked) {
             let kind = self.definition.kind;
             let value = (generation.value)(touched_slot(kind, member.bound.slot), kind);
             let held = Arc::strong_count(&member.bound.life) > 2;
@@ -403,8 +418,17 @@ fn width(kind: Kind) -> usize {
     if kind == Kind::Gauge { 2 } else { 1 }
 }
 
+/// Set in the slot that a lookup returns for an [untracked](Member::untracked) gauge. Slots are multiples of eight.
+const UNTRACKED: usize = 1;
+
+/// Splits the slot that a lookup of a gauge returned into that of its value and, if it has one, that which counts updates.
+#[inline(always)]
+pub(crate) fn gauge_slots(slot: usize) -> (usize, Option<usize>) {
+    (slot & !UNTRACKED, (slot & UNTRACKED == 0).then(|| touched_slot(Kind::Gauge, slot)))
+}
+
 /// The slot that tells whether a member is in use.
-pub(crate) fn touched_slot(kind: Kind, slot: usize) -> usize {
+fn touched_slot(kind: Kind, slot: usize) -> usize {
     let second = kind == Kind::Gauge && !is_scalar_sink(slot);
     if second { slot + Class::Scalar.stride() } else { slot }
 }

@@ -38,7 +38,7 @@ impl<'a> Delta<'a> {
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
         // For the error, and its advice.
         self.later.counter_with(name, labels)?;
-        let rise = |series: super::SeriesView<'a>| {
+        let rise = |series: super::SeriesView<'_>| {
             let Value::Counter(now) = series.value else { return 0 };
             let then = match self.before(&series) {
                 Some(Value::Counter(then)) => then,
@@ -46,14 +46,7 @@ impl<'a> Delta<'a> {
             };
             now.checked_sub(then).unwrap_or(now)
         };
-        let later: &'a Snapshot = self.later;
-        let mut total = 0u64;
-        for series in later.series().filter(|s| s.definition.name == name) {
-            if labels.iter().all(|(k, v)| series.label(k) == Some(v)) {
-                total = total.wrapping_add(rise(series));
-            }
-        }
-        Ok(total)
+        Ok(self.later.select(name, labels).map(rise).fold(0, u64::wrapping_add))
     }
 
     /// How much a counter rose a second; zero over no time.

@@ -149,6 +149,8 @@ impl Snapshot {
     }
 
     /// The series of `name` that carry all of `labels`.
+    ///
+    /// Here and in the other lookups, an empty value selects the series that lack the label, as in PromQL.
     pub fn select<'a>(
         &'a self,
         name: &'a str,
@@ -161,9 +163,7 @@ impl Snapshot {
             family
                 .series
                 .iter()
-                .filter(move |series| {
-                    labels.iter().all(|(k, v)| series.labels.iter().any(|l| l.0 == *k && l.1 == *v))
-                })
+                .filter(move |series| series::has_labels(&series.labels, labels))
                 .map(move |series| self.view(&family.definition, series))
         })
     }

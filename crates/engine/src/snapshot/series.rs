@@ -12,7 +12,7 @@ use tachometer_kernel::cut::sums::Extremes;
 pub struct SeriesView<'a> {
     /// Name, help, type and unit.
     pub definition: &'a Definition,
-    /// Labels, in the order of their names.
+    /// Labels, sorted by name. Those that were given an empty value are left out.
     pub labels: &'a [(String, String)],
     /// The value.
     pub value: Value<'a>,
@@ -38,10 +38,16 @@ impl<'a> SeriesView<'a> {
         self.exemplars
     }
 
-    /// The value of a label.
+    /// The value of a label; `None` if the series lacks it or was given an empty value for it.
     pub fn label(&self, name: &str) -> Option<&str> {
         self.labels.iter().find(|label| label.0 == name).map(|label| label.1.as_str())
     }
+}
+
+/// Whether a series with `labels` has all of `wanted`. An empty value matches a missing label, as in PromQL.
+pub fn has_labels(labels: &[(String, String)], wanted: &[(&str, &str)]) -> bool {
+    let value_of = |name| labels.iter().find(|label| label.0 == name).map_or("", |label| &label.1);
+    wanted.iter().all(|&(name, value)| value_of(name) == value)
 }
 
 /// The value of a series.

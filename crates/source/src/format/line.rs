@@ -167,7 +167,6 @@ impl<'a> Cursor<'a> {
         if let Some(pair) = labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
             return Err(format!("label {:?} is there twice", pair[0].0));
         }
-        labels.retain(|(_, value)| !value.is_empty());
         Ok(())
     }
 }

@@ -19,7 +19,7 @@ use tachometer_net::text::utf8;
 /// # Errors
 /// The page is none, was cut off, or has nothing that can be read.
 pub(super) fn read(format: PageFormat, page: &[u8]) -> Result<Samples, SourceError> {
-    let samples = match format {
+    let mut samples = match format {
         PageFormat::Text => text::parse(page, false)?,
         PageFormat::OpenMetrics => text::parse(page, true)?,
         PageFormat::Protobuf => protobuf::parse(page)?,
@@ -27,6 +27,7 @@ pub(super) fn read(format: PageFormat, page: &[u8]) -> Result<Samples, SourceErr
             .map(Samples::from)
             .map_err(|error| SourceError::malformed(error.to_string()))?,
     };
+    samples.remove_empty_labels();
     let is_bad = samples.malformed().count() == samples.len();
     let error = samples.malformed().next().filter(|_| is_bad).cloned();
     error.map_or(Ok(samples), Err)
@@ -96,7 +97,7 @@ impl PageFormat {
 }
 
 impl Samples {
-    /// Reads a page of `format`.
+    /// Reads a page of `format`. Labels with an empty value are removed, and series that differ only in those are added up.
     ///
     /// ```
     /// use tachometer::source::{PageFormat, SampleKind, Samples};

@@ -79,7 +79,6 @@ fn metric_of(bytes: &[u8], kind: SampleKind) -> Result<Sample, String> {
         7 if is_histogram => value = Some(histogram(field.bytes()?, &mut created)?),
     });
     let value = value.ok_or_else(|| format!("a series is no {}", kind.name()))?;
-    labels.retain(|(_, value): &(String, String)| !value.is_empty());
     let sample = Sample { time_ms, created, ..Sample::new(labels, value) };
     match sample.labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
         Some(pair) => Err(format!("label {:?} is there twice", pair[0].0)),

@@ -6,8 +6,8 @@ use crate::record::counter::Counter;
 use crate::record::gauge::{Gauge, GaugeRef};
 use crate::record::histogram::Histogram;
 use crate::record::updown::UpDownCounter;
-use crate::registry::members::{Members, Options, Resolved, key_of, touched_slot};
-use crate::registry::{Buckets, Definition, Kind, Precision, Registry};
+use crate::registry::members::{Members, Options, Resolved, gauge_slots, key_of};
+use crate::registry::{Buckets, Definition, Precision, Registry};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
 use std::fmt;
@@ -356,8 +356,10 @@ impl<const N: usize> Lookup<'_, Gauge, N> {
     /// again and again is not idle.
     fn with(self, write: impl Fn(GaugeRef<'_>)) {
         self.apply(|slot| {
+            let (slot, updates) = gauge_slots(slot);
             write(GaugeRef { slot, handle: PhantomData });
-            Record::Add { slot: touched_slot(Kind::Gauge, slot), n: 1 }
+            // Adding zero leaves the gauge's own cell as it is.
+            Record::Add { slot: updates.unwrap_or(slot), n: u64::from(updates.is_some()) }
         });
     }
 }

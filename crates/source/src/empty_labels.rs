@@ -1,0 +1,59 @@
+//! Removes labels with an empty value from samples, and adds up series that differed only in those.
+//!
+//! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some exporters report both. A series that
+//! is repeated with exactly the same labels is a duplicate: it is not added, and is reported when the samples are published.
+
+use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+impl Samples {
+    /// See the [module](self).
+    pub(super) fn remove_empty_labels(&mut self) {
+        let has_empty = |sample: &Sample| sample.labels.iter().any(|(_, value)| value.is_empty());
+        for family in &mut self.families {
+            if family.series.iter().any(has_empty) {
+                normalize(family);
+            }
+        }
+    }
+}
+
+fn normalize(family: &mut SampleFamily) {
+    let mut spellings = HashSet::new();
+    let mut positions = HashMap::new();
+    for mut sample in std::mem::take(&mut family.series) {
+        let is_duplicate = !spellings.insert(sample.labels.clone());
+        sample.labels.retain(|(_, value)| !value.is_empty());
+        let at = *positions.entry(sample.labels.clone()).or_insert(family.series.len());
+        let first = family.series.get_mut(at).filter(|_| !is_duplicate);
+        if !first.is_some_and(|first| add(family.kind, &mut first.value, &sample.value)) {
+            family.series.push(sample);
+        }
+    }
+}
+
+/// Adds `more` to `total`. Returns `false`, and changes nothing, if they cannot be added, as quantiles cannot.
+fn add(kind: SampleKind, total: &mut SampleValue, more: &SampleValue) -> bool {
+    match (total, more) {
+        (SampleValue::Number(total), SampleValue::Number(more)) => {
+            let is_flag = matches!(kind, SampleKind::Info | SampleKind::StateSet);
+            *total = if is_flag { total.max(*more) } else { *total + more };
+            true
+        }
+        (SampleValue::Hdr(total), SampleValue::Hdr(more)) => {
+            Arc::make_mut(total).merge(more).is_ok()
+        }
+        (SampleValue::Classic(total), SampleValue::Classic(more)) => {
+            let bound = |bucket: &(f64, f64)| bucket.0;
+            if !total.buckets.iter().map(bound).eq(more.buckets.iter().map(bound)) {
+                return false;
+            }
+            total.buckets.iter_mut().zip(&more.buckets).for_each(|(all, one)| all.1 += one.1);
+            total.count += more.count;
+            total.sum = total.sum.zip(more.sum).map(|(all, one)| all + one);
+            true
+        }
+        _ => false,
+    }
+}
