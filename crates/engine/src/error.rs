@@ -1,5 +1,6 @@
 //! Everything that can go wrong, at set-up or when reading: what, where, and what to do.
 
+use crate::Unit;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::slots::Full;
@@ -58,6 +59,14 @@ pub enum Error {
         /// Significant figures of the other.
         right: u8,
     },
+    /// Two histograms with different units cannot be merged or subtracted.
+    #[non_exhaustive]
+    UnitMismatch {
+        /// The unit of the histogram whose method was called.
+        left: Unit,
+        /// The unit of the argument.
+        right: Unit,
+    },
     /// What another program wrote cannot be read.
     Unreadable {
         /// What it should have been.
@@ -113,6 +122,10 @@ impl fmt::Display for Error {
                 f,
                 "histograms of {left} and {right} significant figures cannot be combined: register both with the same \
                  precision"
+            ),
+            Error::UnitMismatch { left, right } => write!(
+                f,
+                "histograms with the units {left:?} and {right:?} cannot be combined: register both with the same unit"
             ),
             Error::Unreadable { what, at, reason } => {
                 write!(f, "cannot read this {what} at {at}: {reason}")

@@ -25,7 +25,7 @@
 //! | histogram described in seconds, milli-, micro- or nanoseconds, or that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest, exported in seconds |
 //! | histogram described in bytes (kibibytes and so on), or that ends in `_bytes` | in bytes |
 //! | histogram described as a count, or that ends in `_ns` or `_nanoseconds` | in whole numbers |
-//! | any other histogram | in billionths, up to 18 billion; larger values are refused. A snapshot gives those that have only whole values in [whole numbers](tachometer_engine::Snapshot::histogram) |
+//! | any other histogram | in billionths, up to 18 billion; larger values are refused. Snapshots have it in [billionths](tachometer_engine::Unit::Billionths) even if all values are whole |
 //!
 //! Names: characters that Prometheus does not know become `_` (`http.server` is `http_server`); of two names that then read
 //! the same the second gets a hash of its own text behind it; a histogram with a unit ends in that unit (`latency_ms`, in

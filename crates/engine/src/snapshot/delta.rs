@@ -80,15 +80,12 @@ impl<'a> Delta<'a> {
         let mut total = HistogramSnapshot::empty(all.precision(), all.unit());
         for series in self.later.select(name, labels) {
             let Value::Histogram(now) = series.value else { continue };
-            if total.is_empty() {
-                total = HistogramSnapshot::empty(now.precision(), now.unit());
-            }
             match self.before(&series) {
                 Some(Value::Histogram(then)) => total.merge(&now.since(then)?)?,
                 _ => total.merge(now)?,
             }
         }
-        Ok(total.in_whole_numbers().unwrap_or(total))
+        Ok(total)
     }
 
     /// The same series in the earlier snapshot; not one of the same labels that was another.

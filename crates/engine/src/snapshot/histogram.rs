@@ -1,5 +1,6 @@
 //! A histogram as a snapshot has it: sparse HDR buckets with exact count, sum, minimum and maximum.
 
+mod combine;
 #[doc(hidden)]
 pub mod parts;
 mod totals;
@@ -202,7 +203,8 @@ impl HistogramSnapshot {
         self.precision
     }
 
-    /// The unit that was recorded.
+    /// The unit of the metric's definition, whatever values were recorded. Divide by its [`divisor`](Unit::divisor) to get exported
+    /// values.
     pub fn unit(&self) -> Unit {
         self.unit
     }
@@ -337,81 +339,6 @@ impl HistogramSnapshot {
             below + partial
         };
         bounds.iter().map(count).collect()
-    }
-
-    /// Adds another histogram's values.
-    ///
-    /// # Errors
-    /// The two differ in precision.
-    pub fn merge(&mut self, other: &HistogramSnapshot) -> Result<(), Error> {
-        self.check_shape(other)?;
-        *self = self.combine(other, u64::saturating_add, u128::saturating_add);
-        self.extremes.widen(other.extremes);
-        Ok(())
-    }
-
-    /// What was recorded since `earlier`, an older snapshot of the same series. Minimum and maximum are then those of the
-    /// buckets, within the precision. A series that began anew in between (its counts fell) counts as a whole.
-    ///
-    /// # Errors
-    /// The two differ in precision.
-    pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
-        self.check_shape(earlier)?;
-        let fell = |block: &Block| {
-            let now = self.octave(block.octave.into()).map(|(_, buckets)| buckets);
-            let then = earlier.buckets_of(*block);
-            now.is_none_or(|now| now.iter().zip(then).any(|(now, then)| now < then))
-        };
-        if earlier.blocks.iter().any(fell) {
-            return Ok(self.clone());
-        }
-        let mut since = self.combine(earlier, |a, b| a - b, |a, b| a.saturating_sub(b));
-        since.extremes = Extremes::default();
-        let ends = since.buckets().next().zip(since.buckets().last());
-        if let Some(((low, _, _), (_, high, _))) = ends {
-            // The exact extremes of all time bound those of any part of it.
-            let min = low.max(!self.extremes.not_min);
-            since.extremes = Extremes { max: high.min(self.extremes.max), not_min: !min };
-        }
-        Ok(since)
-    }
-
-    fn check_shape(&self, other: &HistogramSnapshot) -> Result<(), Error> {
-        let (left, right) = (self.precision.figures(), other.precision.figures());
-        if left == right { Ok(()) } else { Err(Error::ShapeMismatch { left, right }) }
-    }
-
-    fn combine(
-        &self,
-        other: &HistogramSnapshot,
-        count: impl Fn(u64, u64) -> u64,
-        sum: impl Fn(u128, u128) -> u128,
-    ) -> HistogramSnapshot {
-        let shape = self.precision.shape();
-        let mask = |h: &Self| h.blocks.iter().fold(0u64, |mask, block| mask | 1 << block.octave);
-        let mut out = HistogramSnapshot::empty(self.precision, self.unit);
-        out.extremes = self.extremes;
-        let zero = vec![0; shape.buckets(0)];
-        for octave in octaves(mask(self) | mask(other)) {
-            let (mine, theirs) = (self.octave(octave), other.octave(octave));
-            let buckets =
-                |found: Option<(Block, _)>| found.map_or(&zero[..], |(_, buckets)| buckets);
-            let at = out.cells.len();
-            let pairs = buckets(mine).iter().zip(buckets(theirs)).take(shape.buckets(octave));
-            out.cells.extend(pairs.map(|(a, b)| count(*a, *b)));
-            let total = total(&out.cells[at..]);
-            if total == 0 {
-                out.cells.truncate(at);
-                continue;
-            }
-            let sums = [mine, theirs].map(|found| found.map_or(0, |(block, _)| block.sum));
-            let sum = sum(sums[0], sums[1]);
-            out.blocks.push(Block { octave: octave as u8, at: at as u32, count: total, sum });
-            out.count = out.count.saturating_add(total);
-            out.sum = out.sum.saturating_add(sum);
-        }
-        out.fit_counts();
-        out
     }
 
     /// The same counts in an `hdrhistogram::Histogram` over the whole 64-bit range. It keeps no exact sum, and its

@@ -250,8 +250,7 @@ impl Snapshot {
         found.reduce(add).ok_or_else(|| self.missing(name, labels, kind))
     }
 
-    /// A histogram, merged over its series. One of [`Unit::Billionths`](crate::Unit::Billionths) whose values are all whole is in whole
-    /// numbers, without a unit.
+    /// A histogram, merged over its series, in the [unit](HistogramSnapshot::unit) that it was registered with.
     ///
     /// # Errors
     /// There is no histogram of that name.
@@ -277,7 +276,7 @@ impl Snapshot {
         for histogram in found {
             Arc::make_mut(&mut all).merge(histogram)?;
         }
-        Ok(all.in_whole_numbers().map_or(all, Arc::new))
+        Ok(all)
     }
 
     fn missing(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {

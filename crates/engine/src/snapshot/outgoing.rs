@@ -10,7 +10,7 @@ use super::{Columns, Snapshot};
 use crate::registry::layout::{
     FamilyLayout, Identity, Labels, Layout, SeriesLayout, with_constants,
 };
-use crate::{Definition, Kind};
+use crate::{Definition, Kind, Precision, Unit};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ impl Recorded {
         match (self, other) {
             (Recorded::Count(count), Recorded::Count(more)) => *count = count.wrapping_add(*more),
             (Recorded::Histogram(row), Recorded::Histogram(more)) => {
-                // Histograms of one family have one precision.
+                // Cannot fail: callers compare the shapes.
                 let _ = Arc::make_mut(&mut row.histogram).merge(&more.histogram);
                 row.cumulative = row.histogram.cumulative(bounds);
                 row.exemplars.clone_from(&more.exemplars);
@@ -86,6 +86,10 @@ impl Gone {
         for (key, last) in later.series {
             let is_full = self.series.len() >= limit;
             match self.series.get_mut(&key) {
+                Some(first) if shape(&first.definition) != shape(&last.definition) => {
+                    self.left_out += 1;
+                    *first = last;
+                }
                 Some(first) => first.value.add(&last.value, &last.bounds),
                 None if is_full => self.left_out += 1,
                 None => drop(self.series.insert(key, last)),
@@ -103,6 +107,11 @@ pub struct Outgoing {
     constant: Labels,
     /// The last layout without anything gone, the id of the one that it was made of, and how many own counters were zero then.
     last: (u64, usize, Arc<Layout>),
+}
+
+/// What two definitions must share for their values to be added.
+fn shape(of: &Definition) -> (Kind, Unit, Precision) {
+    (of.kind, of.unit, of.precision)
 }
 
 /// Whether a family counts something of tachometer's own.
@@ -181,7 +190,8 @@ impl Last {
             at
         });
         let FamilyLayout { definition, series, bounds } = &mut families[at];
-        if definition.kind != self.definition.kind {
+        // The name was registered again as something else: the old values would be exported in the wrong unit.
+        if shape(definition) != shape(&self.definition) {
             return false;
         }
         let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));

@@ -112,24 +112,6 @@ impl HistogramSnapshot {
         out
     }
 
-    /// The same in whole numbers, if it has billionths whose sum is whole, and each bucket has room for a whole number.
-    pub(crate) fn in_whole_numbers(&self) -> Option<HistogramSnapshot> {
-        let divisor = self.unit.divisor();
-        let (min, max) = self.min().zip(self.max()).filter(|_| self.unit == Unit::Billionths)?;
-        let mut out = HistogramSnapshot::empty(self.precision, Unit::None);
-        for (low, high, count) in self.buckets() {
-            let whole = high / divisor;
-            if whole * divisor < low || !self.sum.is_multiple_of(divisor.into()) {
-                return None;
-            }
-            out.add(whole, count, whole.into());
-        }
-        out.spread(self.sum / u128::from(divisor));
-        let lowest = min.div_ceil(divisor);
-        out.extremes = Extremes { max: lowest.max(max / divisor), not_min: !lowest };
-        Some(out)
-    }
-
     /// Gives the octaves sums that add up to `total`, each as near as may be to what its buckets allow.
     fn spread(&mut self, total: u128) {
         let shape = self.precision.shape();
