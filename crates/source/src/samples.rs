@@ -248,9 +248,7 @@ impl Samples {
     /// The first series of `name` that carries all of `labels`.
     pub fn get(&self, name: &str, labels: &[(&str, &str)]) -> Option<&Sample> {
         let families = self.families.iter().filter(|family| family.name == name);
-        families
-            .flat_map(|family| &family.series)
-            .find(|series| has_labels(&series.labels, labels))
+        families.flat_map(|family| &family.series).find(|series| has_labels(&series.labels, labels))
     }
 }
 

@@ -147,7 +147,9 @@ impl Draft {
         let Some(suffix) = line.name.strip_prefix(self.family.name.as_str()) else {
             return Ok(Some(line));
         };
-        let has = |name: &str| line.labels.iter().any(|(label, value)| label == name && !value.is_empty());
+        let has = |name: &str| {
+            line.labels.iter().any(|(label, value)| label == name && !value.is_empty())
+        };
         match (self.family.kind, suffix) {
             (Histogram | GaugeHistogram, "_bucket") if has("le") => self.pair("le", line)?,
             (Summary, "") if has("quantile") => self.pair("quantile", line)?,
