@@ -12,6 +12,7 @@ use arc_swap::ArcSwap;
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasherDefault, Hasher};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// How many parts a map has: a new series copies one of them.
@@ -25,6 +26,8 @@ pub(crate) const HASHER: foldhash::quality::FixedState =
 pub(crate) struct Cache<K, V> {
     parts: Box<[ArcSwap<Part<K, V>>]>,
     growing: Mutex<()>,
+    /// The number of entries. Relaxed everywhere: it is written under the lock and publishes nothing.
+    len: AtomicUsize,
 }
 
 /// By hash; entries of equal hashes share a list.
@@ -50,15 +53,19 @@ impl Hasher for Hashed {
 
 impl<K, V> fmt::Debug for Cache<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let len: usize = self.parts.iter().map(|part| part.load().len()).sum();
-        f.debug_struct("Cache").field("entries", &len).finish()
+        f.debug_struct("Cache").field("entries", &self.len).finish()
     }
 }
 
 impl<K: Clone, V: Clone> Cache<K, V> {
     pub(crate) fn new() -> Self {
         let parts = (0..PARTS).map(|_| ArcSwap::from_pointee(Part::default())).collect();
-        Cache { parts, growing: Mutex::new(()) }
+        Cache { parts, growing: Mutex::new(()), len: AtomicUsize::new(0) }
+    }
+
+    /// The number of entries.
+    pub(crate) fn len(&self) -> usize {
+        self.len.load(Ordering::Relaxed)
     }
 
     fn part(&self, hash: u64) -> &ArcSwap<Part<K, V>> {
@@ -141,11 +148,14 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         });
     }
 
-    /// Replaces a part by a changed copy. The caller holds the lock.
+    /// Replaces a part by a copy in which the entries of `hash` are changed. The caller holds the lock.
     fn change(&self, hash: u64, change: impl FnOnce(&mut Part<K, V>)) {
         let part = self.part(hash);
         let mut changed = Part::clone(&part.load());
+        let entries = |part: &Part<K, V>| part.get(&hash).map_or(0, Vec::len);
+        let others = self.len() - entries(&changed);
         change(&mut changed);
+        self.len.store(others + entries(&changed), Ordering::Relaxed);
         part.store(Arc::new(changed));
     }
 }

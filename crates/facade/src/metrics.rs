@@ -31,7 +31,7 @@
 //! the same the second gets a hash of its own text behind it; a histogram with a unit ends in that unit (`latency_ms`, in
 //! milliseconds, is `latency_seconds`). Labels: likewise; leading underscores become one, `le` of a histogram becomes
 //! `exported_le`, of two that read the same the later wins, values and names are cut at the [limits](tachometer_limits). A
-//! counter's or a gauge's name and value stay as they are, whatever the unit.
+//! label with an empty value is the same as no label. A counter's or a gauge's name and value stay as they are, whatever the unit.
 //!
 //! A metric is described before its first use; what is said later changes nothing.
 //!
@@ -52,9 +52,9 @@ mod handle;
 mod table;
 
 use super::cache::Cache;
-use super::names::{Measure, Names};
+use super::names::{Measure, Names, clean_labels};
 use handle::{Handle, Refused};
-use metrics::{Key, KeyName, Metadata, SharedString, Unit};
+use metrics::{Key, KeyName, Label, Metadata, SharedString, Unit};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
@@ -84,8 +84,9 @@ struct Series {
 /// The handles of one type of metric.
 #[derive(Debug)]
 struct Shelf<M> {
+    /// Each series by the key that created it.
     cache: Cache<Key, Arc<Handle<M>>>,
-    /// Locked to make a series, so that none is made twice. Has all series that expire.
+    /// Each series by its canonical key, so that all ways of writing it share a handle. Locked to make a series.
     kept: Mutex<HashMap<Key, Kept<M>>>,
 }
 
@@ -128,7 +129,7 @@ impl Recorder {
     /// The next record brings the series back, from zero, also through a handle that somebody kept all the while: no record
     /// is lost. A series that is gone makes room under the [limit](Recorder::limit). It goes between two and three
     /// generations after its time, so the timeout should be several intervals of the engine. One that has a handle of the
-    /// program's own too ([`Registry::counter`]), or that is written in two ways (`a.b` and `a_b` as labels), stays.
+    /// program's own too ([`Registry::counter`]), or that another recorder has, stays.
     ///
     /// Cost: none for series that are in use. Each generation looks at each of them.
     ///
@@ -187,7 +188,7 @@ impl Recorder {
             None => self.series.make(shelf, key)?,
         };
         if !overflow {
-            table::remember(self.id, &handle);
+            table::remember(self.id, key, &handle);
         }
         Some(handle)
     }
@@ -200,25 +201,23 @@ impl Series {
         if let Some(made) = shelf.cache.with(key.get_hash(), |other| other == key, Arc::clone) {
             return Some((made, false));
         }
-        if let Some((known, handle)) = kept.get_mut(key).and_then(|known| {
-            let handle = known.handle.clone()?;
-            Some((known, handle))
-        }) {
-            known.cached = true;
-            shelf.cache.insert(key.get_hash(), handle.key.clone(), handle.clone());
-            return Some((handle, false));
-        }
         let labels = key.labels().map(|label| (label.key(), label.value()));
+        let clean = clean_labels(M::KIND, labels.clone()).into_iter();
+        let clean: Vec<_> = clean.map(|(name, value)| Label::new(name, value)).collect();
+        let canonical = Key::from_parts(key.name().to_owned(), clean);
+        if let Some(Kept { handle: Some(handle), cached }) = kept.get_mut(&canonical) {
+            if !std::mem::replace(cached, true) {
+                shelf.cache.insert(handle.key.get_hash(), handle.key.clone(), handle.clone());
+            }
+            return Some((handle.clone(), false));
+        }
         let made = self.names.bound(M::KIND, key.name(), labels)?;
         let overflow = made.overflow;
-        let expires = self.idle.get().is_some() && !overflow && M::KIND != Kind::Gauge;
         let key = key.to_retained();
         let handle = Arc::new(Handle::new(key.clone(), made, self.names.clone()));
         if !overflow {
-            shelf.cache.insert(key.get_hash(), key.clone(), handle.clone());
-        }
-        if expires {
-            kept.insert(key, Kept { handle: Some(handle.clone()), cached: true });
+            shelf.cache.insert(key.get_hash(), key, handle.clone());
+            kept.insert(canonical, Kept { handle: Some(handle.clone()), cached: true });
         }
         Some((handle, overflow))
     }
@@ -237,12 +236,12 @@ impl<M: Remembered> Shelf<M> {
             // The owner of the lock may be waiting for the cutter, which runs this: try again after the next generation.
             Err(TryLockError::WouldBlock) => return,
         };
-        kept.retain(|key, known| {
+        kept.retain(|_, known| {
             let Some(handle) = known.handle.take() else { return false };
             if !handle.step(idle, generation) {
                 known.handle = Some(handle);
             } else if std::mem::take(&mut known.cached) {
-                self.cache.remove(key.get_hash(), key);
+                self.cache.remove(handle.key.get_hash(), &handle.key);
                 known.handle = Some(handle);
             } else {
                 // No longer in the cache, so no thread's table can get it again.

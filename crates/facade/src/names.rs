@@ -9,7 +9,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::inside::{At, HeldSlot};
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
@@ -99,7 +99,8 @@ pub(crate) struct Names {
     /// Whether names that differ in case alone are one, as those of OpenTelemetry are.
     any_case: bool,
     pub(crate) refused: Refused,
-    table: Mutex<Table>,
+    /// Shared by all instances of the facade in one scope of the registry, so that they agree on names and count the same series.
+    table: Arc<Mutex<Table>>,
 }
 
 #[derive(Debug, Default)]
@@ -107,7 +108,15 @@ struct Table {
     described: HashMap<(Kind, String), (String, Option<Measure>)>,
     names: HashMap<String, Name>,
     taken: HashSet<String>,
+    /// The series that count towards the limit, by the keys of `names`.
+    series: HashMap<String, HashSet<Labels>>,
 }
+
+/// Labels as [`clean_labels`] returns them.
+pub(crate) type Labels = Vec<(String, String)>;
+
+/// How many cache entries a series may take on average. Labels in another order, or with empty values, are another entry.
+const SPELLINGS: usize = 8;
 
 #[derive(Clone, Debug)]
 struct Name {
@@ -115,7 +124,6 @@ struct Name {
     help: String,
     kind: Kind,
     measure: Measure,
-    series: usize,
 }
 
 /// A series that was found or made.
@@ -127,6 +135,8 @@ pub(crate) struct Made<M> {
     pub(crate) measure: Measure,
     /// Whether it is the overflow series, which must not be cached: it stands for many.
     pub(crate) overflow: bool,
+    /// Whether this lookup created it.
+    is_new: bool,
 }
 
 impl Names {
@@ -141,9 +151,10 @@ impl Names {
             limit: refused("limit")?,
             value: refused("value")?,
         };
+        let table = registry.attached(facade, Mutex::default);
         let (registry, limit) = (registry.downgrade(), AtomicUsize::new(DEFAULT_FAMILY_LIMIT));
         let any_case = facade == "opentelemetry";
-        Ok(Names { registry, limit, any_case, refused, table: Mutex::default() })
+        Ok(Names { registry, limit, any_case, refused, table })
     }
 
     pub(crate) fn set_limit(&self, series: usize) {
@@ -155,8 +166,13 @@ impl Names {
         self.limit.load(Ordering::Relaxed)
     }
 
+    /// Whether a cache of one metric's series that has `entries` entries should keep `made`.
+    pub(crate) fn may_cache<M>(&self, made: &Made<M>, entries: usize) -> bool {
+        !made.overflow && (made.is_new || entries < self.limit().saturating_mul(SPELLINGS))
+    }
+
     /// What the tables know a name by.
-    fn key(&self, name: &str) -> String {
+    pub(crate) fn key(&self, name: &str) -> String {
         if self.any_case { name.to_ascii_lowercase() } else { name.to_owned() }
     }
 
@@ -170,6 +186,11 @@ impl Names {
         self.lock().described.insert((kind, self.key(name)), (help, measure));
     }
 
+    /// Whether [`Names::describe`] was called for a metric.
+    pub(crate) fn is_described(&self, kind: Kind, name: &str) -> bool {
+        self.lock().described.contains_key(&(kind, self.key(name)))
+    }
+
     /// The series of `name` and `labels`, which is made if it is new. `None` if the name has another type, or cannot be
     /// registered.
     pub(crate) fn series<'a, M: Metric>(
@@ -177,9 +198,10 @@ impl Names {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<Made<M>> {
-        let Made { metric: bound, precision, measure, overflow } =
+        let Made { metric: bound, precision, measure, overflow, is_new } =
             self.bound(M::KIND, name, labels)?;
-        Some(Made { metric: M::handle(At(bound), precision), precision, measure, overflow })
+        let metric = M::handle(At(bound), precision);
+        Some(Made { metric, precision, measure, overflow, is_new })
     }
 
     /// As `series`, but returns the slot without a handle.
@@ -192,24 +214,23 @@ impl Names {
         let registry = self.registry.upgrade()?;
         let (mut table, key) = (self.lock(), self.key(name));
         let new = table.known(kind, name, &key)?;
-        let overflow = new.series >= self.limit();
-        let labels = match overflow {
-            true => vec![("overflow".to_owned(), "true".to_owned())],
-            false => clean_labels(kind, labels),
-        };
+        let (labels, series) = (clean_labels(kind, labels), table.series.get(&key));
+        let is_known = series.is_some_and(|series| series.contains(&labels));
+        let overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
         let unit = if kind == Kind::Histogram { new.measure.unit } else { Unit::None };
         let builder = registry.metric(&new.exported, &new.help).unit(unit);
-        let builder = labels.into_iter().fold(builder, |b, (key, value)| b.label(key, value));
+        let builder = match overflow {
+            true => builder.label("overflow", "true"),
+            false => labels.iter().fold(builder, |b, (key, value)| b.label(key, value)),
+        };
         let (metric, precision) = builder.bound(kind).ok()?;
         let measure = new.measure;
         // Also a metric whose only series is the overflow keeps its name.
         table.taken.insert(new.exported.clone());
-        let known = table.names.entry(key).or_insert(new);
-        match overflow {
-            true => self.refused.limit.inc(),
-            false => known.series += 1,
-        }
-        Some(Made { metric, precision, measure, overflow })
+        table.names.entry(key.clone()).or_insert(new);
+        self.refused.limit.add(overflow.into());
+        let is_new = !overflow && table.series.entry(key).or_default().insert(labels);
+        Some(Made { metric, precision, measure, overflow, is_new })
     }
 
     /// What a metric is whose series come from outside; `None` if the name has another type.
@@ -234,15 +255,15 @@ impl Names {
         let Some(registry) = self.registry.upgrade() else { return false };
         let Ok(mut table) = self.table.try_lock() else { return false };
         let key = self.key(name);
-        let Some(known) = table.names.get_mut(&key) else { return false };
+        let Table { names, taken, series, .. } = &mut *table;
+        let Some((known, own)) = names.get(&key).zip(series.get_mut(&key)) else { return false };
         let labels = clean_labels(known.kind, labels);
-        let gone = registry.unbind(&known.exported, known.kind, labels, bound);
-        known.series -= usize::from(gone);
-        if gone && known.series == 0 {
+        let gone = registry.unbind(&known.exported, known.kind, labels.clone(), bound);
+        if gone && own.remove(&labels) && own.is_empty() {
             // Frees the name, so that names that come and go do not pile up.
-            let exported = std::mem::take(&mut known.exported);
-            table.taken.remove(&exported);
-            table.names.remove(&key);
+            taken.remove(&known.exported);
+            names.remove(&key);
+            series.remove(&key);
         }
         gone
     }
@@ -283,7 +304,7 @@ impl Table {
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
         let help = cut(&help, MAX_HELP_BYTES).to_owned();
-        Name { exported, help, kind, measure, series: 0 }
+        Name { exported, help, kind, measure }
     }
 }
 
@@ -310,12 +331,13 @@ fn clean_name(raw: &str, colons: bool) -> String {
     clean
 }
 
+/// The labels that identify a series: valid, within the limits, sorted by name, and without those whose value is empty.
 pub(crate) fn clean_labels<'a>(
     kind: Kind,
     labels: impl Iterator<Item = (&'a str, &'a str)>,
-) -> Vec<(String, String)> {
-    let mut clean: Vec<(String, String)> = Vec::new();
-    for (key, value) in labels {
+) -> Labels {
+    let mut clean = Labels::new();
+    for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
         let mut key = clean_name(key, false);
         if key.starts_with("__") {
             key = format!("_{}", key.trim_start_matches('_'));
@@ -331,6 +353,7 @@ pub(crate) fn clean_labels<'a>(
             None => {}
         }
     }
+    clean.sort_unstable();
     clean
 }
 

@@ -24,10 +24,16 @@
 //! | any other histogram | of `f64` in billionths, up to 18 billion (larger values are refused), of `u64` in whole numbers; boundaries that are asked for are not needed and not used |
 //! | observable | its callbacks run before each snapshot's cut, which has what they observe and nothing else; a counter of `u64` is a [`Counter`], which begins anew where it falls, all else a [`Gauge`] |
 //!
-//! Attributes become labels. Names and labels are made valid as by the recorder for the `metrics` crate: `orders.placed` is
+//! Attributes become labels, unless they are empty. Names and labels are made valid as by the recorder for the `metrics` crate: `orders.placed` is
 //! `orders_placed`, of two that read the same the second gets a hash. A meter's own name is no label; instruments of one
 //! name, in capitals or not, are one metric. Series beyond the [limit](MeterProvider::limit) share `overflow="true"`;
 //! `tachometer_facade_refused_total{facade="opentelemetry"}` counts what could not be recorded, by reason.
+//!
+//! An instrument that is built again is the same instrument, also through another meter or another provider of the same registry
+//! and scope. Building one takes a lookup, so keep it where speed matters. Building an observable instrument again adds its
+//! callbacks; of several that observe the same attributes, the newest wins. Beyond 64 callbacks of one instrument, those whose
+//! observations were all replaced are dropped, with a warning in the log; beyond 16,384, the oldest that has not run yet is
+//! dropped and counted as refused.
 //!
 //! Cost: the stable API hands the attributes over with each record: without attributes a record is the engine's own behind
 //! a virtual call and a look-up; with them, a hash over all of them, without lock or allocation. Attributes in another
@@ -48,15 +54,21 @@ use opentelemetry::metrics::{
     Meter, SyncInstrument,
 };
 use opentelemetry::{InstrumentationScope, KeyValue};
+use std::any::{Any, TypeId};
 use std::borrow::Cow;
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
-use tachometer_engine::{Counter, Error, Gauge, Histogram, Kind, Metric, Registry, UpDownCounter};
+use tachometer_engine::{
+    Counter, Error, Gauge, Histogram, Kind, Metric, Registry, Unit, UpDownCounter,
+};
+
+/// How many instruments a provider caches. Further ones work too, but building them again starts with an empty cache of series.
+const CACHED_INSTRUMENTS: usize = 4_096;
 
 /// Makes meters whose instruments record into a [`Registry`]; see the [module](self).
 #[derive(Debug)]
 pub struct MeterProvider {
-    names: Arc<Names>,
+    instruments: Arc<Instruments>,
 }
 
 impl MeterProvider {
@@ -65,20 +77,21 @@ impl MeterProvider {
     /// # Errors
     /// The provider's own metrics cannot be registered there.
     pub fn new(registry: &Registry) -> Result<MeterProvider, Error> {
-        Ok(MeterProvider { names: Arc::new(Names::new(registry, "opentelemetry")?) })
+        let names = Arc::new(Names::new(registry, "opentelemetry")?);
+        Ok(MeterProvider { instruments: Arc::new(Instruments { names, built: Cache::new() }) })
     }
 
-    /// Sets how many series each metric may have;
+    /// Sets how many distinct series each metric may have;
     /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) unless set.
     pub fn limit(self, series: usize) -> Self {
-        self.names.set_limit(series);
+        self.instruments.names.set_limit(series);
         self
     }
 }
 
 impl api::MeterProvider for MeterProvider {
     fn meter_with_scope(&self, _: InstrumentationScope) -> Meter {
-        Meter::new(Arc::new(Instruments(self.names.clone())))
+        Meter::new(self.instruments.clone())
     }
 }
 
@@ -154,6 +167,8 @@ macro_rules! set {
 struct Instrument<M, F> {
     names: Arc<Names>,
     name: Cow<'static, str>,
+    /// The unit that it was built with, if that is one of time or size.
+    measure: Option<Measure>,
     series: Cache<Arc<[KeyValue]>, Arc<Made<M>>>,
     record: F,
 }
@@ -165,8 +180,11 @@ impl<M: Metric, F> Instrument<M, F> {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
-            let made = self.names.series::<M>(&self.name, labels)?;
-            let key = (!made.overflow).then(|| attributes.into());
+            let mut made = self.names.series::<M>(&self.name, labels)?;
+            // Instruments of one name may take seconds and milliseconds.
+            let own = self.measure.filter(|own| own.unit == made.measure.unit);
+            made.measure = own.unwrap_or(made.measure);
+            let key = self.names.may_cache(&made, self.series.len()).then(|| attributes.into());
             Some((Arc::new(made), key))
         };
         let hash = HASHER.hash_one(attributes);
@@ -241,21 +259,54 @@ fn measure(unit: &str) -> Option<Measure> {
     })
 }
 
-struct Instruments(Arc<Names>);
+/// The instruments of a provider, shared by its meters.
+#[derive(Debug)]
+struct Instruments {
+    names: Arc<Names>,
+    built: Cache<InstrumentKey, Arc<dyn Any + Send + Sync>>,
+}
+
+/// What an instrument was built with.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct InstrumentKey {
+    /// The type of the [`Instrument`].
+    of: TypeId,
+    name: Cow<'static, str>,
+    /// Its unit, and the bits of its scale.
+    measure: Option<(Unit, u64)>,
+    has_help: bool,
+}
 
 impl Instruments {
-    /// `otherwise` is how a histogram is recorded whose unit neither its maker nor its name tells.
-    fn instrument<M: Metric, F>(
+    /// Finds or creates an instrument. `otherwise` is how a histogram is recorded if neither `unit` nor its name gives a unit.
+    fn instrument<M: Metric + Send + Sync, F: Send + Sync + 'static>(
         &self,
         name: Cow<'static, str>,
         help: Option<Cow<'static, str>>,
         unit: Option<Cow<'static, str>>,
         (record, otherwise): (F, Measure),
-    ) -> Instrument<M, F> {
+    ) -> Arc<Instrument<M, F>> {
         let measure = unit.as_deref().and_then(measure);
-        let measure = measure.unwrap_or_else(|| Measure::of(&name, otherwise));
-        self.0.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(measure));
-        Instrument { names: self.0.clone(), name, series: Cache::new(), record }
+        let key = InstrumentKey {
+            of: TypeId::of::<Instrument<M, F>>(),
+            name,
+            measure: measure.map(|measure| (measure.unit, measure.scale.to_bits())),
+            has_help: help.is_some(),
+        };
+        let make = || {
+            let (names, name) = (self.names.clone(), key.name.clone());
+            // Building it by its name alone keeps an earlier description.
+            if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
+                let measure = measure.unwrap_or_else(|| Measure::of(&name, otherwise));
+                names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(measure));
+            }
+            let instrument: Arc<dyn Any + Send + Sync> =
+                Arc::new(Instrument::<M, F> { names, name, measure, series: Cache::new(), record });
+            Some((instrument, (self.built.len() < CACHED_INSTRUMENTS).then(|| key.clone())))
+        };
+        let hash = HASHER.hash_one(&key);
+        let found = self.built.with_or_make(hash, |other| *other == key, Arc::clone, make);
+        found.and_then(|any| any.downcast().ok()).expect("the key includes the type")
     }
 }
 
@@ -265,8 +316,7 @@ macro_rules! instruments {
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
             let $builder { name, description, unit, .. } = builder;
             let how = ($record, Measure::$measure);
-            let instrument = self.instrument::<$metric, _>(name, description, unit, how);
-            api::$handle::new(Arc::new(instrument))
+            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, how))
         }
     )* };
 }
@@ -279,9 +329,10 @@ macro_rules! observed {
             builder: AsyncInstrumentBuilder<'_, api::$handle<$number>, $number>,
         ) -> api::$handle<$number> {
             let AsyncInstrumentBuilder { name, description, callbacks, .. } = builder;
-            self.0.describe(Kind::$kind, &name, description.as_deref().unwrap_or_default(), None);
-            let float: fn($number) -> f64 = |value| value as f64;
-            Observed::new(self.0.clone(), Kind::$kind, name, float).run(callbacks);
+            if let Some(help) = description {
+                self.names.describe(Kind::$kind, &name, &help, None);
+            }
+            Observed::register(&self.names, (Kind::$kind, name), callbacks, |value| value as f64);
             api::$handle::new()
         }
     )* };

@@ -288,13 +288,13 @@ impl MetricsLayer {
         };
         let make = || {
             let fields = self.settings.fields.iter().zip(&timing.key.values);
-            let fields = fields.filter(|(_, value)| !value.is_empty());
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
             let labels = [("span", timing.key.name)].into_iter().chain(fields);
             let whole = self.names.series(DURATION, labels.clone())?;
             let busy = self.settings.busy.then(|| self.names.series(BUSY, labels)).flatten();
+            let key = self.names.may_cache(&whole, self.spans.len()).then(|| timing.key.clone());
             let durations = Durations { whole: whole.metric, busy: busy.map(|made| made.metric) };
-            Some((durations, (!whole.overflow).then(|| Arc::new(timing.key.clone()))))
+            Some((durations, key.map(Arc::new)))
         };
         let is = |key: &Arc<SpanKey>| **key == timing.key;
         let hash = HASHER.hash_one(&timing.key);
@@ -326,7 +326,8 @@ impl MetricsLayer {
         let make = || {
             let labels = [("level", LEVELS[index(level)]), ("target", target)];
             let made = self.names.series::<Counter>(EVENTS, labels.into_iter())?;
-            Some((made.metric, (!made.overflow).then_some(key)))
+            let key = self.names.may_cache(&made, self.events.len()).then_some(key);
+            Some((made.metric, key))
         };
         let is = |other: &(Level, &str)| *other == key;
         if self.events.with_or_make(HASHER.hash_one(key), is, Counter::inc, make).is_none() {

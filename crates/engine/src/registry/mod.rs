@@ -4,6 +4,7 @@
 //! their own, and a program that does not care uses [`Registry::global`], where `static` handles register on first use.
 //! [`Registry::scope`] gives a view whose series all carry further constant labels.
 
+mod attached;
 mod bind;
 pub(crate) mod definition;
 #[doc(hidden)]

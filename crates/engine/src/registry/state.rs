@@ -32,6 +32,8 @@ pub(crate) struct Tables {
     pub(crate) settings: settings::Settings,
     /// What is called before each cut.
     pub(super) collectors: Vec<Collector>,
+    /// State of collectors and adapters.
+    pub(super) attached: super::attached::Attached,
     /// What lets idle series of a facade go after each cut.
     pub(super) sweepers: Vec<Weak<dyn expiry::Sweep>>,
     /// Rises with every change of what a page shows.

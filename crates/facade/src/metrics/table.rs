@@ -59,11 +59,13 @@ pub(super) fn find<M: Remembered>(recorder: u64, key: &Key) -> Option<Arc<Handle
     M::table().try_with(|table| table.try_borrow().ok()?.find(recorder, key)).ok().flatten()
 }
 
-/// Adds a handle to the calling thread's table.
-pub(super) fn remember<M: Remembered>(recorder: u64, handle: &Arc<Handle<M>>) {
+/// Adds the handle of `key` to the calling thread's table.
+pub(super) fn remember<M: Remembered>(recorder: u64, key: &Key, handle: &Arc<Handle<M>>) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
-        let (key, handle) = (handle.key.clone(), Arc::downgrade(handle));
+        // The handle may have been created through another spelling of the same series.
+        let key = if handle.key == *key { handle.key.clone() } else { key.to_retained() };
+        let handle = Arc::downgrade(handle);
         table.remember(KnownHandle { recorder, key, handle });
     });
 }

@@ -1,25 +1,54 @@
-//! Observed instruments. Their series are places on a page that is exchanged before each snapshot, so that one has what was observed
-//! for it and nothing else, as the OpenTelemetry SDK has it.
+//! Observable instruments. Their series are published before each snapshot, which has what was observed for it and nothing else,
+//! as with the OpenTelemetry SDK.
+//!
+//! Building an instrument again adds its callbacks to the existing one. If several observe the same attributes, the newest wins.
 
-use super::super::names::{Names, clean_labels};
+use super::super::names::{Labels, Names, clean_labels};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Callback};
 use std::borrow::Cow;
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::{HashMap, VecDeque};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use tachometer_engine::Kind;
-use tachometer_engine::inside::{Newcomer, Page, Place, Placed, Values};
+use tachometer_engine::inside::{Level, Newcomer, Page, Place, Placed, Values, tell};
 
-type Labels = Vec<(String, String)>;
+/// Above this number of callbacks, an instrument drops those whose observations were all replaced by newer callbacks.
+const KEPT_CALLBACKS: usize = 64;
 
-pub(super) struct Observed<T> {
+/// The most callbacks that an instrument holds, including those added since the last snapshot.
+const MAX_CALLBACKS: usize = 16_384;
+
+/// A callback for any number type. The second argument is its position among the instrument's callbacks.
+type AnyCallback = Box<dyn Fn(&Observed, usize) + Send + Sync>;
+
+/// One observable instrument, shared by all providers of a registry's scope.
+pub(super) struct Observed {
     names: Arc<Names>,
     kind: Kind,
     name: Cow<'static, str>,
-    float: fn(T) -> f64,
-    /// What the callbacks observed for the next snapshot.
-    seen: Mutex<HashMap<Labels, f64>>,
+    registered: Once,
+    warned: Once,
+    callbacks: Mutex<Callbacks>,
+    seen: Mutex<Seen>,
     shown: Mutex<Shown>,
+}
+
+#[derive(Default)]
+struct Callbacks {
+    /// Those that have run before, oldest first. Taken out while they run, because a callback may build instruments.
+    active: Vec<AnyCallback>,
+    /// Those added since the last snapshot, oldest first.
+    added: VecDeque<AnyCallback>,
+}
+
+/// What the callbacks observed for the next snapshot.
+#[derive(Default)]
+struct Seen {
+    /// Each value, with the position of the callback that observed it.
+    values: HashMap<Labels, (f64, usize)>,
+    /// By callback: how many of its values are in `values`; `None` if it observed nothing.
+    current: Vec<Option<usize>>,
 }
 
 /// The series of the last snapshot: where their values are, and what keeps them.
@@ -30,30 +59,87 @@ struct Shown {
     free: Vec<usize>,
 }
 
-impl<T: 'static> Observed<T> {
-    pub(super) fn new(
-        names: Arc<Names>,
-        kind: Kind,
-        name: Cow<'static, str>,
+impl Observed {
+    /// Adds `callbacks` to the instrument `name`, which is created if it is new.
+    pub(super) fn register<T: 'static>(
+        names: &Arc<Names>,
+        (kind, name): (Kind, Cow<'static, str>),
+        callbacks: Vec<Callback<T>>,
         float: fn(T) -> f64,
-    ) -> Self {
-        Observed { names, kind, name, float, seen: Mutex::default(), shown: Mutex::default() }
+    ) {
+        let Some(registry) = names.registry.upgrade() else { return };
+        let key = format!("{} {}", kind.name(), names.key(&name));
+        let observed = registry.attached(&key, || Observed {
+            names: names.clone(),
+            kind,
+            name,
+            registered: Once::new(),
+            warned: Once::new(),
+            callbacks: Mutex::default(),
+            seen: Mutex::default(),
+            shown: Mutex::default(),
+        });
+        for callback in callbacks {
+            observed.add(Box::new(move |observed, position| {
+                callback(&Observer { observed, position, float });
+            }));
+        }
+        observed.registered.call_once(|| registry.before_snapshots_of(&observed, Self::collect));
     }
 
-    /// Has `callbacks` called before each snapshot.
-    pub(super) fn run(self, callbacks: Vec<Callback<T>>) {
-        if let Some(registry) = self.names.registry.upgrade() {
-            registry.before_snapshots(move || {
-                // A callback that panicked left some.
-                lock(&self.seen).clear();
-                callbacks.iter().for_each(|call| call(&self));
-                self.show();
+    fn add(&self, callback: AnyCallback) {
+        let dropped = {
+            let Callbacks { active, added } = &mut *lock(&self.callbacks);
+            added.push_back(callback);
+            (active.len() + added.len() > MAX_CALLBACKS).then(|| added.pop_front())
+        };
+        if dropped.is_some() {
+            self.names.refused.limit.inc();
+        }
+    }
+
+    /// Runs the callbacks and publishes what they observe.
+    fn collect(&self) {
+        let Callbacks { active: mut callbacks, added } =
+            std::mem::take(&mut *lock(&self.callbacks));
+        callbacks.extend(added);
+        lock(&self.seen).current = vec![None; callbacks.len()];
+        let mut panic = None;
+        for (position, callback) in callbacks.iter().enumerate() {
+            // A panic must not affect the other callbacks. It is passed on below, for the engine to count.
+            panic = catch_unwind(AssertUnwindSafe(|| callback(self, position))).err().or(panic);
+        }
+        let Seen { values, current } = std::mem::take(&mut *lock(&self.seen));
+        self.drop_replaced(&mut callbacks, &current);
+        lock(&self.callbacks).active = callbacks;
+        self.show(values.into_iter().map(|(labels, (value, _))| (labels, value)).collect());
+        if let Some(panic) = panic {
+            resume_unwind(panic);
+        }
+    }
+
+    /// Bounds the memory and time that an instrument takes if it is built again and again.
+    fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, current: &[Option<usize>]) {
+        let before = callbacks.len();
+        let (mut excess, mut current) = (before.saturating_sub(KEPT_CALLBACKS), current.iter());
+        callbacks.retain(|_| {
+            let is_dropped = current.next() == Some(&Some(0)) && excess > 0;
+            excess -= usize::from(is_dropped);
+            !is_dropped
+        });
+        if callbacks.len() < before {
+            self.warned.call_once(|| {
+                let message = format!(
+                    "the observable instrument {:?} has more than {KEPT_CALLBACKS} callbacks; dropping those whose \
+                     observations newer ones replace. Build an observable instrument once",
+                    self.name
+                );
+                tell(Level::Warn, format_args!("{message}"));
             });
         }
     }
 
-    fn show(&self) {
-        let seen = std::mem::take(&mut *lock(&self.seen));
+    fn show(&self, seen: HashMap<Labels, f64>) {
         let Shown { page, series, free } = &mut *lock(&self.shown);
         let mut values = Values::clone(&page.values());
         let ended = series.extract_if(|labels, (at, placed)| {
@@ -96,17 +182,27 @@ impl<T: 'static> Observed<T> {
     }
 }
 
-impl<T: 'static> AsyncInstrument<T> for Observed<T> {
+/// What one callback observes through.
+struct Observer<'a, T> {
+    observed: &'a Observed,
+    position: usize,
+    float: fn(T) -> f64,
+}
+
+impl<T> AsyncInstrument<T> for Observer<'_, T> {
     fn observe(&self, value: T, attributes: &[KeyValue]) {
+        let Observed { names, kind, seen, .. } = self.observed;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
-        let mut labels = clean_labels(self.kind, keys.zip(values.iter().map(|value| &**value)));
-        labels.sort();
-        let mut seen = lock(&self.seen);
-        if seen.len() >= self.names.limit() && !seen.contains_key(&labels) {
-            return self.names.refused.limit.inc();
+        let labels = clean_labels(*kind, keys.zip(values.iter().map(|value| &**value)));
+        let Seen { values, current } = &mut *lock(seen);
+        if values.len() >= names.limit() && !values.contains_key(&labels) {
+            return names.refused.limit.inc();
         }
-        seen.insert(labels, (self.float)(value));
+        *current[self.position].get_or_insert(0) += 1;
+        if let Some((_, earlier)) = values.insert(labels, ((self.float)(value), self.position)) {
+            current[earlier] = current[earlier].map(|count| count - 1);
+        }
     }
 }
 
