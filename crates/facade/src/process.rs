@@ -53,7 +53,7 @@ const NETWORK_EVERY: Duration = Duration::from_secs(5);
 /// By how much the wall's clock differs from the steady one once it was set.
 const CLOCK_SET: Duration = Duration::from_millis(500);
 
-/// Registers the metrics of this process. Registering them again with the same labels is an error.
+/// Registers the metrics of this process. Registering them again in the same scope does nothing.
 ///
 /// # Errors
 /// A name is registered already with another definition, or there are too many series.
@@ -64,9 +64,29 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 /// Registers the metrics of the process whose directory in a procfs is `directory`: another one of this machine (give the
 /// `registry` a [scope](Registry::scope) that says which), or this one where procfs is mounted elsewhere.
 ///
+/// Does nothing if the same process is already registered in this scope, through whichever directory.
+///
 /// # Errors
 /// As [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
+    let registered = registry.attached("", Registered::default);
+    let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let process = Procfs::new(directory).identity();
+    let is_same = |known: &PathBuf| {
+        known == directory || process.is_some() && Procfs::new(known).identity() == process
+    };
+    if !registered.iter().any(is_same) {
+        add_collector(registry, directory)?;
+        registered.push(directory.to_owned());
+    }
+    Ok(())
+}
+
+/// The directories that are read for one scope of a registry.
+#[derive(Default)]
+struct Registered(Mutex<Vec<PathBuf>>);
+
+fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut source = Procfs::new(directory);
     let declared = ProcessMetrics::declaration();
     let mut shown = Vec::new();
@@ -163,6 +183,14 @@ impl Procfs {
         let read = file.and_then(|file| file.take(LARGEST).read_to_end(&mut self.page));
         // A process may give itself a name that is no UTF-8.
         read.map_or(Cow::Borrowed(""), |_| String::from_utf8_lossy(&self.page))
+    }
+
+    /// The process's id and start time, which together identify it.
+    fn identity(&mut self) -> Option<(u64, u64)> {
+        let stat = self.text("stat");
+        let id = stat.split_whitespace().next()?.parse().ok()?;
+        // Field 22; the first after the name is field 3.
+        Some((id, stat.rsplit_once(')')?.1.split_whitespace().nth(22 - 3)?.parse().ok()?))
     }
 
     fn read(&mut self) -> Reading {

@@ -24,13 +24,27 @@
 
 use std::sync::{Mutex, PoisonError};
 use tachometer_engine::{Counter, Error, Registry, Unit};
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, Id};
 
-/// Registers the metrics of the runtime that `handle` belongs to.
+/// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same scope does nothing.
 ///
 /// # Errors
 /// One of them is registered as something else, or there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
+    let registered = registry.attached("", Registered::default);
+    let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);
+    if !registered.contains(&handle.id()) {
+        add_collector(registry, handle)?;
+        registered.push(handle.id());
+    }
+    Ok(())
+}
+
+/// The runtimes that are read for one scope of a registry.
+#[derive(Default)]
+struct Registered(Mutex<Vec<Id>>);
+
+fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let workers = registry.gauge("tokio_workers", "Worker threads.")?;
     let tasks = registry.gauge("tokio_alive_tasks", "Tasks spawned and not ended.")?;
     let queued = registry
