@@ -6,7 +6,8 @@ use super::shared::{NO_LEADER, ProbeState, locked, number};
 use openraft::metrics::RaftMetrics as Seen;
 use openraft::{LogId, Membership, NodeId, Raft, RaftTypeConfig, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 use tachometer_engine::Stamp;
@@ -22,22 +23,6 @@ const SILENT_HEARTBEATS: u32 = 5;
 type SeenOf<C> = Seen<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
 type MembershipOf<C> = Membership<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
 
-/// Looks at a node, while it runs; `false` once it has ended.
-type Look = Box<dyn Fn() -> bool + Send + Sync>;
-
-/// What is called before each snapshot. Locked while gauges are set.
-#[derive(Default)]
-pub(super) struct Followed(Mutex<Option<Look>>);
-
-impl Followed {
-    pub fn look(&self) {
-        let mut look = locked(&self.0);
-        if look.as_ref().is_some_and(|look| !look()) {
-            *look = None;
-        }
-    }
-}
-
 struct Follower {
     /// `None` until it first answered this leader.
     matched: Option<u64>,
@@ -50,34 +35,31 @@ struct Follower {
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     /// Follows `raft` until it stops, or another is followed.
-    pub(super) fn follow(self: &Arc<Self>, raft: &Raft<C>)
-    where
-        C::NodeId: Send + Sync,
-        C::Node: Send + Sync,
-    {
+    pub(super) fn follow(self: &Arc<Self>, raft: &Raft<C>) {
         let heartbeat = Duration::from_millis(raft.config().heartbeat_interval);
         let silence = SILENCE.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
         // The receiver alone, so that a node without a handle ends although it is followed.
         let (metrics, shared) = (raft.metrics(), Arc::downgrade(self));
+        // The address of the channel's value identifies the node for as long as the receiver is held.
+        let counted = self.counted_by_all(std::ptr::from_ref(&*metrics.borrow()).addr());
         let seen = move || metrics.has_changed().is_ok().then(|| metrics.borrow().clone());
-        let look = move || shared.upgrade().is_some_and(|shared| shared.look(seen(), silence));
-        *locked(&self.followed.0) = Some(Box::new(look));
+        let look =
+            move || shared.upgrade().is_some_and(|shared| shared.look(seen(), silence, &counted));
+        self.followed.start::<C::AsyncRuntime>(Arc::new(look));
         self.metrics.running.set(1.0);
     }
 
     /// Called when the node stops. Its knowledge of other members is void.
     pub(super) fn stopped(&self) {
-        let mut look = locked(&self.followed.0);
-        *look = None;
-        self.show_stopped();
+        self.followed.stop(|| self.show_stopped());
     }
 
     /// Shows what was `seen`; `false` when there will be no more.
-    fn look(&self, seen: Option<SeenOf<C>>, silence: Duration) -> bool {
+    fn look(&self, seen: Option<SeenOf<C>>, silence: Duration, counted: &AtomicU64) -> bool {
         let running = seen.filter(|seen| seen.running_state.is_ok());
         match &running {
             Some(_) if self.is_paused() => {}
-            Some(seen) => self.show(seen, silence),
+            Some(seen) => self.show(seen, silence, counted),
             None => self.show_stopped(),
         }
         running.is_some()
@@ -93,7 +75,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         self.show_leading(None, &BTreeMap::new());
     }
 
-    fn show(&self, seen: &SeenOf<C>, silence: Duration) {
+    fn show(&self, seen: &SeenOf<C>, silence: Duration, counted: &AtomicU64) {
         let membership = seen.membership_config.membership();
         let (log_entries, log_bytes) = locked(&self.marks).weight();
         let metrics = &self.metrics;
@@ -104,7 +86,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         let last_applied = index(seen.last_applied.as_ref());
         let committed = self.commit_index().max(last_applied);
         metrics.commit_index.set(committed as f64);
-        self.count_committed(committed);
+        self.count_committed(committed, counted);
         metrics.last_applied.set(last_applied as f64);
         metrics.snapshot_index.set(index(seen.snapshot.as_ref()) as f64);
         metrics.purged_index.set(index(seen.purged.as_ref()) as f64);

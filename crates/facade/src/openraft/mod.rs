@@ -54,6 +54,7 @@ mod network;
 mod node;
 mod shared;
 mod state_machine;
+mod watch;
 
 pub use contents::{Commit, Contents, Plain};
 pub use log::{AppendTimer, Appending, ProbedLog};
@@ -61,7 +62,6 @@ pub use network::{ProbedLink, ProbedNetwork};
 pub use node::ProbedRaft;
 pub use state_machine::{ProbedSnapshotBuilder, ProbedStateMachine};
 
-use follow::Followed;
 use openraft::{Raft, RaftTypeConfig};
 use shared::ProbeState;
 use std::fmt;
@@ -69,6 +69,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::{Error, Registry, Sampler};
+use watch::Followed;
 
 /// One in this many appends, applications and append-entries calls is timed, and counts as so many.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
@@ -81,6 +82,8 @@ pub struct Probe<C: RaftTypeConfig, K = Plain> {
 impl<C: RaftTypeConfig> Probe<C> {
     /// The hook points of `node`, whose series are registered in `registry`: in a
     /// [scope](tachometer_engine::Registry::scope) with the group as a constant label, if there are several groups.
+    ///
+    /// Probes in the same scope record into the same series. If several follow one `Raft`, each committed entry is counted once.
     ///
     /// # Errors
     /// As [`RaftMetrics::register`].
@@ -96,8 +99,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// As [`RaftMetrics::register`].
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
-        let shared = Arc::new(ProbeState::new(metrics, node, contents));
-        registry.before_snapshots_of(&shared.followed, Followed::look);
+        let shared = Arc::new(ProbeState::new(registry, metrics, node, contents));
+        registry.before_snapshots_of(&shared.followed, Followed::update);
         Ok(Self { shared: Some(shared) })
     }
 
@@ -149,13 +152,12 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
 
     /// Follows the metrics of `raft` until it stops, and gives what to use in its place.
     ///
-    /// Snapshots are made on a thread of their own, so ids and nodes have to be [`Sync`]: openraft asks for that itself, unless its
-    /// feature `singlethreaded` is on.
-    pub fn follow(&self, raft: Raft<C>) -> ProbedRaft<C, K>
-    where
-        C::NodeId: Send + Sync,
-        C::Node: Send + Sync,
-    {
+    /// The metrics are read just before each snapshot. With openraft's `singlethreaded` feature only the calling thread may read
+    /// them: snapshots made on it are current, and those made on other threads have gauges that a task updates every 100 ms.
+    ///
+    /// # Panics
+    /// With `singlethreaded`, where the runtime of `C` cannot spawn a task.
+    pub fn follow(&self, raft: Raft<C>) -> ProbedRaft<C, K> {
         if let Some(shared) = &self.shared {
             shared.follow(&raft);
         }

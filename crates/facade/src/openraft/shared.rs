@@ -2,16 +2,16 @@
 
 use super::contents::Contents;
 use super::elections::Elections;
-use super::follow::Followed;
 use super::marks::Marks;
 use super::members::{Members, Peer};
+use super::watch::Followed;
 use openraft::{Membership, RaftTypeConfig};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics, SnapshotTrigger};
-use tachometer_engine::{LabelEnum as _, Stamp};
+use tachometer_engine::{LabelEnum as _, Registry, Stamp};
 
 pub(super) struct ProbeState<C: RaftTypeConfig, K> {
     pub metrics: RaftMetrics,
@@ -25,6 +25,7 @@ pub(super) struct ProbeState<C: RaftTypeConfig, K> {
     commit_index: AtomicU64,
     /// The last entry that was counted as committed, or was in the log when the process started.
     counted_upto: AtomicU64,
+    followed_nodes: Arc<FollowedNodes>,
     trigger: AtomicU8,
     is_paused: AtomicBool,
     /// The last term that the node led.
@@ -33,7 +34,7 @@ pub(super) struct ProbeState<C: RaftTypeConfig, K> {
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
-    pub fn new(metrics: RaftMetrics, node: C::NodeId, contents: K) -> Self {
+    pub fn new(registry: &Registry, metrics: RaftMetrics, node: C::NodeId, contents: K) -> Self {
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         members.with(&metrics, &node, |_| ());
@@ -47,6 +48,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
             counted_upto: AtomicU64::new(0),
+            followed_nodes: registry.attached("", FollowedNodes::default),
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
             reign: Mutex::default(),
@@ -89,10 +91,22 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         let _ = self.counted_upto.compare_exchange(0, index, Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Counts entries up to `index` as committed, unless they were counted before: a restarted node begins at a lower index.
-    pub fn count_committed(&self, index: u64) {
-        // Relaxed: what each call adds follows from this word alone, which publishes nothing else.
-        let before = self.counted_upto.fetch_max(index, Ordering::Relaxed);
+    /// Returns the last counted entry that this probe shares with all others that follow the running node `identity`.
+    pub fn counted_by_all(&self, identity: usize) -> Arc<AtomicU64> {
+        let mut nodes = locked(&self.followed_nodes.0);
+        nodes.retain(|_, counted| counted.strong_count() > 0);
+        let counted = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
+        nodes.insert(identity, Arc::downgrade(&counted));
+        // Relaxed: see `count_committed`.
+        counted.fetch_max(self.counted_upto.load(Ordering::Relaxed), Ordering::Relaxed);
+        counted
+    }
+
+    /// Counts entries up to `index` as committed, unless this probe or another did before: a restarted node begins at a lower index.
+    pub fn count_committed(&self, index: u64, by_all: &AtomicU64) {
+        // Relaxed: what each call adds follows from these words alone, which publish nothing else.
+        let own = self.counted_upto.fetch_max(index, Ordering::Relaxed);
+        let before = own.max(by_all.fetch_max(index, Ordering::Relaxed));
         self.metrics.entries_committed.add(index.saturating_sub(before));
     }
 
@@ -129,6 +143,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         *before = now;
     }
 }
+
+/// The running nodes that probes of one scope follow, each with the last entry that any of them counted as committed.
+#[derive(Default)]
+struct FollowedNodes(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 
 /// The state of a node whose entries and calls are recorded.
 #[inline]
