@@ -112,3 +112,32 @@ trait ThreadBound {
 }
 
 impl<W: ?Sized> ThreadBound for Candidate<'_, W> {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use openraft::TokioRuntime;
+    use std::thread;
+
+    /// The path that `singlethreaded` takes.
+    #[tokio::test]
+    async fn a_local_watch_runs_only_on_its_thread_and_ends_when_stopped() {
+        let (followed, threads) = (Arc::new(Followed::default()), Arc::new(Mutex::new(Vec::new())));
+        let seen = threads.clone();
+        followed.start_on_this_thread::<TokioRuntime>(Arc::new(move || {
+            locked(&seen).push(thread::current().id());
+            true
+        }));
+        thread::scope(|scope| drop(scope.spawn(|| followed.update())));
+        followed.update();
+        assert_eq!(*locked(&threads), [thread::current().id()]);
+        // The task updates it too.
+        while locked(&threads).len() < 2 {
+            tokio::task::yield_now().await;
+        }
+        followed.stop(|| ());
+        while Arc::strong_count(&threads) > 1 {
+            tokio::task::yield_now().await;
+        }
+    }
+}
