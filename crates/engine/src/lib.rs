@@ -81,7 +81,6 @@ pub mod inside {
     pub use crate::tell::{Level, Trouble, tell};
     pub use crate::thread::OwnThread;
     pub use tachometer_kernel::cut::sums::Extremes;
-    pub use tachometer_kernel::memory::give_back;
     pub use tachometer_kernel::shard::find::Common;
     pub use tachometer_kernel::shard::layout::Shape;
 }

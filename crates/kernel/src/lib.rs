@@ -21,8 +21,6 @@ pub mod limits;
 #[cfg(not(tachometer_loom))]
 pub mod locks;
 #[cfg(not(tachometer_loom))]
-pub mod memory;
-#[cfg(not(tachometer_loom))]
 mod numbers;
 pub mod publish;
 pub mod shard;

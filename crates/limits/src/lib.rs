@@ -200,9 +200,6 @@ pub const DEFAULT_QUERY_BYTES: usize = 256 << 20;
 /// How often a query that waits for processor time looks whether it still has to, and whether whoever asked is still there.
 #[doc(hidden)]
 pub const QUERY_WAIT: Duration = Duration::from_millis(20);
-/// A request that took more bytes than this has freed memory given back to the system at its end.
-#[doc(hidden)]
-pub const QUERY_GIVE_BACK_BYTES: usize = 16 << 20;
 /// Points that a PromQL query, or a part of it, may result in, unless told otherwise.
 pub const DEFAULT_QUERY_POINTS: u64 = 5_000_000;
 /// Steps of a PromQL range query, as Prometheus has it.

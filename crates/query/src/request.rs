@@ -10,8 +10,8 @@ use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 use std::sync::Weak as Asker;
 use std::time::Duration;
-use tachometer_engine::inside::{Room, give_back, query_wait};
-use tachometer_limits::{QUERY_GIVE_BACK_BYTES, QUERY_WAIT};
+use tachometer_engine::inside::{Room, query_wait};
+use tachometer_limits::QUERY_WAIT;
 
 thread_local! {
     /// What this thread evaluates.
@@ -28,8 +28,6 @@ pub struct Request {
     asker: Option<Asker<()>>,
     samples: Cell<u64>,
     bytes: Cell<usize>,
-    /// The most that it held.
-    most: Cell<usize>,
     /// What it has of the memory for all requests.
     room: RefCell<Room>,
     /// Something was refused, and what was read may lack it.
@@ -46,7 +44,6 @@ impl Request {
             asker,
             samples: Cell::new(0),
             bytes: Cell::new(0),
-            most: Cell::new(0),
             room: RefCell::default(),
             is_over: Cell::new(false),
         });
@@ -93,7 +90,6 @@ impl Request {
     /// Gives back what was taken since there were `before` bytes, but for those that are `kept`.
     pub fn settle(&self, before: usize, kept: usize) -> Result<()> {
         self.bytes.set(before.saturating_add(kept));
-        self.most.set(self.most.get().max(self.bytes()));
         if !self.is_over.get() && self.bytes() <= self.max_bytes {
             let held = self.hold(&mut self.room.borrow_mut(), self.bytes());
             return held.inspect_err(|_| self.is_over.set(true));
@@ -173,14 +169,6 @@ impl Request {
     /// Fails if whoever asked has left, or if the time is up.
     pub fn check(&self) -> Result<()> {
         self.check_until(self.deadline, self.settings.time_limit)
-    }
-}
-
-impl Drop for Request {
-    fn drop(&mut self) {
-        if self.most.get() > QUERY_GIVE_BACK_BYTES {
-            give_back();
-        }
     }
 }
 

@@ -17,7 +17,8 @@
 use super::sizes::capacity;
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS, NEAR_SCALARS};
 
-/// The state word: [`super::entry`]. It begins a page, which it shares with the first scalars: few threads have marks.
+/// The state word: [`super::entry`]. It is aligned to 4 KiB so that it shares a page with the first scalars and not with the
+/// marks, which few threads use. This only saves memory: [`super::arena`] asks the system for the page size.
 pub(crate) const STATE: usize =
     (ROOMY.marks() * MARK_BYTES).next_multiple_of(if cfg!(tachometer_loom) { 64 } else { 4096 });
 /// Where the owner's words end, and the scalars begin.
