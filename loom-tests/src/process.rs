@@ -61,7 +61,7 @@ impl Process {
     /// A process in which no series has registered yet.
     pub fn without_series(shards: usize, room: usize) -> Self {
         modelled::begin();
-        sizes::configure(Some(SNUG.blocks() + room), shards);
+        assert!(sizes::configure(Some(SNUG.blocks() + room), shards));
         let domain = Arc::new(Domain::new());
         domain.regions.set(0, SNUG.blocks());
         Process { domain, scalars: NEAR_SCALARS, histograms: usize::from(room > 0) }

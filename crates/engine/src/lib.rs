@@ -60,7 +60,6 @@ pub mod inside {
     pub use crate::budget::memory::{Claim, Kept, Memory, Room};
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
     pub use crate::process::ShardUse;
-    pub use crate::record::family::At;
     pub use crate::record::lease::Lease;
     pub use crate::registry::definition::{
         canonical_bound, check_label_name, check_label_value, check_metric_name,

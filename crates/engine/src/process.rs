@@ -60,11 +60,12 @@ impl ProcessSettings {
     /// A thread has recorded before, a setting is out of range, or the system refuses the barrier that was asked for.
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
+        let too_late = || {
+            let reason = "a thread has recorded already; make the settings first thing in main()";
+            invalid("process", reason.to_owned())
+        };
         if DOMAIN.shards.len() > 0 {
-            return invalid(
-                "process",
-                "a thread has recorded already; make the settings first thing in main()".to_owned(),
-            );
+            return too_late();
         }
         const LEAST: usize = ProcessSettings::MIN_ARENA_BYTES;
         if let Some(bytes) = self.arena_bytes.filter(|bytes| !(LEAST..=ARENA_BYTES).contains(bytes))
@@ -82,8 +83,7 @@ impl ProcessSettings {
             );
             return invalid("barrier", reason);
         }
-        sizes::configure(self.arena_bytes, self.max_shards);
-        Ok(())
+        if sizes::configure(self.arena_bytes, self.max_shards) { Ok(()) } else { too_late() }
     }
 }
 

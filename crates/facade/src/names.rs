@@ -10,7 +10,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tachometer_engine::inside::{At, HeldSlot};
+use tachometer_engine::inside::HeldSlot;
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
 };
@@ -200,8 +200,7 @@ impl Names {
     ) -> Option<Made<M>> {
         let Made { metric: bound, precision, measure, overflow, is_new } =
             self.bound(M::KIND, name, labels)?;
-        let metric = M::handle(At(bound), precision);
-        Some(Made { metric, precision, measure, overflow, is_new })
+        Some(Made { metric: bound.into_handle()?, precision, measure, overflow, is_new })
     }
 
     /// As `series`, but returns the slot without a handle.

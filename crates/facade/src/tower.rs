@@ -268,10 +268,7 @@ impl Open {
 
     fn record<const N: usize>(&self, durations: Lookup<'_, Histogram, N>, took: Duration) {
         match self.trace.and_then(TraceContext::exemplar) {
-            Some((trace, span)) => {
-                let nanoseconds = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-                durations.record_with_exemplar(nanoseconds, trace, span);
-            }
+            Some((trace, span)) => durations.record_duration_with_exemplar(took, trace, span),
             None => durations.record_duration(took),
         }
     }

@@ -3,6 +3,7 @@
 //! Call what the host wants called before a cut; lock the process's cutter; cut; read the registry's layout; take the totals;
 //! release the cutter; call the gauges' callbacks. The engine decides when, and publishes what comes of it.
 
+use super::paired;
 use super::time::{Clock, Moment};
 use crate::registry::layout::{Identity, Labels, Layout, NO_CELL, SeriesLayout, ValueSource};
 use crate::registry::outside::{Page, Place, Values, Versioned};
@@ -62,6 +63,7 @@ impl Generations {
         let newest = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
         let known = self.layout.as_ref().unwrap_or(&base.columns.layout);
         let since = since.unix.min(moment.unix);
+        self.registry.inner.find_first_durations(|slot| !cutter.all_extremes(slot).is_empty());
         let layout = Layout::of(&self.registry.inner, newest, &self.constant, known, since);
         let spare = spare.filter(|spare| spare.columns.layout.id == layout.id);
         let mut spare = spare.map_or_else(Columns::default, |spare| spare.columns);
@@ -147,11 +149,16 @@ impl Generations {
                             spare.next();
                             let Versioned { histogram, version } = &values.histograms[at];
                             let known = before.histogram(&family.definition, series);
-                            let same = known.counts.filter(|_| known.version == Some(*version));
+                            // The program's own series of this metric may have durations.
+                            let scaled = histogram.to_billionths(family.definition.unit);
+                            let histogram = scaled.map_or_else(|| histogram.clone(), Arc::new);
+                            let is_same = known.last.unit() == histogram.unit();
+                            let same =
+                                known.counts.filter(|_| is_same && known.version == Some(*version));
                             let counts = || histogram.cumulative(&family.bounds);
                             all.push(HistogramRow {
-                                histogram: histogram.clone(),
                                 cumulative: same.unwrap_or_else(counts),
+                                histogram,
                                 version: *version,
                                 extremes: Extremes::default(),
                                 exemplars: None,
@@ -160,6 +167,14 @@ impl Generations {
                             continue;
                         }
                     }
+                }
+                ValueSource::Pair(slot) => {
+                    let version = paired::version(cutter, *slot);
+                    let row = spare.next().filter(|same| same.version == version);
+                    let when = (cut.is_complete(), moment.unix);
+                    all.push(row.unwrap_or_else(|| paired::row(cutter, family, *slot, when)));
+                    gains.iter_mut().for_each(Gains::skip);
+                    continue;
                 }
                 ValueSource::Head(slot) => {
                     let (version, extremes) = (cutter.version(*slot), cutter.take_extremes(*slot));

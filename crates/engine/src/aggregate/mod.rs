@@ -5,6 +5,7 @@ pub(crate) mod engine;
 pub mod generation;
 pub(crate) mod handle;
 pub(crate) mod own;
+mod paired;
 #[doc(hidden)]
 pub mod pulse;
 mod steady;

@@ -3,6 +3,7 @@
 use super::family::Metric;
 use super::family::dynamic::Family;
 use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
+use super::handle::HandleSlot;
 use super::state_set::{StateSet, states};
 use crate::registry::HeldSlot;
 use crate::registry::layout::ValueSource;
@@ -157,8 +158,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// A name is invalid, the metric is registered with another definition, or there are too many series.
     pub fn counter(self) -> Result<Counter, Error> {
-        let definition = self.definition(Kind::Counter);
-        Ok(Counter::from_bound(self.registry.bind(&definition, &[self.labels])?))
+        self.single()
     }
 
     /// Registers an up-down counter.
@@ -166,8 +166,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// As [`MetricBuilder::counter`].
     pub fn up_down_counter(self) -> Result<UpDownCounter, Error> {
-        let definition = self.definition(Kind::UpDownCounter);
-        Ok(UpDownCounter::from_bound(self.registry.bind(&definition, &[self.labels])?))
+        self.single()
     }
 
     /// Registers a gauge.
@@ -175,8 +174,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// As [`MetricBuilder::counter`].
     pub fn gauge(self) -> Result<Gauge, Error> {
-        let definition = self.definition(Kind::Gauge);
-        Ok(Gauge::from_bound(self.registry.bind(&definition, &[self.labels])?))
+        self.single()
     }
 
     /// Registers a gauge that is read by calling `read` after each cut, on the thread that makes the snapshot.
@@ -221,9 +219,11 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// As [`MetricBuilder::counter`]; and its buckets must be finite and ascending.
     pub fn histogram(self) -> Result<Histogram, Error> {
-        let definition = self.definition(Kind::Histogram);
-        let bound = self.registry.bind(&definition, &[self.labels])?;
-        Ok(Histogram::from_bound(bound, definition.precision))
+        self.single()
+    }
+
+    fn single<M: Metric>(self) -> Result<M, Error> {
+        Ok(M::handle(HandleSlot::bound(self.bound(M::KIND)?.0)))
     }
 
     #[doc(hidden)]
@@ -238,8 +238,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// As [`MetricBuilder::counter`].
     pub fn enum_family<M: Metric, L: EnumLabels>(self) -> Result<EnumFamily<M, L>, Error> {
-        let (bound, precision) = self.combined(M::KIND, L::COUNT, L::pairs)?;
-        Ok(EnumFamily::from_bound(bound, precision))
+        Ok(EnumFamily::from_bound(self.combined(M::KIND, L::COUNT, L::pairs)?))
     }
 
     /// What all enum families have in common, compiled once.
@@ -248,11 +247,11 @@ impl MetricBuilder<'_> {
         kind: Kind,
         count: usize,
         pairs: fn(usize) -> Vec<(String, String)>,
-    ) -> Result<(HeldSlot, Precision), Error> {
+    ) -> Result<HeldSlot, Error> {
         let definition = self.definition(kind);
         let with_own = |index| [&self.labels[..], &pairs(index)].concat();
         let combinations: Vec<_> = (0..count).map(with_own).collect();
-        Ok((self.registry.bind(&definition, &combinations)?, definition.precision))
+        self.registry.bind(&definition, &combinations)
     }
 
     /// Registers a family with labels whose values are only known at run time.

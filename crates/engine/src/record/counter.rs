@@ -1,7 +1,7 @@
 //! `Counter`: a count that only rises.
 
 use super::handle::scalar_handle;
-use tachometer_kernel::shard::layout::{NO_SLOT, is_near};
+use tachometer_kernel::shard::layout::FAR;
 use tachometer_kernel::shard::local::{Record, fast, perform};
 use tachometer_kernel::shard::marks::add_own;
 use tachometer_kernel::shard::{DOMAIN, entry};
@@ -35,16 +35,17 @@ impl Counter {
     /// Adds `n`.
     #[inline(always)]
     pub fn add(&self, n: u64) {
-        match self.place.known() {
-            slot if is_near(slot) => add(slot, n),
-            NO_SLOT => self.add_unbound(n),
-            slot => add_marked(slot, n),
+        let route = self.place.route();
+        match route.slot_below(FAR) {
+            Some(slot) => add(slot, n),
+            None if route.is_ready() => add_marked(route.slot(), n),
+            None => self.add_unresolved(n),
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn add_unbound(&self, n: u64) {
+    fn add_unresolved(&self, n: u64) {
         self.as_ref().add(n);
     }
 }

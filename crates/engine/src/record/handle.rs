@@ -1,152 +1,127 @@
 //! What all handles share: a slot that is known, or will be on first use.
 
-use crate::registry::{Definition, HeldSlot, Kind, Life, Registry};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicUsize};
-use tachometer_kernel::shard::layout::{NO_SLOT, Shape, is_near, nowhere, scalar};
-use tachometer_kernel::sync::Ordering;
+use super::ignored::{IgnoredSetters, Setter};
+use crate::registry::{Definition, HeldSlot, Kind, Precision, Registry};
+use tachometer_kernel::shard::binding::{Binding, Route};
+use tachometer_kernel::shard::layout::{FAR, nowhere, scalar};
 use tachometer_kernel::sync::held::Busy;
 
+/// The labels of each series that a handle registers.
+pub(crate) type Combinations = Vec<Vec<(String, String)>>;
+
 /// The slot of a handle, and what keeps it.
+///
+/// A bound route never changes. It comes from the registry, together with the shape of its slot, so nothing that is set on the handle
+/// can affect where or how it records.
 #[derive(Debug)]
 pub struct HandleSlot {
-    /// Offset in bank 0; [`NO_SLOT`] while a `static` handle is unbound.
-    slot: AtomicUsize,
+    binding: Binding,
     /// Keeps the slot; `None` in a `static`, whose slot the global registry keeps for ever.
-    bound: Option<HeldSlot>,
+    held: Option<HeldSlot>,
+    ignored: IgnoredSetters,
 }
 
 impl HandleSlot {
+    const fn new(route: Route, held: Option<HeldSlot>) -> Self {
+        HandleSlot { binding: Binding::new(route), held, ignored: IgnoredSetters::NONE }
+    }
+
     pub(crate) const fn unbound() -> Self {
-        HandleSlot { slot: AtomicUsize::new(NO_SLOT), bound: None }
+        Self::new(Route::UNBOUND, None)
     }
 
-    pub(crate) fn bound(bound: HeldSlot) -> Self {
-        HandleSlot { slot: AtomicUsize::new(bound.slot), bound: Some(bound) }
+    pub(crate) fn bound(held: HeldSlot) -> Self {
+        Self::new(held.route(), Some(held))
     }
 
-    /// The slot if it is known, else [`NO_SLOT`].
+    /// The slot of a handle whose records are not kept.
+    pub(crate) fn discarding(kind: Kind) -> Self {
+        Self::new(discard_route(kind), None)
+    }
+
+    /// The current route, which may be unbound or diverted.
     #[inline(always)]
-    pub(crate) fn known(&self) -> usize {
-        // Relaxed: the slot is an index. What stands there is published by the epoch, not by this word: a fresh slot is
-        // zero in every shard, and a recycled one was zeroed by the cutter before a registration could see it.
-        self.slot.load(Ordering::Relaxed)
+    pub(crate) fn route(&self) -> Route {
+        self.binding.load()
     }
 
-    /// As [`HandleSlot::known`], for a handle whose shape was set as the slot was: whoever sees the slot sees the shape.
+    /// The slot of a scalar, registered now if need be.
     #[inline(always)]
-    pub(crate) fn known_with_shape(&self) -> usize {
-        // Acquire: pairs with the store in `HandleSlot::bind`, which comes after `SharedShape::set`. A plain load on x86-64.
-        self.slot.load(Ordering::Acquire)
-    }
-
-    /// That of a scalar, bound now if need be.
-    #[inline(always)]
-    pub(crate) fn slot(
+    pub(crate) fn scalar(
         &self,
-        definition: impl FnOnce() -> (Definition, Vec<Vec<(String, String)>>),
+        text: &Text,
+        describe: impl FnOnce() -> (Definition, Combinations),
     ) -> usize {
-        match self.known() {
-            // What a record asks next: so it is asked once.
-            slot if is_near(slot) => slot,
-            _ => self.elsewhere(definition),
+        // A record compares with the same limit next, so the compiler drops one of the comparisons.
+        match self.route().slot_below(FAR) {
+            Some(slot) => slot,
+            None => self.resolve(Kind::Counter, text, describe).slot(),
         }
     }
 
-    #[cold]
-    #[inline(never)]
-    fn elsewhere(
-        &self,
-        definition: impl FnOnce() -> (Definition, Vec<Vec<(String, String)>>),
-    ) -> usize {
-        match self.known() {
-            NO_SLOT => self.bind(|| scalar(0), definition),
-            slot => slot,
-        }
-    }
-
-    /// As [`HandleSlot::slot`], for a handle with a [`SharedShape`].
-    #[inline(always)]
-    pub(crate) fn slot_with_shape(
-        &self,
-        definition: impl FnOnce() -> (Definition, Vec<Vec<(String, String)>>),
-    ) -> usize {
-        match self.known_with_shape() {
-            NO_SLOT => self.bind(nowhere, definition),
-            slot => slot,
-        }
-    }
-
-    /// Registers. Within the engine's own work (the host's allocator records, and is called by a registration) it gets the slot
-    /// `or_else`, where nothing is kept.
+    /// A route to record by. Registers an unbound handle, and logs the ignored setters of a diverted one.
+    ///
+    /// Both allocate, so neither is done while the thread is already inside the engine, as it is when a global allocator records.
+    /// An unbound handle then discards the record.
     ///
     /// `extern "C"`: does not unwind, see `shard::local`. Nothing in a registration panics.
     #[cold]
     #[inline(never)]
     #[allow(improper_ctypes_definitions)]
-    extern "C" fn bind(
+    pub(crate) extern "C" fn resolve(
         &self,
-        or_else: impl FnOnce() -> usize,
-        definition: impl FnOnce() -> (Definition, Vec<Vec<(String, String)>>),
-    ) -> usize {
-        let Some(_busy) = Busy::begin() else { return or_else() };
-        let (definition, combinations) = definition();
-        let slot = register(&definition, &combinations);
-        self.set(slot);
-        slot
+        kind: Kind,
+        text: &Text,
+        describe: impl FnOnce() -> (Definition, Combinations),
+    ) -> Route {
+        let route = self.route();
+        if route.is_bound() {
+            if route.is_diverted() {
+                self.warn_of_setters(text);
+            }
+            return route.resumed();
+        }
+        let Some(_busy) = Busy::begin() else { return discard_route(kind) };
+        let (definition, combinations) = describe();
+        let route = Registry::global().bind_static(&definition, &combinations);
+        self.binding.publish(route);
+        route
     }
 
-    /// Two threads that bind at once find the same slot.
-    pub(crate) fn set(&self, slot: usize) {
-        // Release: for the shape alone, which the handle's definition has set; see `known_with_shape`.
-        self.slot.store(slot, Ordering::Release);
+    fn warn_of_setters(&self, text: &Text) {
+        if let Some(_busy) = Busy::begin()
+            && self.binding.resume()
+        {
+            self.ignored.warn(self.held.as_ref().map_or(text.name, |held| &held.definition.name));
+        }
     }
 
-    /// What keeps this place, for a handle that shares it.
-    pub(crate) fn keep(&self, slot: usize) -> HeldSlot {
-        self.bound.clone().unwrap_or_else(|| HeldSlot::new(slot, Arc::new(Life(None))))
+    /// Whether `setter` can still take effect. If not, the handle's next use logs a warning.
+    #[track_caller]
+    pub(crate) const fn accepts(&mut self, setter: Setter) -> bool {
+        let is_bound = self.binding.divert();
+        if is_bound {
+            self.ignored.add(setter);
+        }
+        !is_bound
     }
 
-    /// A place for a clone of the handle: the same slot, kept as long.
-    pub(crate) fn clone_at(&self, slot: usize) -> HandleSlot {
-        // Relaxed: see `slot`.
-        HandleSlot { slot: AtomicUsize::new(slot), bound: self.bound.clone() }
+    /// The slot for another handle that records by `route`, which leads to one of the slots that this one keeps.
+    pub(crate) fn share(&self, route: Route) -> HandleSlot {
+        Self::new(route, self.held.clone())
+    }
+
+    /// The slot for a clone of the handle, which the caller has resolved.
+    pub(crate) fn duplicate(&self) -> HandleSlot {
+        HandleSlot { ignored: self.ignored, ..self.share(self.route()) }
     }
 }
 
-/// Registers a `static` handle; its (first) slot. A refused one's slots are kept by the registry's list of rejects, all others
-/// by their family.
-pub(crate) fn register(definition: &Definition, combinations: &[Vec<(String, String)>]) -> usize {
-    Registry::global().bind_static(definition, combinations).slot
-}
-
-/// The shape of a histogram: what its `static` says, or, once that is registered, what its registry does. It changes only
-/// before the slot is known, and always to the same: a registry's word on a name is final.
-#[derive(Debug)]
-pub(crate) struct SharedShape {
-    half_bits: AtomicU32,
-    linear_max: AtomicU32,
-}
-
-impl SharedShape {
-    pub(crate) const fn new(shape: Shape) -> Self {
-        let (half_bits, linear_max) = shape.parts();
-        SharedShape { half_bits: AtomicU32::new(half_bits), linear_max: AtomicU32::new(linear_max) }
-    }
-
-    #[inline(always)]
-    pub(crate) fn get(&self) -> Shape {
-        // Relaxed: ordered by the slot, see `HandleSlot::known_with_shape`.
-        let load = |part: &AtomicU32| part.load(Ordering::Relaxed);
-        // SAFETY: only `new` and `set` write them, and `set` before the slot is known.
-        unsafe { Shape::from_parts(load(&self.half_bits), load(&self.linear_max)) }
-    }
-
-    pub(crate) fn set(&self, shape: Shape) {
-        let (half_bits, linear_max) = shape.parts();
-        // Relaxed: published by the slot, see `HandleSlot::bind`.
-        self.half_bits.store(half_bits, Ordering::Relaxed);
-        self.linear_max.store(linear_max, Ordering::Relaxed);
+/// The route to a slot whose records no series shows.
+pub(crate) fn discard_route(kind: Kind) -> Route {
+    match kind {
+        Kind::Histogram => Route::histogram(nowhere(), Precision::Two.figures(), 0).into_sink(),
+        _ => Route::scalar(scalar(0)).into_sink(),
     }
 }
 
@@ -197,8 +172,13 @@ macro_rules! scalar_handle {
             }
 
             /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
+            ///
+            /// Has no effect on a registered handle, whose next use then logs a warning.
+            #[track_caller]
             pub const fn unit(mut self, unit: $crate::Unit) -> Self {
-                self.text.unit = unit;
+                if self.place.accepts($crate::record::ignored::Setter::Unit) {
+                    self.text.unit = unit;
+                }
                 self
             }
 
@@ -214,11 +194,8 @@ macro_rules! scalar_handle {
                 Ok(())
             }
 
-            pub(crate) fn from_bound(bound: $crate::registry::HeldSlot) -> Self {
-                Self {
-                    place: $crate::record::handle::HandleSlot::bound(bound),
-                    text: $crate::record::handle::Text::new("", ""),
-                }
+            pub(crate) fn from_slot(place: $crate::record::handle::HandleSlot) -> Self {
+                Self { place, text: $crate::record::handle::Text::new("", "") }
             }
 
             fn definition(&self) -> $crate::registry::Definition {
@@ -228,7 +205,7 @@ macro_rules! scalar_handle {
             /// The handle's place, for a [`Group`](crate::Group) or to record several times.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
-                let slot = self.place.slot(|| (self.definition(), vec![vec![]]));
+                let slot = self.place.scalar(&self.text, || (self.definition(), vec![vec![]]));
                 $reference { slot, handle: std::marker::PhantomData }
             }
         }
@@ -236,7 +213,8 @@ macro_rules! scalar_handle {
         impl Clone for $name {
             /// The same series; a `static` is registered if it was not.
             fn clone(&self) -> Self {
-                Self { place: self.place.clone_at(self.as_ref().slot), text: self.text }
+                self.as_ref();
+                Self { place: self.place.duplicate(), text: self.text }
             }
         }
 

@@ -1,19 +1,20 @@
 //! `Histogram`: a distribution, in HDR buckets.
 
-use super::handle::{HandleSlot, SharedShape, Text};
+use super::handle::{HandleSlot, Text};
+use super::ignored::Setter;
 use super::timer::{SampledTimer, Timer};
-use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry};
+use crate::registry::durations::DurationScale;
+use crate::registry::{Buckets, Definition, Kind, Precision, Registry};
 use crate::{Error, Unit};
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
-use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
+use tachometer_kernel::shard::binding::Route;
 use tachometer_kernel::shard::exemplar::Traced;
 use tachometer_kernel::shard::find::{Common, Counting, Find};
-use tachometer_kernel::shard::layout::{NO_SLOT, Shape};
+use tachometer_kernel::shard::layout::Shape;
 use tachometer_kernel::shard::local::{Record, fast, perform, perform_all, perform_traced};
 use tachometer_kernel::shard::{DOMAIN, entry, octave};
-use tachometer_kernel::sync::Ordering;
 
 /// A distribution of values: latencies, sizes, counts.
 ///
@@ -32,23 +33,15 @@ use tachometer_kernel::sync::Ordering;
 /// let sum: u64 = LATENCY.time(|| (0..100).sum());
 /// # assert_eq!(sum, 4950);
 /// ```
-// The slot and the shape, which every record loads, stand side by side in one cache line.
+// Aligned, so that the route, which every record loads, shares no cache line with the application's data.
 #[repr(C, align(64))]
 pub struct Histogram {
-    /// Which way records go: the slot, where they go by [`Common`]; else [`COUNTING`] or [`PORTABLE`]; [`NO_SLOT`] before the first.
-    way: AtomicUsize,
     place: HandleSlot,
-    shape: SharedShape,
     text: Text,
     /// What the program says; the registry has the last word.
     precision: Option<Precision>,
     buckets: Buckets,
 }
-
-/// Records go by [`Counting`], as the shape is not the common one.
-const COUNTING: usize = NO_SLOT - 1;
-/// Records go by what every processor has.
-const PORTABLE: usize = NO_SLOT - 2;
 
 /// A histogram's place: what a family's look-up gives, and what a [`Group`](crate::Group) takes.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +50,7 @@ pub struct HistogramRef<'a> {
     pub(crate) shape: Shape,
     /// If the shape is that, and it is known.
     pub(crate) common: Option<Common>,
+    pub(crate) scale: DurationScale,
     pub(crate) handle: PhantomData<&'a ()>,
 }
 
@@ -66,28 +60,40 @@ impl Histogram {
     /// A name or definition that the registry refuses is reported by [`Registry::rejected`]; call
     /// [`Histogram::register`] early to get the error itself.
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        let shape = SharedShape::new(Precision::Two.shape());
         let (text, buckets) = (Text::new(name, help), Buckets::Auto);
-        let way = AtomicUsize::new(NO_SLOT);
-        Histogram { way, place: HandleSlot::unbound(), shape, text, precision: None, buckets }
+        Histogram { place: HandleSlot::unbound(), text, precision: None, buckets }
     }
 
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
+    ///
+    /// Has no effect on a registered handle, whose next use then logs a warning.
+    #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
-        self.text.unit = unit;
+        if self.place.accepts(Setter::Unit) {
+            self.text.unit = unit;
+        }
         self
     }
 
     /// Sets how finely values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+    ///
+    /// Has no effect on a registered handle, whose next use then logs a warning.
+    #[track_caller]
     pub const fn precision(mut self, precision: Precision) -> Self {
-        self.precision = Some(precision);
-        self.shape = SharedShape::new(precision.shape());
+        if self.place.accepts(Setter::Precision) {
+            self.precision = Some(precision);
+        }
         self
     }
 
     /// Sets the bounds that a page shows.
+    ///
+    /// Has no effect on a registered handle, whose next use then logs a warning.
+    #[track_caller]
     pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        self.buckets = buckets;
+        if self.place.accepts(Setter::Buckets) {
+            self.buckets = buckets;
+        }
         self
     }
 
@@ -103,65 +109,40 @@ impl Histogram {
         Ok(())
     }
 
-    pub(crate) fn from_bound(bound: HeldSlot, precision: Precision) -> Self {
-        Histogram {
-            way: AtomicUsize::new(NO_SLOT),
-            place: HandleSlot::bound(bound),
-            shape: SharedShape::new(precision.shape()),
-            text: Text::new("", ""),
-            precision: Some(precision),
-            buckets: Buckets::Auto,
-        }
+    pub(crate) fn from_slot(place: HandleSlot) -> Self {
+        Histogram { place, text: Text::new("", ""), precision: None, buckets: Buckets::Auto }
     }
 
-    /// The definition of a `static`, whose shape is set to what the registry says.
+    /// The definition of a `static`.
     fn definition(&self) -> Definition {
         let (kind, name) = (Kind::Histogram, self.text.name);
         let precision = Registry::global().precision_of(kind, name, self.precision);
-        self.shape.set(precision.shape());
         Definition { precision, buckets: self.buckets, ..self.text.definition(kind) }
     }
 
     #[inline(always)]
     pub(crate) fn as_ref(&self) -> HistogramRef<'_> {
-        let at = |slot, shape, common| HistogramRef { slot, shape, common, handle: PhantomData };
-        // Relaxed: as in `HandleSlot::known`.
-        match self.way.load(Ordering::Relaxed) {
-            // SAFETY: `learn` has asked.
-            slot if slot < PORTABLE => at(slot, Shape::COMMON, Some(unsafe { Common::known() })),
-            NO_SLOT => self.learn(),
-            _ => at(self.place.known_with_shape(), self.shape.get(), None),
+        match self.place.route() {
+            route if route.common_slot().is_some() => HistogramRef::new(route, 0),
+            route if route.is_ready() => HistogramRef::new(route, 0),
+            _ => HistogramRef::new(self.resolve(), 0),
         }
     }
 
-    /// At the first record: registers, and finds out which way records go from now on.
     #[cold]
     #[inline(never)]
-    fn learn(&self) -> HistogramRef<'_> {
-        let slot = self.place.slot_with_shape(|| (self.definition(), vec![vec![]]));
-        let shape = self.shape.get();
-        let way = match self.place.known() {
-            // Within the engine's own work, where `slot` leads nowhere.
-            NO_SLOT => NO_SLOT,
-            _ if Common::of(shape).is_some() => slot,
-            _ if Counting::of(shape).is_some() => COUNTING,
-            _ => PORTABLE,
-        };
-        // Relaxed: as in `as_ref`.
-        self.way.store(way, Ordering::Relaxed);
-        HistogramRef { slot, shape, common: None, handle: PhantomData }
+    extern "C" fn resolve(&self) -> Route {
+        self.place.resolve(Kind::Histogram, &self.text, || (self.definition(), vec![vec![]]))
     }
 
     /// Records `value`, in the histogram's recorded unit.
     #[inline(always)]
     pub fn record(&self, value: u64) {
-        // Relaxed: as in `as_ref`.
-        match self.way.load(Ordering::Relaxed) {
-            slot if slot < PORTABLE => {
-                // SAFETY: `learn` has asked.
-                record(slot, unsafe { Common::known() }, Shape::COMMON, value, 1)
-            }
-            way => self.record_uncommon::<1>(way, value),
+        let route = self.place.route();
+        match route.common_slot() {
+            // SAFETY: `Route::histogram` makes a route with a common slot only if `Common::of` succeeds.
+            Some(slot) => record(slot, unsafe { Common::known() }, Shape::COMMON, value, 1),
+            None => self.record_uncommon::<1>(route, value),
         }
     }
 
@@ -175,13 +156,15 @@ impl Histogram {
     ///
     /// Generic, so that it is compiled with the program: in a library, the thread's cells are found by a call.
     #[inline(never)]
-    fn record_uncommon<const N: u64>(&self, way: usize, value: u64) {
-        let (slot, shape) = (self.place.known_with_shape(), self.shape.get());
-        match way {
-            // SAFETY: `learn` has asked.
-            COUNTING => record(slot, unsafe { Counting::known(shape) }, shape, value, N),
-            PORTABLE => record(slot, shape, shape, value, N),
-            _ => self.learn().record_n(value, N),
+    fn record_uncommon<const N: u64>(&self, route: Route, value: u64) {
+        if !route.is_ready() {
+            return HistogramRef::new(self.resolve(), 0).record_n(value, N);
+        }
+        let (slot, shape) = (route.slot(), route.shape());
+        match route.is_portable() {
+            true => record(slot, shape, shape, value, N),
+            // SAFETY: `Route::histogram` makes a route that is not portable only if `Counting::of` succeeds.
+            false => record(slot, unsafe { Counting::known(shape) }, shape, value, N),
         }
     }
 
@@ -218,19 +201,41 @@ impl Histogram {
         self.as_ref().record_with_exemplar(value, trace_id, span_id);
     }
 
-    /// Records a duration in nanoseconds.
+    /// Records a duration, converted to the histogram's unit. Timers record in the same way.
+    ///
+    /// | Histogram | 250 ms is exported as | Snapshots are in |
+    /// |---|---|---|
+    /// | [`Unit::Nanoseconds`] | 0.25 | nanoseconds |
+    /// | [`Unit::Seconds`], or no unit and a name that ends in `_seconds` | 0.25 | nanoseconds, from the first duration on |
+    /// | no unit and a name that ends in `_milliseconds`, `_microseconds`, `_minutes`, `_hours`, `_days`, `_secs`, `_millis`, `_ms`, `_micros` or `_us` | that unit: 250 for milliseconds | [billionths](Unit::Billionths) of that unit, from the first duration on |
+    /// | no unit and any other name | 250000000 | nanoseconds, without a unit |
+    /// | [`Unit::Bytes`], [`Unit::Ratio`] | 250000000, and a warning is logged | the declared unit |
+    ///
+    /// In the second and third case [`Histogram::record`] still takes whole units, and snapshots are in whole units as long as the
+    /// metric has no duration. With its first duration, their [unit](crate::HistogramSnapshot::unit) and the
+    /// [default buckets](Buckets::Auto) change, once. Prefer `Unit::Nanoseconds`, where they never change.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # let registry = tachometer::Registry::new();
+    /// # let engine = tachometer::Engine::builder().registry(&registry).start()?;
+    /// let wait = registry.histogram("wait_seconds", "Time in the queue.")?;
+    /// wait.record_duration(Duration::from_millis(250));
+    /// assert_eq!(engine.refresh().histogram("wait_seconds")?.sum_exported(), 0.25);
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
     #[inline(always)]
     pub fn record_duration(&self, duration: Duration) {
         self.as_ref().record_duration(duration);
     }
 
-    /// Starts a timer that records nanoseconds when it is stopped or dropped.
+    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or dropped.
     #[inline(always)]
     pub fn start(&self) -> Timer<'_> {
         self.as_ref().start()
     }
 
-    /// Runs `f` and records how many nanoseconds it took.
+    /// Runs `f` and records its [duration](Histogram::record_duration).
     #[inline(always)]
     pub fn time<T>(&self, f: impl FnOnce() -> T) -> T {
         self.as_ref().time(f)
@@ -244,6 +249,40 @@ impl Histogram {
 }
 
 impl<'a> HistogramRef<'a> {
+    /// The series that is `offset` bytes after the slot of `route`, which must be a histogram's bound route.
+    #[inline(always)]
+    pub(crate) fn new(route: Route, offset: usize) -> Self {
+        let (slot, shape, common) = match route.common_slot() {
+            // SAFETY: `Route::histogram` makes a route with a common slot only if `Common::of` succeeds.
+            Some(slot) => (slot, Shape::COMMON, Some(unsafe { Common::known() })),
+            None => (route.slot(), route.shape(), None),
+        };
+        let scale = DurationScale(route.tag());
+        HistogramRef { slot: slot + offset, shape, common, scale, handle: PhantomData }
+    }
+
+    /// The slot that holds the series' durations, and the value to record there for `duration`.
+    #[inline(always)]
+    pub(crate) fn convert(self, duration: Duration) -> (Self, u64) {
+        (HistogramRef { slot: self.scale.slot(self.slot), ..self }, self.scale.value(duration))
+    }
+
+    /// Records a duration of `nanos` nanoseconds `n` times.
+    #[inline(always)]
+    pub(crate) fn record_nanos(self, nanos: u64, n: u64) {
+        match self.scale {
+            DurationScale::NANOSECONDS => self.record_n(nanos, n),
+            _ => self.record_converted(Duration::from_nanos(nanos), n),
+        }
+    }
+
+    #[cold]
+    #[inline]
+    fn record_converted(self, duration: Duration, n: u64) {
+        let (target, value) = self.convert(duration);
+        target.record_n(value, n);
+    }
+
     /// Records `value`, in the histogram's recorded unit.
     #[inline(always)]
     pub fn record(self, value: u64) {
@@ -269,19 +308,22 @@ impl<'a> HistogramRef<'a> {
         perform_traced(self.slot, self.shape, Traced::new(value, trace_id, span_id));
     }
 
-    /// Records a duration in nanoseconds.
+    /// Records a duration; see [`Histogram::record_duration`].
     #[inline(always)]
     pub fn record_duration(self, duration: Duration) {
-        self.record(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX));
+        match self.scale {
+            DurationScale::NANOSECONDS => self.record(self.scale.value(duration)),
+            _ => self.record_converted(duration, 1),
+        }
     }
 
-    /// Starts a timer that records nanoseconds when it is stopped or dropped.
+    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or dropped.
     #[inline(always)]
     pub fn start(self) -> Timer<'a> {
         Timer::start(self)
     }
 
-    /// Runs `f` and records how many nanoseconds it took.
+    /// Runs `f` and records its [duration](Histogram::record_duration).
     #[inline(always)]
     pub fn time<T>(self, f: impl FnOnce() -> T) -> T {
         let timer = self.start();
@@ -321,19 +363,12 @@ fn record_slow(slot: usize, shape: Shape, value: u64, n: u64) {
 impl Clone for Histogram {
     /// The same series; a `static` is registered if it was not.
     fn clone(&self) -> Self {
-        let HistogramRef { slot, shape, .. } = self.as_ref();
-        Histogram {
-            way: AtomicUsize::new(NO_SLOT),
-            place: self.place.clone_at(slot),
-            shape: SharedShape::new(shape),
-            text: self.text,
-            precision: self.precision,
-            buckets: self.buckets,
-        }
+        self.as_ref();
+        Histogram { place: self.place.duplicate(), ..*self }
     }
 }
 
-crate::debug! { Histogram { place, shape } }
+crate::debug! { Histogram { place } }
 
 impl<'a> From<&'a Histogram> for HistogramRef<'a> {
     #[inline(always)]

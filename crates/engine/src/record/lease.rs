@@ -15,7 +15,11 @@ pub struct Lease(tenancy::Lease);
 
 impl Lease {
     /// A lease of `slot`.
-    pub fn new(slot: usize) -> Lease {
+    ///
+    /// # Safety
+    /// `slot` is that of a [`HeldSlot`](crate::inside::HeldSlot), which the caller keeps until the lease is dropped, or until it is
+    /// revoked and a cut that began after that is complete. Only the methods for the slot's kind are called, with its shape.
+    pub unsafe fn new(slot: usize) -> Lease {
         Lease(tenancy::Lease::new(slot))
     }
 
@@ -25,7 +29,10 @@ impl Lease {
     }
 
     /// Gives a slot: the one that was taken back, or a fresh one.
-    pub fn renew(&self, slot: usize) {
+    ///
+    /// # Safety
+    /// As for [`Lease::new`], with the same kind and shape.
+    pub unsafe fn renew(&self, slot: usize) {
         self.0.renew(slot);
     }
 

@@ -14,6 +14,7 @@ pub(crate) mod gauge;
 pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod histogram;
+pub(crate) mod ignored;
 #[doc(hidden)]
 pub mod lease;
 pub(crate) mod sampler;

@@ -65,7 +65,7 @@ impl<S: LabelEnum> StateSet<S> {
 
     #[inline(always)]
     fn slot(&self) -> usize {
-        self.place.slot(|| (self.definition(), states::<S>(self.text.name)))
+        self.place.scalar(&self.text, || (self.definition(), states::<S>(self.text.name)))
     }
 
     /// The index of the state.
@@ -78,9 +78,11 @@ impl<S: LabelEnum> StateSet<S> {
     /// Sets the state.
     #[inline]
     pub fn set(&self, state: S) {
-        if let Some(cell) = self.cell() {
+        let index = state.index();
+        // A hand-written `LabelEnum` can return an index that is not a state.
+        if let Some(cell) = self.cell().filter(|_| index < S::VALUES.len()) {
             // Relaxed: a state publishes nothing but itself.
-            cell.store(state.index() as u64, Ordering::Relaxed);
+            cell.store(index as u64, Ordering::Relaxed);
         }
     }
 
@@ -100,7 +102,8 @@ pub(crate) fn states<S: LabelEnum>(name: &str) -> Vec<Vec<(String, String)>> {
 impl<S: LabelEnum> Clone for StateSet<S> {
     /// The same state set; a `static` is registered if it was not.
     fn clone(&self) -> Self {
-        StateSet { place: self.place.clone_at(self.slot()), ..*self }
+        self.slot();
+        StateSet { place: self.place.duplicate(), ..*self }
     }
 }
 

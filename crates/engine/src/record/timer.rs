@@ -1,4 +1,4 @@
-//! Timers: a span of time into a histogram of nanoseconds, each one or one in N.
+//! Timers: a span of time into a histogram, each one or one in N.
 
 use super::clock;
 use super::histogram::HistogramRef;
@@ -11,7 +11,7 @@ use tachometer_kernel::shard::layout::{RANDOM, SKIP};
 use tachometer_kernel::shard::local::fast;
 use tachometer_kernel::sync::Ordering;
 
-/// A running timer. Records nanoseconds when it is stopped or dropped.
+/// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or dropped.
 ///
 /// Cost: two reads of the time-stamp counter and a record, about 20 ns.
 ///
@@ -46,7 +46,7 @@ impl<'a> Timer<'a> {
     #[inline(always)]
     pub fn stop(self) -> Duration {
         let ns = clock::elapsed_ns(self.start);
-        self.histogram.record(ns);
+        self.histogram.record_nanos(ns, 1);
         mem::forget(self);
         Duration::from_nanos(ns)
     }
@@ -70,7 +70,7 @@ impl<'a> Timer<'a> {
     #[inline(always)]
     pub fn lap<'b>(self, next: impl Into<HistogramRef<'b>>) -> Timer<'b> {
         let (histogram, now) = (next.into(), clock::ticks());
-        self.histogram.record(clock::ns_between(self.start, now));
+        self.histogram.record_nanos(clock::ns_between(self.start, now), 1);
         mem::forget(self);
         Timer { histogram, start: now }
     }
@@ -88,10 +88,11 @@ impl<'a> Timer<'a> {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn stop_with_exemplar(self, trace_id: [u8; 16], span_id: [u8; 8]) -> Duration {
-        let ns = clock::elapsed_ns(self.start);
-        self.histogram.record_with_exemplar(ns, trace_id, span_id);
+        let elapsed = self.elapsed();
+        let (target, value) = self.histogram.convert(elapsed);
+        target.record_with_exemplar(value, trace_id, span_id);
         mem::forget(self);
-        Duration::from_nanos(ns)
+        elapsed
     }
 
     /// Ends the timer without recording: the operation failed, or is not to be counted.
@@ -102,7 +103,7 @@ impl<'a> Timer<'a> {
 
 impl Drop for Timer<'_> {
     fn drop(&mut self) {
-        self.histogram.record(clock::elapsed_ns(self.start));
+        self.histogram.record_nanos(clock::elapsed_ns(self.start), 1);
     }
 }
 
@@ -145,7 +146,7 @@ impl<'a> SampledTimer<'a> {
     #[inline(always)]
     fn finish(&self) {
         if self.weight != 0 {
-            self.histogram.record_n(clock::elapsed_ns(self.start), self.weight.into());
+            self.histogram.record_nanos(clock::elapsed_ns(self.start), self.weight.into());
         }
     }
 }

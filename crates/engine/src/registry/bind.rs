@@ -1,9 +1,10 @@
 //! How a metric gets its series and their slots: found, made, or refused.
 
 use super::definition::{check_label_name, check_label_value};
+use super::durations::DurationScale;
 use super::layout::{Labels, ValueSource};
 use super::state::{HeldSlot, Life, Series};
-use super::{Definition, Kind, Registry, Rejected};
+use super::{Definition, Kind, Registry, Rejected, Unit};
 use crate::error::Error;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
 use crate::snapshot::REJECTED_RECORDS;
@@ -11,6 +12,7 @@ use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::cut::reclaim;
 use tachometer_kernel::shard::DOMAIN;
+use tachometer_kernel::shard::binding::Route;
 use tachometer_kernel::shard::layout::Class;
 use tachometer_kernel::{locks, slots};
 
@@ -54,16 +56,17 @@ impl Registry {
         }
         let shared = DOMAIN.open_shared().ok_or(Error::OutOfAddressSpace)?;
         let class = class_of(definition);
-        let width = if definition.kind == Kind::StateSet { 1 } else { labels.len() };
-        let range = slots.allot(class, width, shared.bytes)?;
+        let width = DurationScale::of(definition).width();
+        let len = if definition.kind == Kind::StateSet { 1 } else { labels.len() * width };
+        let range = slots.allot(class, len, shared.bytes)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
-        state.family(definition)?;
+        let registered = state.family(definition)?.definition.clone();
         let life = Arc::new(Life(Some(range)));
         for (index, labels) in labels.into_iter().enumerate() {
-            let source = ValueSource::nth(definition.kind, class, range.slot, index);
+            let source = ValueSource::nth(definition.kind, class, range.slot, index * width);
             state.insert(definition, labels, Series { source, life: life.clone() });
         }
-        Ok(HeldSlot::new(range.slot, life))
+        Ok(HeldSlot::new(range.slot, registered, life))
     }
 
     /// Registers a gauge that is read by calling `read` after each cut.
@@ -124,15 +127,14 @@ impl Registry {
         &self,
         definition: &Definition,
         combinations: &[Vec<(String, String)>],
-    ) -> HeldSlot {
+    ) -> Route {
         match self.bind(definition, combinations) {
             Ok(bound) => {
                 // A `static` has no place for what keeps its slots: one hold more than anybody can give back, or a family
                 // or facade that shares the series would find it idle one day, and let it go.
-                std::mem::forget(bound.life.clone());
-                bound
+                std::mem::ManuallyDrop::new(bound).route()
             }
-            Err(error) => self.reject(definition, combinations.len().max(1), error),
+            Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
         }
     }
 
@@ -153,7 +155,7 @@ impl Registry {
         let mut state = self.inner.lock();
         let class = class_of(definition);
         let known = |r: &&Rejected| {
-            r.name == definition.name
+            (&r.name, r.kind) == (&definition.name, definition.kind)
                 && r.bound.life.0.is_some_and(|l| l.class == class && l.len == len)
         };
         if let Some(known) = state.rejected.iter().find(known) {
@@ -165,7 +167,9 @@ impl Registry {
             .filter(|_| room)
             .and_then(|shared| table.allot(class, len, shared.bytes).ok());
         let slot = range.map_or_else(|| slots::sink(class), |range| range.slot);
-        let bound = HeldSlot::new(slot, Arc::new(Life(range)));
+        // Only the number of records is shown, so durations need no slots of their own.
+        let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
+        let bound = HeldSlot::new(slot, counted, Arc::new(Life(range)));
         // All that share a sink are shown together, under the name of the first.
         let is_new = range.is_some() || state.rejected.iter().all(|r| r.bound.slot != slot);
         if is_new {

@@ -50,11 +50,13 @@ impl Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Unit {
-    /// No unit, or one that the name tells; exported as recorded.
+    /// No unit, or one that the name tells; exported as recorded. [Durations](crate::Histogram::record_duration) are converted to
+    /// the unit of time that the name ends in.
     None,
     /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`.
     Nanoseconds,
-    /// Recorded and exported in seconds; the name ends in `_seconds`.
+    /// Recorded and exported in seconds; the name ends in `_seconds`. [Durations](crate::Histogram::record_duration) keep their
+    /// fractions.
     Seconds,
     /// Recorded and exported in bytes; the name ends in `_bytes`.
     Bytes,

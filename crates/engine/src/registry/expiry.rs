@@ -161,6 +161,7 @@ impl Tables {
         if !is_empty || self.dynamic.iter().any(|members| members.name() == name) {
             return;
         }
+        self.paired.remove(name);
         if let Some(family) = self.families.remove(name) {
             family.definition.claims().for_each(|claim| drop(self.claims.remove(&claim)));
         }

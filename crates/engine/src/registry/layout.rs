@@ -25,6 +25,8 @@ pub(crate) enum ValueSource {
     Process(usize),
     /// A histogram's head.
     Head(usize),
+    /// In a layout only: the first of a histogram's [pair of slots](super::durations), both of which are shown.
+    Pair(usize),
     /// One state of a set: 1 if the shared cell, read after the cut, has its index.
     State(usize, usize),
     /// Always 1.
@@ -41,6 +43,7 @@ impl fmt::Debug for ValueSource {
             ValueSource::Cells(slot) => write!(f, "Cells({slot})"),
             ValueSource::Shared(slot) => write!(f, "Shared({slot})"),
             ValueSource::Head(slot) => write!(f, "Head({slot})"),
+            ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
             ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
             ValueSource::One => write!(f, "One"),
             ValueSource::Process(word) => write!(f, "Process({word})"),
@@ -86,6 +89,7 @@ impl ValueSource {
             ValueSource::Cells(slot)
             | ValueSource::Shared(slot)
             | ValueSource::Head(slot)
+            | ValueSource::Pair(slot)
             | ValueSource::State(slot, _) => Some(*slot),
             ValueSource::Process(_)
             | ValueSource::One
@@ -221,12 +225,17 @@ impl Layout {
                 Kind::Histogram => &mut histograms,
                 _ => &mut scalars,
             };
+            let with_durations = state.paired.get(&family.definition.name).and_then(Option::as_ref);
             let labels = with_constants(family.series.keys(), constant);
             let mut series: Vec<_> = labels
                 .into_iter()
                 .zip(family.series.values())
                 .map(|(labels, series)| {
-                    let (source, life) = (series.source.clone(), Arc::downgrade(&series.life));
+                    let source = match (&series.source, with_durations) {
+                        (ValueSource::Head(slot), Some(_)) => ValueSource::Pair(*slot),
+                        (source, _) => source.clone(),
+                    };
+                    let life = Arc::downgrade(&series.life);
                     let mut one = SeriesLayout { labels, source, life, created: since, value: 0 };
                     if let Some(&created) = known.get(&one.identity()) {
                         one.created = created.min(since);
@@ -255,7 +264,7 @@ impl Layout {
                     cells.push(cell);
                 }
             }
-            let definition = family.definition.clone();
+            let definition = with_durations.unwrap_or(&family.definition).clone();
             let bounds = definition.recorded_bounds();
             families.push(FamilyLayout { definition, bounds, series });
         }

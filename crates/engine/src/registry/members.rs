@@ -14,9 +14,10 @@ mod register;
 
 pub(crate) use register::Options;
 
+use super::durations::{DurationScale, second_of_pair};
 use super::expiry::{Generation, Idle, Step};
 use super::layout::{Labels, ValueSource};
-use super::{Definition, HeldSlot, Inner, Kind, Life, Precision, Series, Tables, class_of, let_go};
+use super::{Definition, HeldSlot, Inner, Kind, Life, Series, Tables, class_of, let_go};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use arc_swap::ArcSwapOption;
 use std::collections::HashMap;
@@ -38,13 +39,14 @@ pub(crate) struct Members {
     /// Its number among the families of the process: what threads key their tables by. See `tachometer_kernel::locks::numbers`.
     pub(crate) id: usize,
     pub(crate) tenancy: Tenancy,
-    definition: Definition,
+    definition: Arc<Definition>,
     keys: Vec<String>,
     scope: Labels,
     /// That of the definition, where every record finds it.
     shape: Shape,
     /// The same, if records can find their cells faster by it.
     pub(crate) common: Option<Common>,
+    pub(crate) scale: DurationScale,
     limit: usize,
     expire_after: Option<Duration>,
     registry: Weak<Inner>,
@@ -54,6 +56,8 @@ pub(crate) struct Members {
     departures: AtomicU64,
     /// Records went to the overflow series before it was shown.
     unsettled: AtomicBool,
+    /// A registration with other options was logged.
+    warned: AtomicBool,
     table: Mutex<Table>,
     /// Where records go that find no room; the whole family's, if it was refused.
     overflow: HeldSlot,
@@ -127,12 +131,8 @@ pub(crate) struct Resolved {
 }
 
 impl Members {
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.definition.name
-    }
-
-    pub(crate) fn precision(&self) -> Precision {
-        self.definition.precision
     }
 
     #[inline(always)]
@@ -141,10 +141,10 @@ impl Members {
     }
 
     /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] puts it on the page.
-    pub(crate) fn overflow(&self) -> usize {
+    pub(crate) fn overflow(&self) -> &HeldSlot {
         // Relaxed: the same thread settles it.
         self.unsettled.store(true, Ordering::Relaxed);
-        self.overflow.slot
+        &self.overflow
     }
 
     pub(crate) fn settle(&self) {
@@ -242,14 +242,14 @@ impl Members {
     }
 
     /// Makes an existing series a member, with its value. Fails for a gauge that is read by a callback.
-    fn adopt(series: &Series) -> Option<HeldSlot> {
-        Some(HeldSlot::new(series.source.slot()?, series.life.clone()))
+    fn adopt(&self, series: &Series) -> Option<HeldSlot> {
+        Some(HeldSlot::new(series.source.slot()?, self.definition.clone(), series.life.clone()))
     }
 
     fn allot(&self, slots: &mut Slots) -> Option<HeldSlot> {
-        let (class, width) = (class_of(&self.definition), width(self.definition.kind));
-        let range = slots.allot(class, width, DOMAIN.shared()?.bytes).ok()?;
-        Some(HeldSlot::new(range.slot, Arc::new(Life(Some(range)))))
+        let len = width(self.definition.kind) * self.scale.width();
+        let range = slots.allot(class_of(&self.definition), len, DOMAIN.shared()?.bytes).ok()?;
+        Some(HeldSlot::new(range.slot, self.definition.clone(), Arc::new(Life(Some(range)))))
     }
 
     fn show(&self, state: &mut Tables, own: &[(String, String)], bound: HeldSlot) -> Labels {
@@ -309,7 +309,7 @@ impl Members {
         let bound = match registered {
             _ if !room => None,
             // A series that cannot be adopted does not make the family full.
-            Some(series) => Some(Self::adopt(series)?),
+            Some(series) => Some(self.adopt(series)?),
             None => self.allot(&mut slots),
         };
         let Some(bound) = bound else {
@@ -355,7 +355,11 @@ impl Members {
         let (mut gone, mut revoke, mut all_held) = (Vec::new(), false, true);
         for (key, member) in table.members.iter_mut().filter(|(_, member)| !member.untracked) {
             let kind = self.definition.kind;
-            let value = (generation.value)(touched_slot(kind, member.bound.slot), kind);
+            let count = |slot| (generation.value)(slot, kind);
+            let mut value = count(touched_slot(kind, member.bound.slot));
+            if self.scale.is_paired() {
+                value = value.wrapping_add(count(second_of_pair(member.bound.slot)));
+            }
             let held = Arc::strong_count(&member.bound.life) > 2;
             let used = member.idle.count(value) && !was_quiet || held;
             let open = match kind {

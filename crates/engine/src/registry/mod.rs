@@ -7,6 +7,7 @@
 mod attached;
 mod bind;
 pub(crate) mod definition;
+pub(crate) mod durations;
 #[doc(hidden)]
 pub mod expiry;
 #[doc(hidden)]
@@ -33,6 +34,7 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
+use tachometer_kernel::sync::held::Busy;
 
 /// A namespace of metrics. Clones are the same registry.
 #[derive(Clone)]
@@ -79,7 +81,11 @@ pub struct Rejected {
     pub(crate) kind: Kind,
 }
 
-static GLOBAL: Lazy<Registry> = Lazy::new(Registry::new);
+static GLOBAL: Lazy<Registry> = Lazy::new(|| {
+    // This allocates. A global allocator that records must not register its handles here meanwhile.
+    let _busy = Busy::begin();
+    Registry::new()
+});
 
 impl Default for Registry {
     fn default() -> Self {

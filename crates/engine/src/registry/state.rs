@@ -1,6 +1,7 @@
 //! The tables of a registry, and what holds the slots of its series.
 
 use super::bind::class_of;
+use super::durations::DurationScale;
 use super::layout::{Labels, ValueSource};
 use super::members::Members;
 use super::{Definition, Kind, Rejected, expiry, settings};
@@ -11,7 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
+use tachometer_kernel::shard::binding::Route;
 use tachometer_kernel::shard::layout::Range;
+use tachometer_kernel::slots::is_sink;
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::held::{Held, lock};
 
@@ -26,6 +29,9 @@ pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, Family>,
     /// Name on the page, to the family that claims it.
     pub(super) claims: BTreeMap<String, String>,
+    /// The histograms whose series have a [pair of slots](super::durations). Once one has a duration, the definition that snapshots
+    /// show for it.
+    pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
     /// Families with dynamic labels.
     pub(crate) dynamic: Vec<Arc<Members>>,
     pub(crate) rejected: Vec<Rejected>,
@@ -88,16 +94,36 @@ impl Drop for Life {
 /// Where a handle records, and what keeps that place.
 #[derive(Clone, Debug)]
 pub struct HeldSlot {
-    #[doc(hidden)]
-    pub slot: usize,
+    pub(crate) slot: usize,
+    /// What the slot was allocated for. It decides how the slot is written.
+    pub(crate) definition: Arc<Definition>,
     pub(crate) life: Arc<Life>,
+    /// Keeps the following slots of an enum family whose series were registered separately.
+    _others: Option<Arc<Vec<Arc<Life>>>>,
     /// Dropped after the hold on the slot.
     _let_go: LetGo,
 }
 
 impl HeldSlot {
-    pub(crate) fn new(slot: usize, life: Arc<Life>) -> HeldSlot {
-        HeldSlot { slot, life, _let_go: LetGo }
+    pub(crate) fn new(slot: usize, definition: Arc<Definition>, life: Arc<Life>) -> HeldSlot {
+        HeldSlot { slot, definition, life, _others: None, _let_go: LetGo }
+    }
+
+    #[doc(hidden)]
+    pub fn slot(&self) -> usize {
+        self.slot
+    }
+
+    /// How a handle records in the slot.
+    pub(crate) fn route(&self) -> Route {
+        let route = match self.definition.kind {
+            Kind::Histogram => {
+                let scale = DurationScale::of(&self.definition);
+                Route::histogram(self.slot, self.definition.precision.figures(), scale.0)
+            }
+            _ => Route::scalar(self.slot),
+        };
+        if is_sink(self.slot) { route.into_sink() } else { route }
     }
 }
 
@@ -180,6 +206,9 @@ impl Tables {
             for claim in definition.claims() {
                 self.claims.insert(claim, definition.name.clone());
             }
+            if DurationScale::of(definition).is_paired() {
+                self.paired.insert(definition.name.clone(), None);
+            }
             let definition = Arc::new(definition.clone());
             let name = definition.name.clone();
             self.families
@@ -204,8 +233,8 @@ impl Tables {
             return Ok(None);
         }
         let slots: Vec<_> = found.iter().filter_map(|s| s.source.slot()).collect();
-        let class = class_of(definition);
-        let expected = |index| ValueSource::nth(definition.kind, class, slots[0], index);
+        let (class, width) = (class_of(definition), DurationScale::of(definition).width());
+        let expected = |index| ValueSource::nth(definition.kind, class, slots[0], index * width);
         let mut sources = found.iter().map(|series| &series.source).enumerate();
         let mut whole = slots.len() == labels.len()
             && sources.all(|(index, source)| source.is_same(&expected(index)));
@@ -221,7 +250,12 @@ impl Tables {
             let refused = format!("{definition} with {} series", labels.len());
             return Err(Error::Conflict { existing, refused });
         }
-        Ok(Some(HeldSlot::new(slots[0], found[0].life.clone())))
+        let first = HeldSlot::new(slots[0], family.definition.clone(), found[0].life.clone());
+        // Series that were registered separately could otherwise expire separately.
+        let lives = found.iter().map(|series| &series.life);
+        let others: Vec<_> =
+            lives.filter(|life| !Arc::ptr_eq(life, &first.life)).cloned().collect();
+        Ok(Some(HeldSlot { _others: (!others.is_empty()).then(|| Arc::new(others)), ..first }))
     }
 
     pub(crate) fn insert(&mut self, definition: &Definition, labels: Labels, series: Series) {

@@ -3,6 +3,7 @@
 mod combine;
 #[doc(hidden)]
 pub mod parts;
+mod scale;
 mod totals;
 
 use crate::Error;
@@ -205,6 +206,9 @@ impl HistogramSnapshot {
 
     /// The unit of the metric's definition, whatever values were recorded. Divide by its [`divisor`](Unit::divisor) to get exported
     /// values.
+    ///
+    /// There is one exception: a histogram that was declared in whole units of time changes to a finer unit with its first
+    /// [duration](crate::Histogram::record_duration).
     pub fn unit(&self) -> Unit {
         self.unit
     }

@@ -59,6 +59,24 @@ impl Recorded {
     }
 }
 
+impl Last {
+    /// This series in the unit of `definition`, if its histogram has had its first duration since the series went.
+    fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<Last> {
+        let Recorded::Histogram(row) = &self.value else { return None };
+        let is_same = Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
+        let histogram = Arc::new(row.histogram.to_billionths(definition.unit).filter(|_| is_same)?);
+        let value = Recorded::Histogram(HistogramRow {
+            cumulative: histogram.cumulative(bounds),
+            histogram,
+            version: row.version,
+            extremes: Default::default(),
+            exemplars: None,
+        });
+        let (definition, series) = (definition.clone(), self.series.clone());
+        Some(Last { definition, bounds: bounds.into(), series, value })
+    }
+}
+
 impl Gone {
     /// Takes in what `before` has, and the snapshot after it has not: of at most `limit` series.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
@@ -85,6 +103,11 @@ impl Gone {
         self.left_out += later.left_out;
         for (key, last) in later.series {
             let is_full = self.series.len() >= limit;
+            if let Some(first) = self.series.get_mut(&key)
+                && let Some(rescaled) = first.rescaled(&last.definition, &last.bounds)
+            {
+                *first = rescaled;
+            }
             match self.series.get_mut(&key) {
                 Some(first) if shape(&first.definition) != shape(&last.definition) => {
                     self.left_out += 1;
@@ -190,6 +213,9 @@ impl Last {
             at
         });
         let FamilyLayout { definition, series, bounds } = &mut families[at];
+        if let Some(rescaled) = self.rescaled(definition, bounds) {
+            return rescaled.place(families, columns, end);
+        }
         // The name was registered again as something else: the old values would be exported in the wrong unit.
         if shape(definition) != shape(&self.definition) {
             return false;

@@ -168,6 +168,9 @@ impl<F: Format> Walk<'_, F> {
         let (buckets, difference) = &mut *self.memory;
         // A histogram whose counts fell was reset: it counts as a whole.
         let before = history.histogram(point.value);
+        // Its first duration may have changed its unit in between.
+        let rescaled = before.and_then(|(_, then)| then.to_billionths(now.unit())).map(Arc::new);
+        let before = before.map(|(start, then)| (start, rescaled.as_ref().unwrap_or(then)));
         let before = before.filter(|(_, before)| match Arc::ptr_eq(now, before) {
             true => difference.clear(),
             false => difference.fill(now, before),

@@ -173,6 +173,9 @@ impl StatsdEncoder {
                 if then.is_some_and(|then| Arc::ptr_eq(now, then)) {
                     return;
                 }
+                // Its first duration may have changed its unit in between.
+                let rescaled = then.and_then(|then| then.to_billionths(now.unit()));
+                let then = rescaled.as_ref().or(then.map(Arc::as_ref));
                 // A histogram whose counts fell was reset: it counts as a whole.
                 match then.filter(|then| difference.fill(now, then)) {
                     Some(_) => self.histogram(now, difference.octaves(), line),

@@ -4,6 +4,8 @@
 //! its slot is revoked, then the series is unregistered. A record that finds its lease revoked brings the series back first,
 //! with the same slot, or with a fresh one, from zero: no record is lost. Gauges do not expire: what they show holds.
 
+#![allow(unsafe_code, reason = "a lease records in a slot that it does not own")]
+
 use super::super::names::{Made, Measure, Names};
 use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
 use std::fmt;
@@ -48,7 +50,9 @@ impl<M: Metric> Handle<M> {
     pub(super) fn new(key: Key, made: Made<HeldSlot>, names: Arc<Names>) -> Self {
         let shape = made.precision.shape();
         Handle {
-            lease: Lease::new(made.metric.slot),
+            // SAFETY: `tenure` keeps the slot until `step` has revoked the lease and seen a complete cut. Each kind `M` calls only
+            // its own methods, and `shape` is the slot's.
+            lease: unsafe { Lease::new(made.metric.slot()) },
             measure: made.measure,
             shape,
             common: Common::of(shape),
@@ -80,26 +84,30 @@ impl<M: Metric> Handle<M> {
     /// Brings the series back. Returns `false` if its name has another type by now.
     fn come_back(&self) -> bool {
         let mut tenure = self.lock();
-        let slot = match &tenure.bound {
-            Some(bound) => bound.slot,
-            None => {
-                let Some(made) = self.names.bound(M::KIND, self.key.name(), self.labels()) else {
-                    return false;
-                };
-                let counted = tenure.idle.counted();
-                let slot = made.metric.slot;
-                *tenure = Tenure::of(made.metric);
-                self.lease.renew(slot);
-                // Relaxed: only whether `absolute` was ever used. The total that it set is restored.
-                if M::KIND == Kind::Counter && self.absolute.load(Ordering::Relaxed) > 0 {
-                    self.lease.add(counted);
-                }
-                slot
+        if tenure.bound.is_none() {
+            let made = self.names.bound(M::KIND, self.key.name(), self.labels());
+            let Some(made) = made.filter(|made| made.precision.shape() == self.shape) else {
+                return false;
+            };
+            let counted = tenure.idle.counted();
+            *tenure = Tenure::of(made.metric);
+            self.renew(&tenure);
+            // Relaxed: only whether `absolute` was ever used. The total that it set is restored.
+            if M::KIND == Kind::Counter && self.absolute.load(Ordering::Relaxed) > 0 {
+                self.lease.add(counted);
             }
-        };
+        }
         tenure.idle.keep();
-        self.lease.renew(slot);
+        self.renew(&tenure);
         true
+    }
+
+    /// Gives the lease the slot that `tenure`, which is this handle's, keeps.
+    fn renew(&self, tenure: &Tenure) {
+        if let Some(bound) = &tenure.bound {
+            // SAFETY: as in `new`; `come_back` has checked the shape.
+            unsafe { self.lease.renew(bound.slot()) };
+        }
     }
 
     /// Whether the state is *gone*.
@@ -115,12 +123,12 @@ impl<M: Metric> Handle<M> {
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
             Err(TryLockError::WouldBlock) => return false,
         };
-        let Some(slot) = tenure.bound.as_ref().map(|bound| bound.slot) else { return true };
+        let Some(slot) = tenure.bound.as_ref().map(HeldSlot::slot) else { return true };
         let used = tenure.idle.count((generation.value)(slot, M::KIND));
         match tenure.idle.step(generation, used, |time| time >= idle) {
             Step::Stays => {}
             Step::Leaves => self.lease.revoke(),
-            Step::Returns => self.lease.renew(slot),
+            Step::Returns => self.renew(&tenure),
             Step::Goes => {
                 let bound = tenure.bound.take().expect("looked at above");
                 if self.names.forget(self.key.name(), self.labels(), &bound) {
@@ -129,7 +137,7 @@ impl<M: Metric> Handle<M> {
                 // The series has another owner, or the table of names is locked.
                 tenure.bound = Some(bound);
                 tenure.idle.keep();
-                self.lease.renew(slot);
+                self.renew(&tenure);
             }
         }
         false

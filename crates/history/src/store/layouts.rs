@@ -3,6 +3,7 @@
 use crate::column::Origin;
 use crate::store::series::{Current, Key, Series};
 use crate::store::{REFUSED, Store};
+use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_engine::Kind;
 use tachometer_engine::inside::{Identity, Layout};
@@ -55,6 +56,7 @@ impl Store {
                 (series.live, series.column) = (false, None);
             }
         }
+        let in_whole_units = self.histograms_in_whole_units(&before);
         let (mut scalars, mut histograms) =
             (vec![REFUSED; layout.scalars], vec![REFUSED; layout.histograms]);
         let mut counters = Vec::new();
@@ -67,7 +69,9 @@ impl Store {
         for ((family, one), found) in all.zip(found) {
             let id = found.unwrap_or_else(|| {
                 let key = Key { definition: family.definition.clone(), labels: one.labels.clone() };
-                self.admit(key, one.identity(), origin)
+                // A histogram's first duration changes its unit, and so its key. What it had before is under the old key.
+                let was_counted = in_whole_units.contains(&one.identity());
+                self.admit(key, one.identity(), if was_counted { Origin::Unknown } else { origin })
             });
             let histogram = family.definition.kind == Kind::Histogram;
             let list = if histogram { &mut histograms } else { &mut scalars };
@@ -106,6 +110,16 @@ impl Store {
         self.distributions = Vec::new();
         (self.counters, self.floats) = (counters, floats);
         (self.scalars, self.histograms, self.layout) = (scalars, histograms, layout.clone());
+    }
+
+    /// The histograms among `ids` that have values and whose unit could become a finer one.
+    fn histograms_in_whole_units(&self, ids: &[u32]) -> HashSet<Identity> {
+        let all = ids.iter().filter_map(|&id| self.series[id as usize].as_ref());
+        let is_whole = |series: &&Series| match &series.current {
+            Current::Histogram(last) => !last.is_empty() && last.unit().divisor() == 1,
+            Current::Scalar(_) => false,
+        };
+        all.filter(is_whole).map(|series| series.identity).collect()
     }
 
     /// A place for a new series.

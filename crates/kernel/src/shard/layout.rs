@@ -231,22 +231,6 @@ impl Shape {
         Shape { half_bits, linear_max: (2 << half_bits) - 1 }
     }
 
-    /// The shape as two numbers, of which it can be made again.
-    pub const fn parts(self) -> (u32, u32) {
-        (self.half_bits, self.linear_max)
-    }
-
-    /// The inverse of [`Shape::parts`].
-    ///
-    /// # Safety
-    /// They are the parts of a shape.
-    #[inline(always)]
-    pub const unsafe fn from_parts(half_bits: u32, linear_max: u32) -> Self {
-        // SAFETY: of every shape, by the caller's word. So the optimizer knows that an octave has a highest bit to find.
-        unsafe { std::hint::assert_unchecked(linear_max > 0) };
-        Shape { half_bits, linear_max }
-    }
-
     #[inline]
     pub const fn half_bits(self) -> u32 {
         self.half_bits

@@ -8,7 +8,7 @@
 //! Without locks, so that a forked child can use it whatever the parent's other threads were doing.
 
 use super::arena::{Arena, Cells};
-use super::sizes::arena_bytes;
+use super::sizes::seal_arena_bytes;
 use crate::limits::FRUGAL_SHARDS;
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, Ordering};
@@ -99,7 +99,7 @@ impl List {
         if shards >= limit {
             return None;
         }
-        let arena = Arena::reserve(arena_bytes(), 1)?;
+        let arena = Arena::reserve(seal_arena_bytes(), 1)?;
         if shards >= FRUGAL_SHARDS && !arena.open_whole() {
             return None;
         }

@@ -4,7 +4,7 @@
 //! memory, [`list`] all shards of the process and their hand-over from thread to thread, [`entry`] the few stores that
 //! surround a record, [`guests`] the shared cells for threads without a shard, [`octave`] the buckets of histograms,
 //! [`exemplar`] the traces of some of their values, [`marks`] which of many scalars changed, [`mod@write`] what a record writes by the slow path, [`tenancy`] the check
-//! that a remembered slot still belongs to its series, [`local`] the thread's own pointer.
+//! that a remembered slot still belongs to its series, [`local`] the thread's own pointer, [`binding`] how a handle learns its slot.
 //!
 //! # The protocol
 //!
@@ -39,6 +39,7 @@
 //! Models of the real code: `loom-tests/tests`; on hardware: `tests/stress.rs` of the engine.
 
 pub mod arena;
+pub mod binding;
 pub mod domain;
 pub mod entry;
 pub mod exemplar;

@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Zero until it is chosen.
 static ARENA: AtomicUsize = AtomicUsize::new(0);
+/// Set in [`ARENA`] once a shard has been reserved with that size.
+const SEALED: usize = 1 << 63;
 static SHARDS: AtomicUsize = AtomicUsize::new(MAX_SHARDS);
 
 /// The smallest arena that is chosen without being asked for.
@@ -21,8 +23,15 @@ pub fn arena_bytes() -> usize {
     // Relaxed: whoever chooses gets the same, see `choose`.
     match ARENA.load(Ordering::Relaxed) {
         0 => choose(),
-        bytes => bytes,
+        bytes => bytes & !SEALED,
     }
+}
+
+/// As [`arena_bytes`], for reserving a shard. The size cannot change afterwards, so no block is allocated beyond a shard's end.
+pub(crate) fn seal_arena_bytes() -> usize {
+    arena_bytes();
+    // Relaxed: this and `configure` modify the same word, so one of them comes first.
+    ARENA.fetch_or(SEALED, Ordering::Relaxed) & !SEALED
 }
 
 #[cold]
@@ -32,7 +41,7 @@ fn choose() -> usize {
     // Relaxed: the first choice holds, whoever makes it.
     match ARENA.compare_exchange(0, bytes, Ordering::Relaxed, Ordering::Relaxed) {
         Ok(_) => bytes,
-        Err(first) => first,
+        Err(first) => first & !SEALED,
     }
 }
 
@@ -59,22 +68,26 @@ pub fn max_shards() -> usize {
     SHARDS.load(Ordering::Relaxed)
 }
 
-/// Sets the limits of shards; the caller has checked them, and that no shard exists yet.
-pub fn configure(bytes: Option<usize>, shards: usize) {
-    // Relaxed, all: read by threads that register later.
-    if let Some(bytes) = bytes {
-        // Where there are slots already, the layout stays, and the blocks get the room that was asked for.
-        let fitting = match ARENA.load(Ordering::Relaxed) {
-            0 => bytes,
-            // Models come one after the other.
-            _ if cfg!(tachometer_loom) => bytes,
-            known if known <= ROOMY.blocks() => bytes.min(ROOMY.blocks()),
-            _ if bytes > ROOMY.blocks() => bytes,
-            _ => ROOMY.blocks() + 8 + bytes.saturating_sub(SNUG.blocks()),
-        };
-        ARENA.store(fitting, Ordering::Relaxed);
+/// Sets the limits of shards, which the caller has checked. Returns `false`, and changes nothing, if a shard exists.
+#[must_use]
+pub fn configure(bytes: Option<usize>, shards: usize) -> bool {
+    // Once slots exist their layout stays, and the blocks get the room that was asked for.
+    let fit = |known: usize| match bytes {
+        // Models run one after the other in the same process.
+        _ if cfg!(tachometer_loom) => bytes,
+        _ if known & SEALED != 0 => None,
+        None => Some(known),
+        Some(bytes) if known == 0 => Some(bytes),
+        Some(bytes) if known <= ROOMY.blocks() => Some(bytes.min(ROOMY.blocks())),
+        Some(bytes) if bytes > ROOMY.blocks() => Some(bytes),
+        Some(bytes) => Some(ROOMY.blocks() + 8 + bytes.saturating_sub(SNUG.blocks())),
+    };
+    // Relaxed, both: read by threads that register later; see also `seal_arena_bytes`.
+    let is_set = ARENA.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fit).is_ok();
+    if is_set {
+        SHARDS.store(shards, Ordering::Relaxed);
     }
-    SHARDS.store(shards, Ordering::Relaxed);
+    is_set
 }
 
 /// The limit of the process's address space, if it has one.

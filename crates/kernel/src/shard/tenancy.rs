@@ -60,9 +60,9 @@ impl Lease {
     /// The slot, for the entry that the caller is in.
     #[inline(always)]
     pub fn slot(&self) -> usize {
-        // Relaxed: ordered after the announcement by the asymmetric barrier that `entry::enter` contains; what stands at
-        // the slot is published by the epoch.
-        self.0.load(Ordering::Relaxed)
+        // Acquire, partner `renew`: a fresh slot's memory is ready, as in `super::binding`. The load is ordered after the
+        // announcement by the asymmetric barrier that `entry::enter` contains.
+        self.0.load(Ordering::Acquire)
     }
 
     /// Takes the slot back. Before a cut, whose completion ends the last record there.
@@ -75,7 +75,7 @@ impl Lease {
 
     /// Gives a slot: the one that was taken back but never given up, or a fresh one.
     pub fn renew(&self, slot: usize) {
-        // Relaxed: as in `slot`.
-        self.0.store(slot, Ordering::Relaxed);
+        // Release, partner `slot`.
+        self.0.store(slot, Ordering::Release);
     }
 }

@@ -49,6 +49,10 @@ pub enum Site {
     Mark,
     /// The second turn of a cut that follows an incomplete one (`aggregate::cutter`).
     SecondTurn,
+    /// The release store that gives a handle its slot (`shard::binding`).
+    BindingPublish,
+    /// The acquire load by which a record learns its slot (`shard::binding`).
+    BindingLoad,
 }
 
 #[cfg(tachometer_loom)]

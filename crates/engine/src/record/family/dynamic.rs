@@ -1,18 +1,22 @@
 //! Families whose label values are strings known at run time only.
 
+use super::Metric;
 use super::cache::{self, Hit, hash_of};
-use super::{At, Metric};
 use crate::record::counter::Counter;
 use crate::record::gauge::{Gauge, GaugeRef};
+use crate::record::handle::HandleSlot;
 use crate::record::histogram::Histogram;
+use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::record::updown::UpDownCounter;
 use crate::registry::members::{Members, Options, Resolved, gauge_slots, key_of};
-use crate::registry::{Buckets, Definition, Precision, Registry};
+use crate::registry::{Buckets, Definition, HeldSlot, Precision, Registry};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
 use std::fmt;
 use std::marker::PhantomData;
+use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_kernel::shard::exemplar::Traced;
 use tachometer_kernel::shard::local::{Access, Record, enter_slow, fast};
@@ -41,6 +45,11 @@ use tachometer_kernel::sync::held::Busy;
 /// ```
 pub struct Family<M: Metric, const N: usize> {
     members: OnceBox<Arc<Members>>,
+    /// Where an ignored setter moves `members`, so that the next use takes the slow path and logs a warning.
+    parked: OnceBox<Arc<Members>>,
+    /// Whether `members` is set. A `const fn` cannot ask the cell.
+    is_bound: AtomicBool,
+    ignored: IgnoredSetters,
     name: &'static str,
     help: &'static str,
     keys: [&'static str; N],
@@ -52,39 +61,87 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// A family for a `static`: registered in [`Registry::global`] on its first use; see
     /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str, keys: [&'static str; N]) -> Self {
-        let members = OnceBox::new();
-        Family { members, name, help, keys, options: Options::DEFAULT, metric: PhantomData }
+        Family {
+            members: OnceBox::new(),
+            parked: OnceBox::new(),
+            is_bound: AtomicBool::new(false),
+            ignored: IgnoredSetters::NONE,
+            name,
+            help,
+            keys,
+            options: Options::DEFAULT,
+            metric: PhantomData,
+        }
+    }
+
+    /// Whether `setter` can still take effect. If not, the family's next use logs a warning.
+    #[track_caller]
+    const fn accepts(&mut self, setter: Setter) -> bool {
+        if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
+            let members = mem::replace(&mut self.members, OnceBox::new());
+            // A `const fn` cannot drop. The cell is empty unless an earlier setter was ignored and logged.
+            mem::forget(mem::replace(&mut self.parked, members));
+        } else if self.ignored.is_empty() {
+            return true;
+        }
+        self.ignored.add(setter);
+        false
     }
 
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
-        self.options.unit = unit;
+        if self.accepts(Setter::Unit) {
+            self.options.unit = unit;
+        }
         self
     }
 
     /// Sets how finely a histogram's values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn precision(mut self, precision: Precision) -> Self {
-        self.options.precision = Some(precision);
+        if self.accepts(Setter::Precision) {
+            self.options.precision = Some(precision);
+        }
         self
     }
 
     /// Sets the bounds that a histogram's page shows.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        self.options.buckets = buckets;
+        if self.accepts(Setter::Buckets) {
+            self.options.buckets = buckets;
+        }
         self
     }
 
     /// Sets how many series the family may have; else the [registry's default](crate::RegistrySettings) holds.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn limit(mut self, series: usize) -> Self {
-        self.options.limit = Some(series);
+        if self.accepts(Setter::Limit) {
+            self.options.limit = Some(series);
+        }
         self
     }
 
     /// Removes series without a record for this long and without a handle. Those of an [`UpDownCounter`] go at zero only: what
     /// is still to be taken off is in use. A [`Gauge`](crate::Gauge) shows what holds until it is told otherwise: its series goes
     /// only when somebody had a [handle](Family::handle) and dropped it, or [forgets](Family::forget) it.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn expire_after(mut self, idle: Duration) -> Self {
-        self.options.expire_after = Some(idle);
+        if self.accepts(Setter::ExpireAfter) {
+            self.options.expire_after = Some(idle);
+        }
         self
     }
 
@@ -93,13 +150,16 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// # Errors
     /// The name is invalid, or registered with another definition.
     pub fn register(&self) -> Result<(), Error> {
-        Members::register(Registry::global(), &self.definition(), &self.keys, self.options)?;
+        // A family that came from a registry or from `clone` has no name of its own.
+        if !self.name.is_empty() || self.registered().is_none() {
+            Members::register(Registry::global(), &self.definition(), &self.keys, self.options)?;
+        }
         self.members();
         Ok(())
     }
 
     pub(crate) fn from_members(members: Arc<Members>) -> Self {
-        let family = Self::new("", "", [""; N]);
+        let family = Family { is_bound: AtomicBool::new(true), ..Self::new("", "", [""; N]) };
         // The cell is fresh: this cannot fail.
         let _ = family.members.set(Box::new(members));
         family
@@ -117,19 +177,50 @@ impl<M: Metric, const N: usize> Family<M, N> {
         }
     }
 
-    /// `None` within the engine's own work: the host's allocator records, and is called by a registration.
+    fn registered(&self) -> Option<&Arc<Members>> {
+        self.members.get().or_else(|| self.parked.get())
+    }
+
+    /// The members, for a record. `None` if the family is not registered and the thread is already inside the engine, as it is when a
+    /// global allocator records during a registration.
+    #[inline(always)]
+    fn members_for_record(&self) -> Option<&Arc<Members>> {
+        self.members.get().or_else(|| self.bind_for_record())
+    }
+
     #[cold]
     #[inline(never)]
     fn bind_for_record(&self) -> Option<&Arc<Members>> {
-        Busy::begin().map(|_busy| self.bind())
+        Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
     }
 
     #[cold]
     #[inline(never)]
     fn bind(&self) -> &Arc<Members> {
         self.members.get_or_init(|| {
-            let (definition, options) = (self.definition(), self.options);
-            Box::new(Members::register_static(&definition, &self.keys, options))
+            // Relaxed: read only with exclusive access.
+            self.is_bound.store(true, Ordering::Relaxed);
+            Box::new(match self.parked.get() {
+                Some(members) => {
+                    self.ignored.warn(members.name());
+                    members.clone()
+                }
+                None => Members::register_static(&self.definition(), &self.keys, self.options),
+            })
+        })
+    }
+
+    /// A handle for the slot that `join` returns. Inside the engine, where `join` would wait for this thread's own locks, a handle
+    /// for the overflow series.
+    fn handle_from(&self, join: impl FnOnce(&Members) -> HeldSlot) -> M {
+        M::handle(match (Busy::begin(), self.registered()) {
+            (Some(_busy), _) => {
+                let held = join(self.members());
+                self.members().settle();
+                HandleSlot::bound(held)
+            }
+            (None, Some(members)) => HandleSlot::bound(members.overflow().clone()),
+            (None, None) => HandleSlot::discarding(M::KIND),
         })
     }
 
@@ -141,8 +232,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
 
     /// A handle of the series of `values`, to keep. The series does not expire while a handle exists.
     pub fn handle(&self, values: [&str; N]) -> M {
-        let members = self.members();
-        M::handle(At(members.handle(&values)), members.precision())
+        self.handle_from(|members| members.handle(&values))
     }
 
     /// A handle that the series of `values` belongs to: when the last one is dropped, the series goes, whatever
@@ -167,8 +257,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn member(&self, values: [&str; N]) -> M {
-        let members = self.members();
-        M::handle(At(members.own(&values)), members.precision())
+        self.handle_from(|members| members.own(&values))
     }
 
     /// Lets all series go whose label `label` is `value`: of a member that has gone. A series of which somebody has a
@@ -205,8 +294,13 @@ pub struct Lookup<'a, M: Metric, const N: usize> {
 impl<M: Metric, const N: usize> Lookup<'_, M, N> {
     #[inline(always)]
     fn apply(self, record: impl Fn(usize) -> Record) {
-        let known = self.family.members.get();
-        let Some(members) = known.or_else(|| self.family.bind_for_record()) else { return };
+        if let Some(members) = self.family.members_for_record() {
+            self.apply_to(members, record);
+        }
+    }
+
+    #[inline(always)]
+    fn apply_to(self, members: &Members, record: impl Fn(usize) -> Record) {
         let hash = hash_of(&self.values);
         if let Some(cells) = fast()
             && let Some(hit) = cache::find(members.id, hash, &self.values)
@@ -255,7 +349,7 @@ impl<M: Metric, const N: usize> Lookup<'_, M, N> {
         let Some(_busy) = Busy::begin() else {
             // As in `bind_for_record`.
             let access = enter_slow();
-            write(access, members.overflow());
+            write(access, members.overflow().slot);
             return access.leave();
         };
         loop {
@@ -319,25 +413,47 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     /// Records `value` `n` times.
     #[inline(always)]
     pub fn record_n(self, value: u64, n: u64) {
-        let shape = self.family.members().shape();
-        self.apply(|slot| Record::Histogram { slot, shape, value, n });
+        let Some(members) = self.family.members_for_record() else { return };
+        let shape = members.shape();
+        self.apply_to(members, |slot| Record::Histogram { slot, shape, value, n });
     }
 
     /// Records `value` once, with where it came from; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        let shape = self.family.members().shape();
-        let traced = Traced::new(value, trace_id, span_id);
-        let (members, hash) = (self.family.members(), hash_of(&self.values));
-        self.within(members, hash, |access, slot| {
-            access.apply(Record::Histogram { slot, shape, value, n: 1 });
-            access.keep(slot, traced);
+        let Some(members) = self.family.members_for_record() else { return };
+        self.record_traced(members, |slot| slot, Traced::new(value, trace_id, span_id));
+    }
+
+    /// Records a duration; see [`Histogram::record_duration`].
+    #[inline(always)]
+    pub fn record_duration(self, duration: Duration) {
+        let Some(members) = self.family.members_for_record() else { return };
+        let (shape, scale) = (members.shape(), members.scale);
+        let (offset, value) = (scale.slot(0), scale.value(duration));
+        self.apply_to(members, |slot| Record::Histogram {
+            slot: slot + offset,
+            shape,
+            value,
+            n: 1,
         });
     }
 
-    /// Records a duration in nanoseconds.
-    #[inline(always)]
-    pub fn record_duration(self, duration: Duration) {
-        self.record_n(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX), 1);
+    /// Records a duration with an exemplar.
+    #[doc(hidden)]
+    pub fn record_duration_with_exemplar(self, duration: Duration, trace: [u8; 16], span: [u8; 8]) {
+        let Some(members) = self.family.members_for_record() else { return };
+        let traced = Traced::new(members.scale.value(duration), trace, span);
+        self.record_traced(members, |slot| members.scale.slot(slot), traced);
+    }
+
+    /// Records in the slot that `target` returns for the series' slot.
+    fn record_traced(self, members: &Members, target: impl Fn(usize) -> usize, traced: Traced) {
+        let hash = hash_of(&self.values);
+        self.within(members, hash, |access, slot| {
+            let (slot, shape) = (target(slot), members.shape());
+            access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
+            access.keep(slot, traced);
+        });
     }
 }
 

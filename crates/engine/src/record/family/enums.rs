@@ -1,19 +1,16 @@
 //! Families whose labels are Rust enums: every series exists from the start, and a look-up is an index.
 
-use super::{At, Metric};
+use super::{Metric, SeriesAt};
 use crate::declare::Label;
-use crate::record::handle;
-use crate::record::handle::{HandleSlot, Text};
+use crate::record::handle::{Combinations, HandleSlot, Text, discard_route};
+use crate::record::ignored::Setter;
+use crate::registry::durations::DurationScale;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry};
 use crate::{Error, Unit};
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::atomic::{AtomicU8, AtomicUsize};
-use tachometer_kernel::shard::find::Common;
-use tachometer_kernel::shard::layout::{Class, FAR, NO_SLOT};
-use tachometer_kernel::slots::{is_sink, sink};
-use tachometer_kernel::sync::Ordering;
-use tachometer_kernel::sync::held::Busy;
+use tachometer_kernel::shard::binding::Route;
+use tachometer_kernel::shard::layout::{Class, FAR, HEAD_BYTES};
 
 /// A label whose values are a closed set. Written by [`labels!`](crate::labels).
 pub trait LabelEnum: Copy + 'static {
@@ -49,6 +46,17 @@ fn pair<L: LabelEnum>(index: usize) -> (String, String) {
     (L::NAME.to_owned(), L::VALUES[index].to_owned())
 }
 
+/// The position of a combination that ends in `inner`; out of range if either part is, so that it cannot be another combination's.
+#[inline(always)]
+fn combined_index<O: EnumLabels, I: LabelEnum>(outer: O, inner: I) -> usize {
+    let (outer, inner) = (EnumLabels::index(outer), LabelEnum::index(inner));
+    // The compiler removes both checks for enums that `labels!` declares.
+    match outer < O::COUNT && inner < I::VALUES.len() {
+        true => outer * I::VALUES.len() + inner,
+        false => usize::MAX,
+    }
+}
+
 impl<A: LabelEnum> EnumLabels for A {
     const COUNT: usize = A::VALUES.len();
     #[inline(always)]
@@ -70,7 +78,7 @@ impl<A: LabelEnum, B: LabelEnum> EnumLabels for (A, B) {
     const COUNT: usize = A::VALUES.len() * B::VALUES.len();
     #[inline(always)]
     fn index(self) -> usize {
-        self.0.index() * B::VALUES.len() + self.1.index()
+        combined_index(self.0, self.1)
     }
     fn pairs(index: usize) -> Vec<(String, String)> {
         vec![pair::<A>(index / B::VALUES.len()), pair::<B>(index % B::VALUES.len())]
@@ -87,7 +95,7 @@ impl<A: LabelEnum, B: LabelEnum, C: LabelEnum> EnumLabels for (A, B, C) {
     const COUNT: usize = A::VALUES.len() * B::VALUES.len() * C::VALUES.len();
     #[inline(always)]
     fn index(self) -> usize {
-        (self.0, self.1).index() * C::VALUES.len() + self.2.index()
+        combined_index((self.0, self.1), self.2)
     }
     fn pairs(index: usize) -> Vec<(String, String)> {
         let mut pairs = <(A, B)>::pairs(index / C::VALUES.len());
@@ -147,23 +155,12 @@ macro_rules! labels {
 /// through a plain handle.
 pub struct EnumFamily<M: Metric, L: EnumLabels> {
     place: HandleSlot,
-    /// Where all combinations record if there was no slot left for them, and `place` has none; else zero.
-    sink: AtomicUsize,
     text: Text,
     /// What the program says; the registry has the last word.
-    given: Option<Precision>,
-    /// Figures of what holds, or [`COMMON`]: set before the slot, see [`HandleSlot::known_with_shape`].
-    figures: AtomicU8,
+    precision: Option<Precision>,
     buckets: Buckets,
-    types: PhantomData<fn(L) -> M>,
-}
-
-/// In the place of figures: the precision is [`Precision::Two`], and records go by [`Common`].
-const COMMON: u8 = 0;
-
-fn figures_of(precision: Precision) -> AtomicU8 {
-    let common = Common::of(precision.shape()).map(|_| COMMON);
-    AtomicU8::new(common.unwrap_or(precision.figures()))
+    /// Invariant in `L`: a subtype could have more combinations than there are slots.
+    types: PhantomData<fn(L, M) -> L>,
 }
 
 impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
@@ -172,31 +169,43 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         EnumFamily {
             place: HandleSlot::unbound(),
-            sink: AtomicUsize::new(0),
             text: Text::new(name, help),
-            given: None,
-            figures: AtomicU8::new(Precision::Two.figures()),
+            precision: None,
             buckets: Buckets::Auto,
             types: PhantomData,
         }
     }
 
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
-        self.text.unit = unit;
+        if self.place.accepts(Setter::Unit) {
+            self.text.unit = unit;
+        }
         self
     }
 
     /// Sets how finely a histogram's values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn precision(mut self, precision: Precision) -> Self {
-        self.given = Some(precision);
-        self.figures = AtomicU8::new(precision.figures());
+        if self.place.accepts(Setter::Precision) {
+            self.precision = Some(precision);
+        }
         self
     }
 
     /// Sets the bounds that a histogram's page shows.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
     pub const fn buckets(mut self, buckets: Buckets) -> Self {
-        self.buckets = buckets;
+        if self.place.accepts(Setter::Buckets) {
+            self.buckets = buckets;
+        }
         self
     }
 
@@ -207,124 +216,83 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     pub fn register(&self) -> Result<(), Error> {
         if !self.text.name.is_empty() {
             Registry::global().bind(&self.definition(), &combinations::<L>())?;
-            self.first();
+            self.resolve();
         }
         Ok(())
     }
 
-    pub(crate) fn from_bound(bound: HeldSlot, precision: Precision) -> Self {
-        let (place, figures) = (HandleSlot::bound(bound), figures_of(precision));
-        EnumFamily { place, figures, ..Self::new("", "").precision(precision) }
+    pub(crate) fn from_bound(bound: HeldSlot) -> Self {
+        EnumFamily { place: HandleSlot::bound(bound), ..Self::new("", "") }
     }
 
-    /// The definition of a `static`, whose precision is set to what the registry says.
+    /// The definition of a `static`.
     fn definition(&self) -> Definition {
-        let precision = Registry::global().precision_of(M::KIND, self.text.name, self.given);
-        // Relaxed: published by the slot, see `HandleSlot::bind`.
-        self.figures.store(figures_of(precision).into_inner(), Ordering::Relaxed);
+        let precision = Registry::global().precision_of(M::KIND, self.text.name, self.precision);
         Definition { precision, buckets: self.buckets, ..self.text.definition(M::KIND) }
     }
 
-    /// The slot of the first combination, or the sink.
+    /// The route to the first combination, or to a sink for all of them.
+    fn resolve(&self) -> Route {
+        self.place.resolve(M::KIND, &self.text, || (self.definition(), combinations::<L>()))
+    }
+
+    /// Bytes from one series to the next.
+    #[inline(always)]
+    fn stride(route: Route) -> usize {
+        match M::KIND {
+            Kind::Histogram => HEAD_BYTES * DurationScale(route.tag()).width(),
+            _ => Class::Scalar.stride(),
+        }
+    }
+
+    /// The route to the series at `index`, or to a sink if there is none.
     ///
     /// `extern "C"`: does not unwind, see `shard::local`. Nothing in a registration panics.
     #[cold]
     #[inline(never)]
-    extern "C" fn first(&self) -> usize {
-        // Acquire, release: whoever sees the sink sees the figures that its shape has, as with the slot.
-        match (self.place.known_with_shape(), self.sink.load(Ordering::Acquire)) {
-            (NO_SLOT, 0) => {
-                let Some(_busy) = Busy::begin() else { return self.own_sink() };
-                let slot = handle::register(&self.definition(), &combinations::<L>());
-                match is_sink(slot) {
-                    true => self.sink.store(slot, Ordering::Release),
-                    false => self.place.set(slot),
-                }
-                slot
+    extern "C" fn route_to(&self, index: usize) -> Route {
+        match self.resolve() {
+            sink if sink.is_sink() => sink,
+            first if index < L::COUNT => {
+                first.with_slot(first.slot() + index * Self::stride(first))
             }
-            (NO_SLOT, sink) => sink,
-            (slot, _) => slot,
-        }
-    }
-
-    #[inline(always)]
-    fn precision_known(&self) -> (Precision, Option<Common>) {
-        if M::KIND != Kind::Histogram {
-            return (Precision::Two, None);
-        }
-        // Relaxed: ordered by the slot, see `HandleSlot::known_with_shape`.
-        match self.figures.load(Ordering::Relaxed) {
-            // SAFETY: `figures_of` has asked.
-            COMMON => (Precision::Two, Some(unsafe { Common::known() })),
-            figures => (Precision::of(figures), None),
-        }
-    }
-
-    #[inline(always)]
-    fn slot(&self, labels: L) -> usize {
-        let (first, index) = (self.place.known_with_shape(), labels.index());
-        let is_usual = match M::KIND {
-            Kind::Histogram => first != NO_SLOT,
-            // Then so is each series, and a record need not ask.
-            _ => first < FAR.saturating_sub(L::COUNT * M::STRIDE),
-        };
-        // Of what `labels!` writes, the compiler knows that the index is one.
-        match is_usual && index < L::COUNT {
-            true => first + index * M::STRIDE,
-            false => self.slot_of(index),
-        }
-    }
-
-    /// As `slot`, where the family is not bound yet, its series need marks, or it has none for `index`: the sink is all that such
-    /// records get.
-    #[cold]
-    #[inline(never)]
-    extern "C" fn slot_of(&self, index: usize) -> usize {
-        match self.first() {
-            sink if is_sink(sink) => sink,
-            first if index < L::COUNT => first + index * M::STRIDE,
-            _ => self.own_sink(),
-        }
-    }
-
-    fn own_sink(&self) -> usize {
-        match M::KIND {
-            Kind::Histogram => sink(Class::Head(self.precision_known().0.shape())),
-            _ => sink(Class::Scalar),
+            _ => discard_route(M::KIND),
         }
     }
 
     /// The series of `labels`.
     #[inline(always)]
     pub fn at(&self, labels: L) -> M::Ref<'_> {
-        let slot = self.slot(labels);
-        let (precision, common) = self.precision_known();
-        M::at(slot, precision, common)
+        let at = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
+        let (first, index) = (self.place.route(), labels.index());
+        let is_fast = match M::KIND {
+            Kind::Histogram => first.is_ready(),
+            // Then no series needs a mark, and a record need not check.
+            _ => first.slot_below(FAR.saturating_sub(L::COUNT * Self::stride(first))).is_some(),
+        };
+        // The compiler removes the check of the index for enums that `labels!` declares.
+        match is_fast && index < L::COUNT {
+            true => at(first, index * Self::stride(first)),
+            false => at(self.route_to(index), 0),
+        }
     }
 
     /// A handle of its own for the series of `labels`, to keep or to send elsewhere.
     pub fn handle(&self, labels: L) -> M {
-        let slot = self.slot(labels);
-        let mut bound = self.place.keep(slot);
-        bound.slot = slot;
-        M::handle(At(bound), self.precision_known().0)
+        M::handle(self.place.share(self.route_to(labels.index())))
     }
 }
 
 /// All combinations of `L`, in the order of their index.
-pub(crate) fn combinations<L: EnumLabels>() -> Vec<Vec<(String, String)>> {
+pub(crate) fn combinations<L: EnumLabels>() -> Combinations {
     (0..L::COUNT).map(L::pairs).collect()
 }
 
 impl<M: Metric, L: EnumLabels> Clone for EnumFamily<M, L> {
     /// The same family; a `static` is registered if it was not.
     fn clone(&self) -> Self {
-        let (place, sink) = match self.first() {
-            sink if is_sink(sink) => (HandleSlot::unbound(), sink),
-            first => (self.place.clone_at(first), 0),
-        };
-        let figures = figures_of(self.precision_known().0);
-        EnumFamily { place, sink: AtomicUsize::new(sink), figures, ..*self }
+        self.resolve();
+        EnumFamily { place: self.place.duplicate(), ..*self }
     }
 }
 

@@ -10,13 +10,13 @@ pub(crate) mod enums;
 
 use super::counter::{Counter, CounterRef};
 use super::gauge::{Gauge, GaugeRef};
+use super::handle::HandleSlot;
 use super::histogram::{Histogram, HistogramRef};
 use super::updown::{UpDownCounter, UpDownCounterRef};
-use crate::registry::{HeldSlot, Kind, Precision};
+use crate::registry::{HeldSlot, Kind};
 use std::fmt;
 use std::marker::PhantomData;
-use tachometer_kernel::shard::find::Common;
-use tachometer_kernel::shard::layout::HEAD_BYTES;
+use tachometer_kernel::shard::binding::Route;
 
 /// A type of metric that a family can have: [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`].
 ///
@@ -26,18 +26,30 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
     type Ref<'a>: Copy + fmt::Debug;
     #[doc(hidden)]
     const KIND: Kind;
+    // Other crates cannot call these two, because they cannot construct the arguments.
     #[doc(hidden)]
-    const STRIDE: usize;
+    fn at(series: SeriesAt<'_>) -> Self::Ref<'_>;
     #[doc(hidden)]
-    fn at<'a>(slot: usize, precision: Precision, common: Option<Common>) -> Self::Ref<'a>;
-    #[doc(hidden)]
-    fn handle(at: At, precision: Precision) -> Self;
+    fn handle(place: HandleSlot) -> Self;
 }
 
-/// A series' place with what keeps it.
-#[doc(hidden)]
+/// A series of a family that is borrowed for `'a`.
 #[derive(Debug)]
-pub struct At(pub HeldSlot);
+pub struct SeriesAt<'a> {
+    /// The route to the family's first series.
+    route: Route,
+    /// The distance from that one, in bytes.
+    offset: usize,
+    family: PhantomData<&'a ()>,
+}
+
+impl HeldSlot {
+    /// A handle that records in this slot; `None` if the slot is of another kind.
+    #[doc(hidden)]
+    pub fn into_handle<M: Metric>(self) -> Option<M> {
+        (self.definition.kind == M::KIND).then(|| M::handle(HandleSlot::bound(self)))
+    }
+}
 
 mod sealed {
     pub trait Sealed {}
@@ -52,13 +64,12 @@ macro_rules! scalar_metric {
         impl Metric for $handle {
             type Ref<'a> = $reference<'a>;
             const KIND: Kind = Kind::$handle;
-            const STRIDE: usize = 8;
             #[inline(always)]
-            fn at<'a>(slot: usize, _: Precision, _: Option<Common>) -> $reference<'a> {
-                $reference { slot, handle: PhantomData }
+            fn at(SeriesAt { route, offset, family }: SeriesAt<'_>) -> $reference<'_> {
+                $reference { slot: route.slot() + offset, handle: family }
             }
-            fn handle(at: At, _: Precision) -> Self {
-                $handle::from_bound(at.0)
+            fn handle(place: HandleSlot) -> Self {
+                $handle::from_slot(place)
             }
         }
     };
@@ -70,12 +81,11 @@ scalar_metric!(Gauge, GaugeRef);
 impl Metric for Histogram {
     type Ref<'a> = HistogramRef<'a>;
     const KIND: Kind = Kind::Histogram;
-    const STRIDE: usize = HEAD_BYTES;
     #[inline(always)]
-    fn at<'a>(slot: usize, precision: Precision, common: Option<Common>) -> HistogramRef<'a> {
-        HistogramRef { slot, shape: precision.shape(), common, handle: PhantomData }
+    fn at(series: SeriesAt<'_>) -> HistogramRef<'_> {
+        HistogramRef::new(series.route, series.offset)
     }
-    fn handle(at: At, precision: Precision) -> Self {
-        Histogram::from_bound(at.0, precision)
+    fn handle(place: HandleSlot) -> Self {
+        Histogram::from_slot(place)
     }
 }

@@ -3,12 +3,14 @@
 use super::{Members, NONE, width};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::registry::definition::check_label_name;
+use crate::registry::durations::DurationScale;
 use crate::registry::{
     Buckets, Definition, HeldSlot, Kind, Life, Precision, Registry, checked_labels, class_of,
 };
+use crate::tell::{Level, tell};
 use crate::{Error, Unit};
 use arc_swap::ArcSwapOption;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_kernel::cut::reclaim;
@@ -85,6 +87,7 @@ impl Members {
             |m: &&Arc<Members>| m.definition.name == definition.name && m.scope == registry.scope;
         if let Some(found) = state.dynamic.iter().find(same_place) {
             if found.keys.iter().map(String::as_str).eq(keys.iter().copied()) {
+                found.warn_of_other_options(options);
                 return Ok(found.clone());
             }
             let existing = format!("{definition} with labels {:?}", found.keys);
@@ -92,13 +95,29 @@ impl Members {
             return Err(Error::Conflict { existing, refused });
         }
         let shared = DOMAIN.open_shared().ok_or(Error::OutOfAddressSpace)?;
-        let range = slots.allot(class_of(definition), width(definition.kind), shared.bytes)?;
-        state.family(definition)?;
+        let len = width(definition.kind) * DurationScale::of(definition).width();
+        let range = slots.allot(class_of(definition), len, shared.bytes)?;
+        let registered = state.family(definition)?.definition.clone();
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
-        let overflow = HeldSlot::new(range.slot, Arc::new(Life(Some(range))));
-        let members = Arc::new(Members::new(registry, definition, keys, options, overflow));
+        let overflow = HeldSlot::new(range.slot, registered, Arc::new(Life(Some(range))));
+        let members = Arc::new(Members::new(registry, keys, options, overflow));
         state.dynamic.push(members.clone());
         Ok(members)
+    }
+
+    /// Logs a warning, once, if a later registration of the family asks for another limit or expiry.
+    fn warn_of_other_options(&self, asked: Options) {
+        let differs = asked.limit.is_some_and(|limit| limit != self.limit)
+            || asked.expire_after.is_some_and(|idle| Some(idle) != self.expire_after);
+        // Relaxed: under the registry's lock.
+        if differs && !self.warned.swap(true, Ordering::Relaxed) {
+            let message = format!(
+                "ignored `limit` or `expire_after`: the family {:?} is already registered with a \
+                 limit of {} and an expiry of {:?}; use the same settings in each registration",
+                self.definition.name, self.limit, self.expire_after
+            );
+            tell(Level::Warn, message);
+        }
     }
 
     /// Registers a `static` family, which cannot report an error.
@@ -115,18 +134,14 @@ impl Members {
         };
         // Refused: all its records go to one place, shown beside the reason.
         let bound = registry.reject(definition, width(definition.kind), error);
-        let mut members = Members::new(registry, definition, keys, options, bound);
+        let mut members = Members::new(registry, keys, options, bound);
         members.refused = true;
         Arc::new(members)
     }
 
-    fn new(
-        registry: &Registry,
-        definition: &Definition,
-        keys: &[&str],
-        options: Options,
-        overflow: HeldSlot,
-    ) -> Members {
+    /// A family of the metric that `overflow` was allocated for.
+    fn new(registry: &Registry, keys: &[&str], options: Options, overflow: HeldSlot) -> Members {
+        let definition = overflow.definition.clone();
         let (id, first) = locks::numbers().take();
         Members {
             id,
@@ -136,12 +151,14 @@ impl Members {
             scope: registry.scope.clone(),
             shape: definition.precision.shape(),
             common: Common::of(definition.precision.shape()),
+            scale: DurationScale::of(&definition),
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
             registry: Arc::downgrade(&registry.inner),
             frozen: ArcSwapOption::empty(),
             departures: AtomicU64::new(NONE),
             unsettled: AtomicBool::new(false),
+            warned: AtomicBool::new(false),
             table: Mutex::default(),
             overflow,
             refused: false,

@@ -15,6 +15,13 @@ impl HistogramSnapshot {
     /// # Errors
     /// [`Error::ShapeMismatch`] if the precisions differ, [`Error::UnitMismatch`] if the units do. `self` is then unchanged.
     pub fn merge(&mut self, other: &HistogramSnapshot) -> Result<(), Error> {
+        // A histogram of seconds that has no durations yet is in a coarser unit than one that has.
+        match (self.unit, other.unit) {
+            _ if self.precision != other.precision => {}
+            (Unit::Seconds, Unit::Nanoseconds) if self.is_empty() => self.unit = other.unit,
+            (Unit::Nanoseconds, Unit::Seconds) if other.is_empty() => return Ok(()),
+            _ => {}
+        }
         self.check_compatible(other)?;
         if self.is_blank() {
             self.unit = other.unit;
@@ -28,15 +35,15 @@ impl HistogramSnapshot {
     /// buckets, within the precision. A series that began anew in between (its counts fell) counts as a whole.
     ///
     /// # Errors
-    /// The precisions or the units differ, as for [`HistogramSnapshot::merge`].
+    /// The precisions or the units differ, as for [`HistogramSnapshot::merge`]. The change of unit that a histogram's first
+    /// [duration](crate::Histogram::record_duration) causes is not an error.
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
+        // The series may have had its first duration in between.
+        let converted = earlier.to_billionths(self.unit);
+        let converted = converted.filter(|it| it.precision == self.precision && self.contains(it));
+        let earlier = converted.as_ref().unwrap_or(earlier);
         self.check_compatible(earlier)?;
-        let fell = |block: &Block| {
-            let now = self.octave(block.octave.into()).map(|(_, buckets)| buckets);
-            let then = earlier.buckets_of(*block);
-            now.is_none_or(|now| now.iter().zip(then).any(|(now, then)| now < then))
-        };
-        if earlier.blocks.iter().any(fell) {
+        if !self.contains(earlier) {
             return Ok(self.clone());
         }
         let mut since = self.combine(earlier, |a, b| a - b, |a, b| a.saturating_sub(b));
@@ -48,6 +55,14 @@ impl HistogramSnapshot {
             since.extremes = Extremes { max: high.min(self.extremes.max), not_min: !min };
         }
         Ok(since)
+    }
+
+    /// Whether no bucket has fewer values than that of `other`, which has the same precision.
+    fn contains(&self, other: &HistogramSnapshot) -> bool {
+        other.blocks.iter().all(|&block| {
+            let (own, theirs) = (self.octave(block.octave.into()), other.buckets_of(block));
+            own.is_some_and(|(_, own)| own.iter().zip(theirs).all(|(own, theirs)| own >= theirs))
+        })
     }
 
     /// Whether it has neither values nor a unit.

@@ -1,0 +1,66 @@
+//! Warnings about setters that were called on a handle that is already registered.
+//!
+//! Setters are `const fn` and cannot log. They note the call here and send the handle's next use to its slow path, which logs.
+
+use crate::tell::{Level, tell};
+use std::collections::BTreeSet;
+use std::panic::Location;
+use std::sync::Mutex;
+use tachometer_kernel::locks;
+use tachometer_kernel::sync::held::lock;
+
+/// A setter of a handle.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Setter {
+    Unit,
+    Precision,
+    Buckets,
+    Limit,
+    ExpireAfter,
+}
+
+/// In the order of [`Setter`].
+const NAMES: [&str; 5] = ["unit", "precision", "buckets", "limit", "expire_after"];
+
+/// The setters that had no effect on a handle.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IgnoredSetters {
+    /// One bit for each [`Setter`].
+    setters: u8,
+    last_call: Option<&'static Location<'static>>,
+}
+
+impl IgnoredSetters {
+    pub(crate) const NONE: IgnoredSetters = IgnoredSetters { setters: 0, last_call: None };
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.setters == 0
+    }
+
+    #[track_caller]
+    pub(crate) const fn add(&mut self, setter: Setter) {
+        self.setters |= 1 << setter as u8;
+        self.last_call = Some(Location::caller());
+    }
+
+    /// Logs a warning, once for each call site and metric.
+    pub(crate) fn warn(self, metric: &str) {
+        static LOGGED: Mutex<BTreeSet<(&Location<'_>, String)>> = Mutex::new(BTreeSet::new());
+        let Some(call) = self.last_call else { return };
+        let is_new = {
+            // `fork` holds this lock, so a child never inherits the other one locked.
+            let _setup = locks::setup();
+            lock(&LOGGED).insert((call, metric.to_owned()))
+        };
+        if is_new {
+            let called = (0..).zip(NAMES).filter(|(bit, _)| self.setters >> bit & 1 == 1);
+            let called: Vec<_> = called.map(|(_, name)| format!("`{name}`")).collect();
+            let message = format!(
+                "ignored {} at {call}: the metric {metric:?} is already registered; configure it \
+                 on `Registry::metric`, or before the handle's first use",
+                called.join(" and ")
+            );
+            tell(Level::Warn, message);
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! How a histogram stores durations.
+//!
+//! Cells hold integers. A histogram of whole seconds can store `record(3)`, but not 250 ms. So each series of a histogram whose unit
+//! is a whole unit of time has a *pair* of neighbouring slots: the first for integers, the second for durations, in billionths of the
+//! unit. Neither kind of record has to know about the other.
+//!
+//! Snapshots show the first slot alone, in the declared unit, until a cut finds a duration in any series of the metric. From then
+//! on they show the sum of both slots in billionths, for as long as the metric is registered.
+
+use super::layout::ValueSource;
+use super::{Definition, Inner, Kind, Unit};
+use crate::tell::{Level, tell};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer_kernel::shard::layout::HEAD_BYTES;
+use tachometer_kernel::sync::held::Busy;
+
+const NANOS_PER_SECOND: u128 = 1_000_000_000;
+
+/// The units of time that a name can end in, with their length in nanoseconds.
+const TIME_UNITS: [(&[&str], u128); 6] = [
+    (&["seconds", "secs"], NANOS_PER_SECOND),
+    (&["milliseconds", "millis", "ms"], 1_000_000),
+    (&["microseconds", "micros", "us"], 1_000),
+    (&["minutes"], 60 * NANOS_PER_SECOND),
+    (&["hours"], 3_600 * NANOS_PER_SECOND),
+    (&["days"], 86_400 * NANOS_PER_SECOND),
+];
+
+/// How a duration is converted for a histogram, and in which slot it is stored. Fits the tag of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct DurationScale(pub(crate) u8);
+
+impl DurationScale {
+    /// Durations are stored as nanoseconds, with all other values.
+    pub(crate) const NANOSECONDS: DurationScale = DurationScale(0);
+    /// The unit is not one of time.
+    const MISMATCH: DurationScale = DurationScale(Self::UNIT);
+    /// The bits that hold an index in [`TIME_UNITS`].
+    const UNIT: u8 = 0b111;
+    /// The series has a pair of slots.
+    const PAIRED: u8 = 0b1000;
+
+    pub(crate) fn of(definition: &Definition) -> DurationScale {
+        let stem = definition.name.strip_suffix("_total").unwrap_or(&definition.name);
+        let suffix = stem.rsplit_once('_').map_or(stem, |(_, suffix)| suffix);
+        let time_unit = TIME_UNITS.iter().position(|(names, _)| names.contains(&suffix));
+        match (definition.unit, time_unit) {
+            _ if definition.kind != Kind::Histogram => Self::NANOSECONDS,
+            (Unit::Bytes | Unit::Ratio, _) => Self::MISMATCH,
+            (Unit::None | Unit::Seconds, Some(unit)) => DurationScale(unit as u8 | Self::PAIRED),
+            (Unit::Billionths, Some(unit)) => DurationScale(unit as u8),
+            (Unit::Nanoseconds, _) | (_, None) => Self::NANOSECONDS,
+        }
+    }
+
+    /// Whether durations have a slot of their own.
+    #[inline(always)]
+    pub(crate) fn is_paired(self) -> bool {
+        self.0 & Self::PAIRED != 0
+    }
+
+    /// The number of slots of one series.
+    #[inline(always)]
+    pub(crate) fn width(self) -> usize {
+        1 + usize::from(self.is_paired())
+    }
+
+    /// The slot that holds the durations of the series at `slot`.
+    #[inline(always)]
+    pub(crate) fn slot(self, slot: usize) -> usize {
+        if self.is_paired() { second_of_pair(slot) } else { slot }
+    }
+
+    /// The value to store for `duration`.
+    #[inline(always)]
+    pub(crate) fn value(self, duration: Duration) -> u64 {
+        match self.0 & Self::UNIT {
+            // Billionths of a second.
+            0 => u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX),
+            _ => self.convert(duration),
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn convert(self, duration: Duration) -> u64 {
+        static MISMATCHED: AtomicBool = AtomicBool::new(false);
+        let Some((_, unit)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT)) else {
+            let message = "a duration was recorded, as nanoseconds, in a histogram of \
+                           `Unit::Bytes` or `Unit::Ratio`; use a histogram of `Unit::Nanoseconds`";
+            warn_once(&MISMATCHED, message);
+            return Self::NANOSECONDS.value(duration);
+        };
+        saturate(duration.as_nanos() * NANOS_PER_SECOND / unit)
+    }
+}
+
+/// The second slot of the pair that begins at `slot`.
+#[inline(always)]
+pub(crate) const fn second_of_pair(slot: usize) -> usize {
+    slot + HEAD_BYTES
+}
+
+/// Limits a number of billionths to what a histogram can hold, and logs a warning if it is more.
+pub(crate) fn saturate(billionths: u128) -> u64 {
+    static SATURATED: AtomicBool = AtomicBool::new(false);
+    u64::try_from(billionths).unwrap_or_else(|_| {
+        let message = "a value in a histogram of durations exceeds 18,446,744,073 of the unit in \
+                       its name (5.1 hours for microseconds) and was clamped; use `_seconds`";
+        warn_once(&SATURATED, message);
+        u64::MAX
+    })
+}
+
+fn warn_once(logged: &AtomicBool, message: &str) {
+    // Relaxed, both: the flag publishes nothing. Logging allocates, and the allocator may record: hence `Busy`.
+    if !logged.load(Ordering::Relaxed)
+        && let Some(_busy) = Busy::begin()
+        && !logged.swap(true, Ordering::Relaxed)
+    {
+        tell(Level::Warn, message);
+    }
+}
+
+impl Inner {
+    /// Switches every paired histogram that has its first duration to billionths. Called after each cut, with a function that tells
+    /// whether a slot has values.
+    pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
+        let state = &mut *self.lock();
+        for (name, shown) in state.paired.iter_mut().filter(|(_, shown)| shown.is_none()) {
+            let family = &state.families[name];
+            let mut slots = family.series.values().filter_map(|series| match series.source {
+                ValueSource::Head(slot) => Some(slot),
+                _ => None,
+            });
+            if !slots.clone().any(|slot| has_values(second_of_pair(slot))) {
+                continue;
+            }
+            let is_seconds = name.strip_suffix("_total").unwrap_or(name).ends_with("_seconds");
+            let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
+            *shown = Some(Arc::new(Definition { unit, ..(*family.definition).clone() }));
+            state.version += 1;
+            if slots.any(&has_values) {
+                let message = format!(
+                    "the histogram {name:?} has both integers and durations: its integers count as \
+                     whole units, and its snapshots are in `Unit::{unit:?}` from now on; declare \
+                     that unit to keep it fixed"
+                );
+                tell(Level::Warn, message);
+            }
+        }
+    }
+}
