@@ -63,7 +63,8 @@ impl Process {
         modelled::begin();
         assert!(sizes::configure(Some(SNUG.blocks() + room), shards));
         let domain = Arc::new(Domain::new());
-        domain.regions.set(0, SNUG.blocks());
+        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
+        unsafe { domain.regions.set(0, SNUG.blocks()) };
         Process { domain, scalars: NEAR_SCALARS, histograms: usize::from(room > 0) }
     }
 
@@ -76,6 +77,11 @@ impl Process {
     pub fn open_shared(self) -> Self {
         self.domain.open_shared();
         self
+    }
+
+    /// Whether the calling thread sees the shared arena, without which a gauge cannot be set.
+    pub fn has_shared_arena(&self) -> bool {
+        self.domain.shared().is_some()
     }
 
     /// A thread at its first record: takes a shard, or becomes a guest if there is none.
@@ -164,7 +170,8 @@ pub struct Entry<'a> {
 
 impl Entry<'_> {
     fn write(&self, record: Record) {
-        record.write(&self.thread.domain, self.thread.shard.map(Node::cells), self.bank);
+        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
+        unsafe { record.write(&self.thread.domain, self.thread.shard.map(Node::cells), self.bank) };
     }
 
     /// Adds to a counter.
@@ -182,7 +189,8 @@ impl Entry<'_> {
         self.record(value);
         let own = self.thread.shard.map(Node::cells);
         let traced = Traced { value, trace: [value; 2], span: value };
-        exemplar::keep(&self.thread.domain, own, head(0) + self.bank, traced);
+        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
+        unsafe { exemplar::keep(&self.thread.domain, own, head(0) + self.bank, traced) };
     }
 
     /// Ends the entry.
@@ -297,12 +305,14 @@ impl Aggregator {
 
     /// Gives a scalar's slot up.
     pub fn retire(&mut self, slot: usize) {
-        self.cutter.retire([Range { class: Class::Scalar, slot, len: 1 }]);
+        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
+        unsafe { self.cutter.retire([Range { class: Class::Scalar, slot, len: 1 }]) };
     }
 
     /// Gives the histogram's slot up.
     pub fn retire_histogram(&mut self) {
-        self.cutter.retire([Range { class: Class::Head(SHAPE), slot: head(0), len: 1 }]);
+        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
+        unsafe { self.cutter.retire([Range { class: Class::Head(SHAPE), slot: head(0), len: 1 }]) };
     }
 
     /// How many slots may be given out again now, and were not at the last call.

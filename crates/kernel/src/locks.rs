@@ -33,7 +33,10 @@ pub fn setup() -> Held<'static, Slots> {
 }
 
 /// Gives a range of slots up, in which no thread records any more.
-pub fn retire(range: Range) {
+///
+/// # Safety
+/// The range was allocated by [`Slots::allot`] and is retired once. No entry that begins from now on writes to it.
+pub unsafe fn retire(range: Range) {
     RETIRED.lock().push(range);
 }
 

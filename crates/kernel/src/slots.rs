@@ -5,6 +5,7 @@
 //! complete cuts until the slot can serve another series ([`Slots::recycle`]).
 
 use crate::shard::DOMAIN;
+use crate::shard::arena::Arena;
 use crate::shard::layout::{Class, Extent, Range, SINKS, Shape, blocks, head, scalar};
 use crate::shard::sizes::capacity;
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ pub struct Slots {
 }
 
 impl Slots {
-    pub const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Slots { scalars: 1, shapes: Vec::new(), free: BTreeMap::new(), divided: None, promised: 0 }
     }
 
@@ -65,9 +66,9 @@ impl Slots {
 
     /// Allots `len` neighbouring slots, zero in every shard.
     ///
-    /// `shared_bytes` is the length of the shared arena: it must have room for every octave of every histogram, so that
-    /// a record that overflows its shard always finds a place there.
-    pub fn allot(&mut self, class: Class, len: usize, shared_bytes: usize) -> Result<Range, Full> {
+    /// The `shared` arena must have room for every octave of every histogram, so that a record that overflows its shard always finds
+    /// a place there.
+    pub fn allot(&mut self, class: Class, len: usize, shared: &Arena) -> Result<Range, Full> {
         if let Some(range) = self.take_free(class, len) {
             return Ok(range);
         }
@@ -75,7 +76,7 @@ impl Slots {
             // The last one is `layout::nowhere`.
             FIGURES.into_iter().chain([1]).for_each(|figures| self.push(Shape::new(figures)));
         }
-        match self.allot_fresh(class, len, shared_bytes) {
+        match self.allot_fresh(class, len, shared.bytes) {
             Ok(slot) => Ok(Range { class, slot, len }),
             Err(full) => {
                 self.divide_free(class, len);
@@ -156,7 +157,8 @@ impl Slots {
 
     /// Adds a histogram, with a region of the shared arena.
     fn push(&mut self, shape: Shape) {
-        DOMAIN.regions.set(self.shapes.len(), blocks() + self.promised);
+        // SAFETY: no region begins at or after `promised`, and `allot_fresh` checks that there is room.
+        unsafe { DOMAIN.regions.set(self.shapes.len(), blocks() + self.promised) };
         self.promised += shape.worst_bytes();
         self.shapes.push(shape);
     }

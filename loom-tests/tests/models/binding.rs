@@ -22,6 +22,8 @@ fn first_record() {
     let route = binding.load();
     if route.is_bound() {
         assert_eq!((route.slot(), route.tag(), route.is_ready()), (head(0), 5, true));
+        // Before the record, whose fence would make up for a relaxed load. Setting a gauge has no fence.
+        assert!(process.has_shared_arena(), "a gauge's value would be lost");
         process.guest().record(3);
     }
     registration.join().unwrap();
@@ -37,10 +39,10 @@ fn a_thread_that_sees_the_slot_can_record_in_it() {
 
 #[test]
 fn canary_binding_publish() {
-    canary(Site::BindingPublish, "the record was lost", None, first_record);
+    canary(Site::BindingPublish, "would be lost", None, first_record);
 }
 
 #[test]
 fn canary_binding_load() {
-    canary(Site::BindingLoad, "the record was lost", None, first_record);
+    canary(Site::BindingLoad, "would be lost", None, first_record);
 }

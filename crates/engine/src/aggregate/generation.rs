@@ -21,7 +21,6 @@ use tachometer_kernel::cut::cutter::{Cut, Cutter};
 use tachometer_kernel::cut::sums::{Extremes, HeadSums, octaves};
 use tachometer_kernel::locks;
 use tachometer_kernel::shard::DOMAIN;
-use tachometer_kernel::sync::Ordering;
 
 /// A registry's generations, one after the other.
 #[derive(Debug)]
@@ -245,8 +244,7 @@ fn call_back(mut snapshot: Snapshot, callbacks: Vec<Callback>) -> (Snapshot, u64
 }
 
 pub fn shared_value(at: usize) -> u64 {
-    // Relaxed: a gauge, or a statistic, publishes nothing but itself.
-    DOMAIN.shared().map_or(0, |shared| shared.cells.cell(at).load(Ordering::Relaxed))
+    DOMAIN.shared().map_or(0, |shared| shared.load(at))
 }
 
 /// How often something was recorded at `slot` (or, for a scalar, its value).

@@ -69,7 +69,8 @@ impl CounterRef<'_> {
 pub(crate) fn add(slot: usize, n: u64) {
     let Some(cells) = fast() else { return add_slow(slot, n) };
     let bank = entry::enter(cells, &DOMAIN.epoch);
-    add_own(cells, bank, slot, n);
+    // SAFETY: the handle invariant; see the parent module.
+    unsafe { add_own(cells, bank, slot, n) };
     entry::leave(cells, bank);
 }
 
@@ -83,5 +84,6 @@ fn add_marked(slot: usize, n: u64) {
 #[cold]
 #[inline(never)]
 fn add_slow(slot: usize, n: u64) {
-    perform(Record::Add { slot, n });
+    // SAFETY: the handle invariant; see the parent module.
+    unsafe { perform(Record::Add { slot, n }) };
 }

@@ -50,10 +50,9 @@ impl GaugeRef<'_> {
     #[inline(always)]
     fn cell(self) -> Option<&'static AtomicU64> {
         // The shared arena was opened when the slot was registered. In a sink others count: a value would spoil it.
-        DOMAIN
-            .shared()
-            .filter(|_| !is_scalar_sink(self.slot))
-            .map(|shared| shared.cells.cell(self.slot))
+        let shared = DOMAIN.shared().filter(|_| !is_scalar_sink(self.slot))?;
+        // SAFETY: the handle invariant; see the parent module.
+        Some(unsafe { shared.cells.word(self.slot) })
     }
 
     /// Sets the value.

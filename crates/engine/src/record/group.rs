@@ -68,19 +68,24 @@ impl Group {
     pub fn record_n<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: u64, n: u64) {
         let HistogramRef { slot, shape, common, .. } = histogram.into();
         let Open { own, bank, .. } = self.open;
-        let recorded = own.is_some_and(|cells| match common {
-            Some(common) => octave::record_own(cells, slot + bank, common, value, n),
-            None => octave::record_own(cells, slot + bank, shape, value, n),
+        // SAFETY: the handle invariant, inside this group's entry.
+        let recorded = own.is_some_and(|cells| unsafe {
+            match common {
+                Some(common) => octave::record_own(cells, slot + bank, common, value, n),
+                None => octave::record_own(cells, slot + bank, shape, value, n),
+            }
         });
         if !recorded {
-            record_grouped(own, bank, slot, shape, value, n);
+            // SAFETY: the handle invariant, inside this group's entry.
+            unsafe { record_grouped(own, bank, slot, shape, value, n) };
         }
     }
 
     /// Records each of `values` once in a histogram.
     pub fn record_all<'a>(&self, histogram: impl Into<HistogramRef<'a>>, values: &[u64]) {
         let HistogramRef { slot, shape, .. } = histogram.into();
-        record_all_grouped(self.open.own, self.open.bank, slot, shape, values);
+        // SAFETY: the handle invariant, inside this group's entry.
+        unsafe { record_all_grouped(self.open.own, self.open.bank, slot, shape, values) };
     }
 
     /// Records `value` in a histogram, with where it came from; see
@@ -94,15 +99,21 @@ impl Group {
     ) {
         let HistogramRef { slot, shape, .. } = histogram.into();
         let Open { own, bank, .. } = self.open;
-        record_grouped_traced(own, bank, slot, shape, Traced::new(value, trace_id, span_id));
+        // SAFETY: the handle invariant, inside this group's entry.
+        unsafe {
+            record_grouped_traced(own, bank, slot, shape, Traced::new(value, trace_id, span_id))
+        };
     }
 
     #[inline(always)]
     fn bump(&self, slot: usize, n: u64) {
         let Open { own, bank, .. } = self.open;
-        match own {
-            Some(cells) => add_own(cells, bank, slot, n),
-            None => add_grouped(own, bank, slot, n),
+        // SAFETY: the handle invariant, inside this group's entry.
+        unsafe {
+            match own {
+                Some(cells) => add_own(cells, bank, slot, n),
+                None => add_grouped(own, bank, slot, n),
+            }
         }
     }
 }
@@ -110,6 +121,7 @@ impl Group {
 impl Drop for Group {
     #[inline(always)]
     fn drop(&mut self) {
-        close_group(self.open);
+        // SAFETY: `group` opened it, and a `Group` cannot leave its thread.
+        unsafe { close_group(self.open) };
     }
 }

@@ -300,12 +300,14 @@ impl<'a> HistogramRef<'a> {
 
     /// Records each of `values` once; see [`Histogram::record_all`].
     pub fn record_all(self, values: &[u64]) {
-        perform_all(self.slot, self.shape, values);
+        // SAFETY: the handle invariant; see the parent module.
+        unsafe { perform_all(self.slot, self.shape, values) };
     }
 
     /// Records `value` once, with where it came from; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        perform_traced(self.slot, self.shape, Traced::new(value, trace_id, span_id));
+        // SAFETY: the handle invariant; see the parent module.
+        unsafe { perform_traced(self.slot, self.shape, Traced::new(value, trace_id, span_id)) };
     }
 
     /// Records a duration; see [`Histogram::record_duration`].
@@ -344,7 +346,8 @@ impl<'a> HistogramRef<'a> {
 fn record(slot: usize, find: impl Find, shape: Shape, value: u64, n: u64) {
     if let Some(cells) = fast() {
         let bank = entry::enter(cells, &DOMAIN.epoch);
-        let recorded = octave::record_own(cells, slot + bank, find, value, n);
+        // SAFETY: the handle invariant; see the parent module.
+        let recorded = unsafe { octave::record_own(cells, slot + bank, find, value, n) };
         entry::leave(cells, bank);
         if recorded {
             return;
@@ -357,7 +360,8 @@ fn record(slot: usize, find: impl Find, shape: Shape, value: u64, n: u64) {
 #[cold]
 #[inline(never)]
 fn record_slow(slot: usize, shape: Shape, value: u64, n: u64) {
-    perform(Record::Histogram { slot, shape, value, n });
+    // SAFETY: the handle invariant; see the parent module.
+    unsafe { perform(Record::Histogram { slot, shape, value, n }) };
 }
 
 impl Clone for Histogram {

@@ -4,7 +4,7 @@ use super::gauge::GaugeRef;
 use std::marker::PhantomData;
 use tachometer_kernel::shard::find::Find;
 use tachometer_kernel::shard::layout::{NO_SLOT, Shape, is_near};
-use tachometer_kernel::shard::local::{Access, Record, enter_slow, fast};
+use tachometer_kernel::shard::local::{Record, enter_slow, fast};
 use tachometer_kernel::shard::tenancy;
 use tachometer_kernel::shard::{DOMAIN, entry, octave};
 use tachometer_kernel::sync::bump;
@@ -45,7 +45,8 @@ impl Lease {
         let slot = self.0.slot();
         let is_near = is_near(slot);
         if is_near {
-            bump(cells.cell(slot + bank), n);
+            // SAFETY: the contract of `Lease::new`. The slot was read inside the entry.
+            bump(unsafe { cells.word(slot + bank) }, n);
         }
         entry::leave(cells, bank);
         is_near
@@ -57,19 +58,21 @@ impl Lease {
         let Some(cells) = fast() else { return false };
         let bank = entry::enter(cells, &DOMAIN.epoch);
         let slot = self.0.slot();
-        let written = slot != NO_SLOT && octave::record_own(cells, slot + bank, find, value, n);
+        // SAFETY: the contract of `Lease::new`. The slot was read inside the entry.
+        let written =
+            unsafe { slot != NO_SLOT && octave::record_own(cells, slot + bank, find, value, n) };
         entry::leave(cells, bank);
         written
     }
 
     /// Adds to a sharded scalar by any path; `false` if the slot was taken back, and nothing was added.
     pub fn add(&self, n: u64) -> bool {
-        self.within(|access, slot| access.apply(Record::Add { slot, n }))
+        self.write(|slot| Record::Add { slot, n })
     }
 
     /// Records in a histogram, as [`Lease::add`].
     pub fn record(&self, shape: Shape, value: u64, n: u64) -> bool {
-        self.within(|access, slot| access.apply(Record::Histogram { slot, shape, value, n }))
+        self.write(|slot| Record::Histogram { slot, shape, value, n })
     }
 
     /// The gauge's place, if no one takes it back: without an entry.
@@ -78,11 +81,12 @@ impl Lease {
         GaugeRef { slot: self.0.slot(), handle: PhantomData }
     }
 
-    fn within(&self, write: impl FnOnce(Access, usize)) -> bool {
+    fn write(&self, record: impl FnOnce(usize) -> Record) -> bool {
         let access = enter_slow();
         let slot = self.0.slot();
         if slot != NO_SLOT {
-            write(access, slot);
+            // SAFETY: the contract of `Lease::new`. The slot was read inside the entry.
+            unsafe { access.apply(record(slot)) };
         }
         access.leave();
         slot != NO_SLOT

@@ -4,6 +4,13 @@
 //! global registry; handles from a [`Registry`](crate::Registry) are born with it. Either way a record is the same few
 //! instructions: the thread's pointer, the entry, one bump, the end of the entry (see [`tachometer_kernel::shard`] for why that is
 //! enough). Recording never fails, blocks, panics, or (after a thread's first record) allocates.
+//!
+//! # Safety
+//!
+//! The kernel's writes are `unsafe` because they trust a slot and its shape. This module keeps the *handle invariant*: a handle or
+//! reference has a sink, or a slot of its own kind with the shape that the registry allocated it for, and the slot is not retired while
+//! the handle or reference exists. The fields are private, they are copied from a registry's route, no setter changes them, and a
+//! reference borrows the handle that keeps its slot.
 
 pub(crate) mod builder;
 pub(crate) mod bundle;

@@ -72,7 +72,9 @@ impl<S: LabelEnum> StateSet<S> {
     fn cell(&self) -> Option<&'static AtomicU64> {
         let slot = self.slot();
         // The shared arena was opened when the slot was registered. In a sink others count.
-        DOMAIN.shared().filter(|_| !is_scalar_sink(slot)).map(|shared| shared.cells.cell(slot))
+        let shared = DOMAIN.shared().filter(|_| !is_scalar_sink(slot))?;
+        // SAFETY: the handle invariant; see the parent module.
+        Some(unsafe { shared.cells.word(slot) })
     }
 
     /// Sets the state.

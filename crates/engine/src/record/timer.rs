@@ -165,7 +165,8 @@ impl Drop for SampledTimer<'_> {
 #[inline(always)]
 fn draw(slot: usize, one_in: u32) -> u32 {
     let Some(cells) = fast() else { return 1 };
-    let skip = cells.cell(slot + SKIP);
+    // SAFETY: the handle invariant; see the parent module.
+    let skip = unsafe { cells.word(slot + SKIP) };
     // Relaxed, here and below: words of the thread's own, not part of any cut.
     let left = skip.load(Ordering::Relaxed);
     if left as u32 > 1 {
@@ -179,7 +180,8 @@ fn draw(slot: usize, one_in: u32) -> u32 {
 #[inline(never)]
 fn next_gap(slot: usize, one_in: u32, left: u64) -> u32 {
     let Some(cells) = fast() else { return 1 };
-    let skip = cells.cell(slot + SKIP);
+    // SAFETY: the handle invariant; see the parent module.
+    let skip = unsafe { cells.word(slot + SKIP) };
     // A gap has 32 bits beside its weight.
     let one_in = one_in.min(MAX_SAMPLE_EVERY);
     let n = u64::from(one_in);
@@ -210,7 +212,8 @@ pub(super) fn first_gap(random: u64, n: u64) -> u64 {
 
 /// The next number of the thread's own generator: xorshift64 (Marsaglia 2003).
 fn random(cells: Cells) -> u64 {
-    let random = cells.cell(RANDOM);
+    // SAFETY: a word of the header.
+    let random = unsafe { cells.word(RANDOM) };
     // Zero in a fresh shard: start the generator from the shard's address and the clock.
     let mut x = match random.load(Ordering::Relaxed) {
         0 => (cells.as_ptr() as u64 ^ clock::ticks().rotate_left(32)) | 1,

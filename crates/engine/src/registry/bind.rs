@@ -58,7 +58,7 @@ impl Registry {
         let class = class_of(definition);
         let width = DurationScale::of(definition).width();
         let len = if definition.kind == Kind::StateSet { 1 } else { labels.len() * width };
-        let range = slots.allot(class, len, shared.bytes)?;
+        let range = slots.allot(class, len, shared)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
         let registered = state.family(definition)?.definition.clone();
         let life = Arc::new(Life(Some(range)));
@@ -165,7 +165,7 @@ impl Registry {
         let range = DOMAIN
             .open_shared()
             .filter(|_| room)
-            .and_then(|shared| table.allot(class, len, shared.bytes).ok());
+            .and_then(|shared| table.allot(class, len, shared).ok());
         let slot = range.map_or_else(|| slots::sink(class), |range| range.slot);
         // Only the number of records is shown, so durations need no slots of their own.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });

@@ -27,7 +27,7 @@ use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_kernel::shard::DOMAIN;
 use tachometer_kernel::shard::find::Common;
-use tachometer_kernel::shard::layout::{Class, OVERFLOW_SERIES, Shape};
+use tachometer_kernel::shard::layout::{Class, Shape};
 use tachometer_kernel::shard::tenancy::Tenancy;
 use tachometer_kernel::slots::{Slots, is_scalar_sink};
 use tachometer_kernel::sync::Ordering;
@@ -201,10 +201,7 @@ impl Members {
     }
 
     fn to_overflow(&self) -> Resolved {
-        if let Some(shared) = DOMAIN.shared() {
-            // Relaxed: a statistic.
-            shared.cells.cell(OVERFLOW_SERIES).fetch_add(1, Ordering::Relaxed);
-        }
+        DOMAIN.count_overflow_series();
         self.show_overflow();
         Resolved { slot: self.overflow.slot, version: 0, overflow: true }
     }
@@ -248,7 +245,7 @@ impl Members {
 
     fn allot(&self, slots: &mut Slots) -> Option<HeldSlot> {
         let len = width(self.definition.kind) * self.scale.width();
-        let range = slots.allot(class_of(&self.definition), len, DOMAIN.shared()?.bytes).ok()?;
+        let range = slots.allot(class_of(&self.definition), len, DOMAIN.shared()?).ok()?;
         Some(HeldSlot::new(range.slot, self.definition.clone(), Arc::new(Life(Some(range)))))
     }
 

@@ -84,9 +84,11 @@ crate::debug! { Collector {} }
 pub(crate) struct Life(pub(crate) Option<Range>);
 
 impl Drop for Life {
+    #[allow(unsafe_code)]
     fn drop(&mut self) {
         if let Some(range) = self.0 {
-            locks::retire(range);
+            // SAFETY: a `Life` is made once for each allocated range, and whatever records in the range keeps it.
+            unsafe { locks::retire(range) };
         }
     }
 }

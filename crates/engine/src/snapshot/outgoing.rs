@@ -63,7 +63,8 @@ impl Last {
     /// This series in the unit of `definition`, if its histogram has had its first duration since the series went.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<Last> {
         let Recorded::Histogram(row) = &self.value else { return None };
-        let is_same = Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
+        let is_same =
+            Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
         let histogram = Arc::new(row.histogram.to_billionths(definition.unit).filter(|_| is_same)?);
         let value = Recorded::Histogram(HistogramRow {
             cumulative: histogram.cumulative(bounds),

@@ -289,7 +289,10 @@ impl Cutter {
     }
 
     /// Queues slots for zeroing in which no thread records any more. Called before a cut.
-    pub fn retire(&mut self, ranges: impl IntoIterator<Item = Range>) {
+    ///
+    /// # Safety
+    /// Each range was allocated by `Slots::allot` and is retired once. No entry that begins from now on writes to it.
+    pub unsafe fn retire(&mut self, ranges: impl IntoIterator<Item = Range>) {
         self.zeroing.queue(ranges);
     }
 

@@ -51,7 +51,7 @@ pub struct Exemplars {
 impl Exemplars {
     /// Takes what a shard has for the head at `head` (slot plus bank), in a bank that stands still.
     #[inline]
-    pub fn take(&mut self, cells: Cells, head: usize) {
+    pub(crate) fn take(&mut self, cells: Cells, head: usize) {
         take(cells, head, |traced| self.find(traced));
     }
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 /// Cuts, and waits for threads inside a record no longer than `limit`.
 pub fn cut_process(cutter: &mut Cutter, limit: Duration) -> Cut {
     cutter.survive_fork(fork::generation());
-    cutter.retire(locks::take_retired());
+    // SAFETY: `locks::retire` has the same contract.
+    unsafe { cutter.retire(locks::take_retired()) };
     let cut = cutter.cut(&DOMAIN, limit, |fit| {
         let slots = locks::setup();
         fit(SlotView { scalars: slots.scalars(), shapes: slots.shapes() });

@@ -164,7 +164,7 @@ impl Sums {
 }
 
 /// Reads a generation's extremes of one histogram from one shard.
-pub fn extremes(cells: Cells, at: usize) -> Extremes {
+pub(crate) fn extremes(cells: Cells, at: usize) -> Extremes {
     // Relaxed: the bank stands still, or the cut says that it did not.
     let load = |offset| cells.cell(at + offset).load(Ordering::Relaxed);
     Extremes { max: load(MAX), not_min: load(NOT_MIN) }

@@ -42,7 +42,7 @@ impl Cells {
     /// that `layout` computed (plus a bank), or lies in a block that the bump cursor of this very arena allotted. All of
     /// them are multiples of 8 below the arena's length.
     #[inline(always)]
-    pub fn cell(self, offset: usize) -> &'static AtomicU64 {
+    pub(crate) fn cell(self, offset: usize) -> &'static AtomicU64 {
         debug_assert!(offset.is_multiple_of(8));
         // SAFETY: in bounds and aligned by the invariant above; mapped, zero-initialised and never unmapped.
         unsafe { &*self.0.as_ptr().add(offset).cast::<AtomicU64>() }
@@ -50,7 +50,7 @@ impl Cells {
 
     /// The 32-bit directory entry at `offset`; the invariant of [`Cells::cell`], with multiples of 4.
     #[inline(always)]
-    pub fn entry(self, offset: usize) -> &'static AtomicU32 {
+    pub(crate) fn entry(self, offset: usize) -> &'static AtomicU32 {
         debug_assert!(offset.is_multiple_of(4));
         // SAFETY: as in `cell`; directories are only ever accessed as 32-bit words.
         unsafe { &*self.0.as_ptr().add(offset).cast::<AtomicU32>() }
@@ -116,11 +116,11 @@ pub struct Cells(&'static super::modelled::Words);
 
 #[cfg(tachometer_loom)]
 impl Cells {
-    pub fn cell(self, offset: usize) -> &'static AtomicU64 {
+    pub(crate) fn cell(self, offset: usize) -> &'static AtomicU64 {
         self.0.cell(offset)
     }
 
-    pub fn entry(self, offset: usize) -> &'static AtomicU32 {
+    pub(crate) fn entry(self, offset: usize) -> &'static AtomicU32 {
         self.0.entry(offset)
     }
 
@@ -138,6 +138,15 @@ impl Cells {
 }
 
 impl Cells {
+    /// The cell at `offset`, for other crates.
+    ///
+    /// # Safety
+    /// `offset` is a word of the header or of a slot for which the [contract of slots](crate::shard#safety) holds.
+    #[inline(always)]
+    pub unsafe fn word(self, offset: usize) -> &'static AtomicU64 {
+        self.cell(offset)
+    }
+
     /// As [`Cells::add_run`], for cells that may be written meanwhile: each is read whole, and not two of them together.
     fn add_run_moving(self, offset: usize, into: &mut [u64]) {
         for (index, sum) in into.iter_mut().enumerate() {
@@ -151,7 +160,7 @@ impl Cells {
 #[derive(Debug)]
 pub struct Arena {
     pub cells: Cells,
-    pub bytes: usize,
+    pub(crate) bytes: usize,
     /// What an entry of a histogram's directory counts in: bytes, or, in the shared arena, [`SHARED_UNIT`].
     pub(crate) unit: usize,
     open: AtomicU64,
@@ -162,7 +171,7 @@ pub(crate) const SHARED_UNIT: usize = if cfg!(tachometer_loom) { 8 } else { 64 }
 
 impl Arena {
     /// Reserves `bytes` of address space, and opens the header; `None` if the process cannot have them.
-    pub fn reserve(bytes: usize, unit: usize) -> Option<Arena> {
+    pub(crate) fn reserve(bytes: usize, unit: usize) -> Option<Arena> {
         let arena = Arena { cells: Cells::reserve(bytes)?, bytes, unit, open: AtomicU64::new(0) };
         arena.cells.open(STATE, HEADER).then_some(arena)
     }
@@ -175,8 +184,19 @@ impl Arena {
         Extent::from_word(self.open.load(Ordering::Acquire))
     }
 
+    /// The value of a header word or of a scalar in bank 0; zero for any other offset.
+    #[inline]
+    pub fn load(&self, offset: usize) -> u64 {
+        let end = scalar(0) + 8 * self.extent().scalars;
+        match (STATE..end).contains(&offset) && offset.is_multiple_of(8) {
+            // Relaxed: a gauge or a statistic publishes nothing but itself.
+            true => self.cells.cell(offset).load(Ordering::Relaxed),
+            false => 0,
+        }
+    }
+
     /// Opens the cells of the first slots of each class; `false` if the system has no memory for them.
-    pub fn open(&self, to: Extent) -> bool {
+    pub(crate) fn open(&self, to: Extent) -> bool {
         let from = self.extent();
         if from.word() >= to.word() {
             return true;

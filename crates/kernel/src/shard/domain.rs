@@ -5,7 +5,7 @@
 use super::arena::{Arena, SHARED_UNIT};
 use super::entry::Bank;
 use super::guests::Guests;
-use super::layout::{Extent, SINKS, bank, blocks};
+use super::layout::{Extent, OVERFLOW_SERIES, SINKS, bank, blocks};
 use super::list::{List, Node};
 use super::regions::Regions;
 use super::sizes::{capacity, max_shards, shared_bytes};
@@ -119,6 +119,14 @@ impl Domain {
     pub fn shared(&self) -> Option<&'static Arena> {
         // Acquire, partner `open_shared`. SAFETY: null, or leaked by `open_shared`.
         unsafe { self.shared.load(Ordering::Acquire).as_ref() }
+    }
+
+    /// Counts a record that went to the overflow series of a family.
+    pub fn count_overflow_series(&self) {
+        if let Some(shared) = self.shared() {
+            // Relaxed: a statistic.
+            shared.cells.cell(OVERFLOW_SERIES).fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Reserves the shared arena if that was not done: as large as the address space allows, from

@@ -51,7 +51,10 @@ pub fn octave(value: u64) -> usize {
 
 /// Keeps an exemplar in the head at `head` (slot plus bank) of the calling thread's own shard, inside the entry that
 /// recorded its value; counts it as dropped where there is no place for it.
-pub fn keep(domain: &Domain, own: Option<Cells>, head: usize, traced: Traced) {
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
+pub unsafe fn keep(domain: &Domain, own: Option<Cells>, head: usize, traced: Traced) {
     if !traced.has_trace() {
         return;
     }
@@ -92,7 +95,7 @@ fn keep_own(shard: Cells, head: usize, Traced { value, trace, span }: Traced) ->
 
 /// Takes what was kept at `head` (slot plus bank) since the last call. Only the cutter, of a bank that stands still.
 #[inline]
-pub fn take(shard: Cells, head: usize, found: impl FnMut(Traced)) {
+pub(crate) fn take(shard: Cells, head: usize, found: impl FnMut(Traced)) {
     // Relaxed: the bank stands still, and `entry::observe` acquired what its owner wrote.
     let fresh = shard.cell(head + FRESH).load(Ordering::Relaxed);
     if fresh != 0 {
@@ -114,7 +117,7 @@ fn take_fresh(shard: Cells, head: usize, mut fresh: u64, mut found: impl FnMut(T
 }
 
 /// Forgets what was kept at `head`, in a bank that stands still.
-pub fn forget(shard: Cells, head: usize) {
+pub(crate) fn forget(shard: Cells, head: usize) {
     // Relaxed: released to the writers by the next flip (`Domain::flip`), acquired by `entry::enter`.
     shard.cell(head + FRESH).store(0, Ordering::Relaxed);
 }

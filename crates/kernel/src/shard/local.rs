@@ -148,24 +148,36 @@ fn enter_first() -> Access {
 
 impl Access {
     /// Records inside this entry.
-    pub fn apply(self, record: Record) {
-        record.write(&DOMAIN, self.own, self.bank);
+    ///
+    /// # Safety
+    /// The [contract of slots](crate::shard#safety) holds.
+    pub unsafe fn apply(self, record: Record) {
+        // SAFETY: the caller's contract.
+        unsafe { record.write(&DOMAIN, self.own, self.bank) };
     }
 
     /// Records each of `values` once inside this entry.
-    pub fn apply_all(self, slot: usize, shape: Shape, mut values: &[u64]) {
+    ///
+    /// # Safety
+    /// The [contract of slots](crate::shard#safety) holds.
+    pub unsafe fn apply_all(self, slot: usize, shape: Shape, mut values: &[u64]) {
         loop {
             let run = |cells| octave::record_run(cells, slot + self.bank, shape, values);
             values = &values[self.own.map_or(0, run)..];
             let Some((&value, rest)) = values.split_first() else { return };
-            self.apply(Record::Histogram { slot, shape, value, n: 1 });
+            // SAFETY: the caller's contract.
+            unsafe { self.apply(Record::Histogram { slot, shape, value, n: 1 }) };
             values = rest;
         }
     }
 
     /// Keeps the exemplar of a value that was recorded at `slot` inside this entry.
-    pub fn keep(self, slot: usize, traced: Traced) {
-        exemplar::keep(&DOMAIN, self.own, slot + self.bank, traced);
+    ///
+    /// # Safety
+    /// The [contract of slots](crate::shard#safety) holds.
+    pub unsafe fn keep(self, slot: usize, traced: Traced) {
+        // SAFETY: the caller's contract.
+        unsafe { exemplar::keep(&DOMAIN, self.own, slot + self.bank, traced) };
     }
 
     /// Ends the entry.
@@ -179,29 +191,43 @@ impl Access {
 }
 
 /// Records by the slow path.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[cold]
 #[inline(never)]
-pub fn perform(record: Record) {
+pub unsafe fn perform(record: Record) {
     let access = enter_slow();
-    access.apply(record);
+    // SAFETY: the caller's contract.
+    unsafe { access.apply(record) };
     access.leave();
 }
 
 /// Records each of `values` once, [`BATCH_VALUES`] in one entry.
-pub fn perform_all(slot: usize, shape: Shape, values: &[u64]) {
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
+pub unsafe fn perform_all(slot: usize, shape: Shape, values: &[u64]) {
     for values in values.chunks(BATCH_VALUES) {
         let access = enter_slow();
-        access.apply_all(slot, shape, values);
+        // SAFETY: the caller's contract.
+        unsafe { access.apply_all(slot, shape, values) };
         access.leave();
     }
 }
 
 /// Records a value, once, with its exemplar.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[inline(never)]
-pub fn perform_traced(slot: usize, shape: Shape, traced: Traced) {
+pub unsafe fn perform_traced(slot: usize, shape: Shape, traced: Traced) {
     let access = enter_slow();
-    access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
-    access.keep(slot, traced);
+    // SAFETY: the caller's contract.
+    unsafe {
+        access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
+        access.keep(slot, traced);
+    }
     access.leave();
 }
 
@@ -247,16 +273,23 @@ extern "C" fn open_group_slow() -> Open {
 }
 
 /// A group's addition that is not the common case: a guest's.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[cold]
 #[inline(never)]
-pub extern "C" fn add_grouped(own: Option<Cells>, bank: Bank, slot: usize, n: u64) {
-    Access { own, bank, ends: false }.apply(Record::Add { slot, n });
+pub unsafe extern "C" fn add_grouped(own: Option<Cells>, bank: Bank, slot: usize, n: u64) {
+    // SAFETY: the caller's contract.
+    unsafe { Access { own, bank, ends: false }.apply(Record::Add { slot, n }) };
 }
 
 /// A group's value that is not the common case: a guest's, the first in its octave, a new extreme.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[cold]
 #[inline(never)]
-pub extern "C" fn record_grouped(
+pub unsafe extern "C" fn record_grouped(
     own: Option<Cells>,
     bank: Bank,
     slot: usize,
@@ -264,25 +297,33 @@ pub extern "C" fn record_grouped(
     value: u64,
     n: u64,
 ) {
-    Access { own, bank, ends: false }.apply(Record::Histogram { slot, shape, value, n });
+    // SAFETY: the caller's contract.
+    unsafe { Access { own, bank, ends: false }.apply(Record::Histogram { slot, shape, value, n }) };
 }
 
 /// As [`record_grouped`], each of `values` once.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[inline(never)]
 #[allow(improper_ctypes_definitions)]
-pub extern "C" fn record_all_grouped(
+pub unsafe extern "C" fn record_all_grouped(
     own: Option<Cells>,
     bank: Bank,
     slot: usize,
     shape: Shape,
     values: &[u64],
 ) {
-    Access { own, bank, ends: false }.apply_all(slot, shape, values);
+    // SAFETY: the caller's contract.
+    unsafe { Access { own, bank, ends: false }.apply_all(slot, shape, values) };
 }
 
 /// As [`record_grouped`], once, and with an exemplar.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[inline(never)]
-pub extern "C" fn record_grouped_traced(
+pub unsafe extern "C" fn record_grouped_traced(
     own: Option<Cells>,
     bank: Bank,
     slot: usize,
@@ -290,13 +331,19 @@ pub extern "C" fn record_grouped_traced(
     traced: Traced,
 ) {
     let access = Access { own, bank, ends: false };
-    access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
-    access.keep(slot, traced);
+    // SAFETY: the caller's contract.
+    unsafe {
+        access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
+        access.keep(slot, traced);
+    }
 }
 
 /// Closes a group that [`open_group`] opened.
+///
+/// # Safety
+/// `open` was returned by [`open_group`] on this thread, and has not been closed.
 #[inline(always)]
-pub fn close_group(open: Open) {
+pub unsafe fn close_group(open: Open) {
     if let Some(cells) = open.own {
         // Relaxed: the owner's own word. It says that this is the only group, and that its thread had a fast path.
         if cells.cell(GROUP).load(Ordering::Relaxed) == GROUP_DEPTH | open.bank as u64 {

@@ -18,8 +18,11 @@ use crate::sync::{Ordering, bump};
 pub(crate) const MARKS_A_WORD: usize = 8 / MARK_BYTES;
 
 /// Adds to a scalar in the calling thread's own `cells`, inside its entry.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[inline(always)]
-pub fn add_own(cells: Cells, bank: Bank, slot: usize, n: u64) {
+pub unsafe fn add_own(cells: Cells, bank: Bank, slot: usize, n: u64) {
     bump(cells.cell(slot + bank), n);
     set(cells, bank, slot);
 }

@@ -36,6 +36,15 @@
 //! loads the epoch. If the cutter's walk missed the link, the link came after the barrier, so the thread loaded the new
 //! epoch: its records belong to the next generation. (The link plays the part of the announcement.)
 //!
+//! # Safety
+//!
+//! Slots are offsets, and records do not check them. A public function that writes to a slot is therefore `unsafe`, with this contract:
+//!
+//! - The slot is a sink, or was allocated by `Slots::allot`. If it has been retired, that was after the caller's entry began.
+//! - The slot has the class that the function writes, and a histogram's slot has the shape that is passed. Any shape suits
+//!   [`layout::nowhere`].
+//! - Cells and a bank that are passed with it are those of an entry that the calling thread is in.
+//!
 //! Models of the real code: `loom-tests/tests`; on hardware: `tests/stress.rs` of the engine.
 
 pub mod arena;

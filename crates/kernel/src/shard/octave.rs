@@ -17,8 +17,11 @@ use crate::sync::{Ordering, bump};
 /// `false`: the octave has no block yet, or the value is the smallest or largest of the generation; nothing was recorded,
 /// and [`record_first`] is to be asked. One cold way out, at the end of the caller's path, so that the hot path saves no
 /// registers for a call.
+///
+/// # Safety
+/// The [contract of slots](crate::shard#safety) holds.
 #[inline(always)]
-pub fn record_own(shard: Cells, head: usize, shape: impl Find, value: u64, n: u64) -> bool {
+pub unsafe fn record_own(shard: Cells, head: usize, shape: impl Find, value: u64, n: u64) -> bool {
     let octave = shape.octave(value);
     // Relaxed, all: the owner wrote them itself, took them over with the shard (`list::Node::claim`), or, for the cutter's
     // reset of the still bank, with the epoch.
@@ -38,8 +41,9 @@ pub fn record_own(shard: Cells, head: usize, shape: impl Find, value: u64, n: u6
 pub(crate) fn record_run(shard: Cells, head: usize, shape: Shape, values: &[u64]) -> usize {
     #[inline(always)]
     fn run(shard: Cells, head: usize, find: impl Find, values: &[u64]) -> usize {
-        let first = values.iter().position(|&value| !record_own(shard, head, find, value, 1));
-        first.unwrap_or(values.len())
+        // SAFETY: `Access::apply_all`, the only caller, has the same contract.
+        let record = |value| unsafe { record_own(shard, head, find, value, 1) };
+        values.iter().position(|&value| !record(value)).unwrap_or(values.len())
     }
     match Counting::of(shape) {
         Some(counting) => run(shard, head, counting, values),

@@ -37,7 +37,10 @@ impl Regions {
     }
 
     /// Sets where the region of histogram `index` begins. Before its slot is given out, once for all, under the set-up lock.
-    pub fn set(&self, index: usize, offset: usize) {
+    ///
+    /// # Safety
+    /// `offset` begins a part of the shared arena's block area that has room for the histogram and is no other one's.
+    pub unsafe fn set(&self, index: usize, offset: usize) {
         let page = self.page(index).unwrap_or_else(|| {
             let page = Box::leak(Box::new(std::array::from_fn(|_| AtomicU32::new(0))));
             // Release, partner `page`.

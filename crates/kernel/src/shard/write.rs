@@ -18,15 +18,22 @@ pub enum Record {
 impl Record {
     /// Writes it inside the entry that the calling thread is in: its `own` shard's, or that of a guest of the shared
     /// arena.
+    ///
+    /// # Safety
+    /// The [contract of slots](crate::shard#safety) holds.
     #[inline]
-    pub fn write(self, domain: &Domain, own: Option<Cells>, bank: Bank) {
+    pub unsafe fn write(self, domain: &Domain, own: Option<Cells>, bank: Bank) {
         match (own, self) {
-            (Some(cells), Record::Add { slot, n }) => marks::add_own(cells, bank, slot, n),
+            // SAFETY: the caller's contract.
+            (Some(cells), Record::Add { slot, n }) => unsafe {
+                marks::add_own(cells, bank, slot, n)
+            },
             (_, Record::Histogram { slot, .. })
                 if cfg!(not(tachometer_loom)) && slot == nowhere() => {}
             (Some(cells), Record::Histogram { slot, shape, value, n }) => {
                 let head = slot + bank;
-                if !octave::record_own(cells, head, shape, value, n)
+                // SAFETY: the caller's contract.
+                if !unsafe { octave::record_own(cells, head, shape, value, n) }
                     && !octave::record_first(cells, head, shape, value, n)
                 {
                     self.spill(domain, bank);

@@ -306,17 +306,22 @@ impl<M: Metric, const N: usize> Lookup<'_, M, N> {
             && let Some(hit) = cache::find(members.id, hash, &self.values)
         {
             let bank = entry::enter(cells, &DOMAIN.epoch);
-            let recorded = members.tenancy.valid(hit.version)
-                && match record(hit.slot) {
-                    Record::Add { slot, n } => {
-                        add_own(cells, bank, slot, n);
-                        true
+            // SAFETY: the slot is of the family's kind and shape, and its tenancy was checked inside the entry.
+            let recorded = unsafe {
+                members.tenancy.valid(hit.version)
+                    && match record(hit.slot) {
+                        Record::Add { slot, n } => {
+                            add_own(cells, bank, slot, n);
+                            true
+                        }
+                        Record::Histogram { slot, shape, value, n } => match members.common {
+                            Some(common) => {
+                                octave::record_own(cells, slot + bank, common, value, n)
+                            }
+                            None => octave::record_own(cells, slot + bank, shape, value, n),
+                        },
                     }
-                    Record::Histogram { slot, shape, value, n } => match members.common {
-                        Some(common) => octave::record_own(cells, slot + bank, common, value, n),
-                        None => octave::record_own(cells, slot + bank, shape, value, n),
-                    },
-                };
+            };
             entry::leave(cells, bank);
             if recorded {
                 return;
@@ -328,7 +333,8 @@ impl<M: Metric, const N: usize> Lookup<'_, M, N> {
     #[cold]
     #[inline(never)]
     fn record_slow(self, members: &Members, hash: u64, record: impl Fn(usize) -> Record) {
-        self.within(members, hash, |access, slot| access.apply(record(slot)));
+        // SAFETY: the slot is of the family's kind and shape, and its tenancy was checked inside the entry.
+        self.within(members, hash, |access, slot| unsafe { access.apply(record(slot)) });
     }
 
     /// Looks the slot up and writes there, in an entry by the slow path.
@@ -451,8 +457,11 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
         let hash = hash_of(&self.values);
         self.within(members, hash, |access, slot| {
             let (slot, shape) = (target(slot), members.shape());
-            access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
-            access.keep(slot, traced);
+            // SAFETY: the slot is of the family's kind and shape, and its tenancy was checked inside the entry.
+            unsafe {
+                access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
+                access.keep(slot, traced);
+            }
         });
     }
 }

@@ -96,7 +96,7 @@ impl Members {
         }
         let shared = DOMAIN.open_shared().ok_or(Error::OutOfAddressSpace)?;
         let len = width(definition.kind) * DurationScale::of(definition).width();
-        let range = slots.allot(class_of(definition), len, shared.bytes)?;
+        let range = slots.allot(class_of(definition), len, shared)?;
         let registered = state.family(definition)?.definition.clone();
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
         let overflow = HeldSlot::new(range.slot, registered, Arc::new(Life(Some(range))));
