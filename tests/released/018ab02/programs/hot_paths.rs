@@ -1,0 +1,94 @@
+//! One recording path, so many times: what `.ci/instructions` runs under callgrind to count instructions a call.
+//!
+//! `hot_paths PATH N`; the difference between two values of N leaves start-up and loops' ends out.
+
+use std::hint::black_box;
+use std::process::ExitCode;
+use tachometer::facade::metrics::Recorder;
+use tachometer::{Counter, EnumFamily, Error, Family, Histogram, Registry, Unit, group, labels};
+
+labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
+
+static STATIC: Counter = Counter::new("static_total", "A static counter.");
+
+struct Handles {
+    /// New series of a family join it: without it they would be of no registry.
+    _registry: Registry,
+    counters: [Counter; 4],
+    histogram: Histogram,
+    by_enum: EnumFamily<Counter, Outcome>,
+    by_name: Family<Counter, 2>,
+    /// Kept handles of the `metrics` crate.
+    facade: (metrics::Counter, metrics::Histogram),
+}
+
+impl Handles {
+    fn register() -> Result<Handles, Error> {
+        let registry = Registry::new();
+        let counter = |name| registry.counter(name, "A counter.");
+        let counters = [counter("a")?, counter("b")?, counter("c")?, counter("d")?];
+        let recorder = Recorder::new(&registry)?;
+        let facade = metrics::with_local_recorder(&recorder, || {
+            (metrics::counter!("g_total"), metrics::histogram!("g_seconds"))
+        });
+        Ok(Handles {
+            facade,
+            counters,
+            histogram: registry.metric("h_seconds", "H.").unit(Unit::Nanoseconds).histogram()?,
+            by_enum: registry.metric("e_total", "E.").enum_family()?,
+            by_name: registry.metric("f_total", "F.").family(["peer", "kind"])?,
+            _registry: registry,
+        })
+    }
+}
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = std::env::args().collect();
+    let [_, path, n] = &arguments[..] else {
+        eprintln!("hot_paths PATH N");
+        return ExitCode::FAILURE;
+    };
+    match (Handles::register(), n.parse()) {
+        (Ok(handles), Ok(n)) => run(&handles, path, n),
+        (handles, n) => {
+            eprintln!("hot_paths: {:?} {:?}", handles.err(), n.err());
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(handles: &Handles, path: &str, n: u64) -> ExitCode {
+    let Handles { counters, histogram, by_enum, by_name, facade, .. } = handles;
+    // Every value once before, so that what is counted is never a first record.
+    (0..1_000).for_each(|value| histogram.record(value));
+    (0..1_000).for_each(|value| facade.1.record(f64::from(value) / 1e9));
+    let repeat = |f: &mut dyn FnMut(u64)| (0..n).for_each(f);
+    match path {
+        "empty" => repeat(&mut |i| _ = black_box(i)),
+        "counter_static" => repeat(&mut |_| STATIC.inc()),
+        "counter" => repeat(&mut |_| black_box(&counters[0]).inc()),
+        "histogram" => repeat(&mut |i| black_box(histogram).record(i % 1_000)),
+        "histogram_batch_of_64" => {
+            let values: [u64; 64] = std::array::from_fn(|i| i as u64 * 15);
+            repeat(&mut |_| black_box(histogram).record_all(black_box(&values)));
+        }
+        "group_4_counters_1_histogram" => repeat(&mut |i| {
+            let group = group();
+            counters.iter().for_each(|counter| group.add(counter, 1));
+            group.record(histogram, i % 1_000);
+        }),
+        "family_enum" => repeat(&mut |_| black_box(by_enum).at(black_box(Outcome::Failed)).inc()),
+        "family_dynamic" => {
+            repeat(&mut |_| black_box(by_name).at(black_box(["peer-2", "append"])).inc());
+        }
+        "metrics_counter" => repeat(&mut |_| black_box(&facade.0).increment(1)),
+        "metrics_histogram" => {
+            repeat(&mut |i| black_box(&facade.1).record((i % 1_000) as f64 / 1e9));
+        }
+        _ => {
+            eprintln!("hot_paths: no path {path}");
+            return ExitCode::FAILURE;
+        }
+    }
+    ExitCode::SUCCESS
+}
