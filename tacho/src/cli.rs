@@ -281,10 +281,6 @@ fn trouble(text: &str) -> Result<Duration, String> {
 }
 
 #[cfg(test)]
-#[path = "../../tests/released/commands.rs"]
-mod released;
-
-#[cfg(test)]
 mod tests {
     use clap::CommandFactory;
 

@@ -1,0 +1,113 @@
+//! The commands, flags and archives of each release keep working: see `tests/released/README.md`.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Stdio};
+
+use clap::{Arg, Command, CommandFactory, Parser as _};
+use serde_json::Value;
+use tacho::cli::Cli;
+
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released");
+
+/// Appends a line for each command, each flag with its default, and each possible value.
+fn describe(command: &Command, path: &str, lines: &mut Vec<String>) {
+    lines.push(path.to_owned());
+    for arg in command.get_arguments().filter(|arg| arg.get_id() != "help") {
+        let line = format!("{path} {}", usage(arg));
+        let default: Vec<_> =
+            arg.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
+        let is_flag = !arg.get_action().takes_values();
+        let default = if is_flag || default.is_empty() {
+            String::new()
+        } else {
+            format!(" [{}]", default.join(" "))
+        };
+        lines.push(line.clone() + &default);
+        let values = if is_flag { Vec::new() } else { arg.get_possible_values() };
+        lines.extend(values.iter().map(|value| format!("{line}: {}", value.get_name())));
+    }
+    for command in command.get_subcommands().filter(|command| command.get_name() != "help") {
+        describe(command, &format!("{path} {}", command.get_name()), lines);
+    }
+}
+
+/// Formats an argument as in a usage line.
+fn usage(arg: &Arg) -> String {
+    let name = arg.get_long().map(|name| format!("--{name}"));
+    if !arg.get_action().takes_values() {
+        return name.unwrap_or_default();
+    }
+    let value = arg.get_value_names().map_or("VALUE", |names| names[0].as_str());
+    let is_optional = arg.get_num_args().is_some_and(|count| count.min_values() == 0);
+    let value = if is_optional { format!("[{value}]") } else { format!("<{value}>") };
+    name.map_or(value.clone(), |name| format!("{name} {value}"))
+}
+
+/// Asserts that each entry of a list still exists, and that each line after a `$` still parses.
+fn assert_accepted(list: &str) {
+    let list = std::fs::read_to_string(format!("{RELEASED}/{list}")).expect("a frozen list");
+    let mut command = <Cli as CommandFactory>::command();
+    command.build();
+    let mut current = Vec::new();
+    describe(&command, "tacho", &mut current);
+    let is_missing = |line: &&str| match line.strip_prefix("$ ") {
+        Some(line) => Cli::try_parse_from(line.split_whitespace()).is_err(),
+        None => !current.iter().any(|known| known == line),
+    };
+    let missing: Vec<&str> = list.lines().filter(is_missing).collect();
+    assert!(missing.is_empty(), "{missing:#?} are missing from:\n{}", current.join("\n"));
+}
+
+#[test]
+fn commands_of_7d59e481_are_accepted() {
+    assert_accepted("lists/commands.txt");
+}
+
+#[test]
+fn commands_of_018ab02_are_accepted() {
+    assert_accepted("018ab02/lists/commands.txt");
+}
+
+/// A child process that is killed on drop.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // An error means that it has already exited.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// The archive holds the history that `programs/files.rs` describes.
+#[test]
+fn an_archive_packed_by_018ab02_opens() {
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_tacho"));
+    command.args(["open", "--listen", "127.0.0.1:0", "--rules", "off"]);
+    command.arg(format!("{RELEASED}/018ab02/data/history.tar.gz"));
+    let mut open = Running(command.stderr(Stdio::piped()).spawn().expect("tacho starts"));
+    let mut lines = BufReader::new(open.0.stderr.take().expect("a pipe")).lines();
+    let mut log = String::new();
+    let url = loop {
+        let line = lines.next().unwrap_or_else(|| panic!("tacho exited:\n{log}")).expect("text");
+        if let Some(start) = line.find("http://") {
+            break line[start..].trim_end_matches('/').to_owned();
+        }
+        log += &format!("{line}\n");
+    };
+
+    let value = |query: &str, second: u64| {
+        let request = ureq::get(format!("{url}/api/v1/query")).query("query", query);
+        let response = request.query("time", (1_700_000_000 + second).to_string()).call();
+        let body = response.expect("a response").body_mut().read_to_string().expect("text");
+        let body: Value = serde_json::from_str(&body).expect("JSON");
+        body["data"]["result"][0]["value"][1].clone()
+    };
+    // The last snapshot of each of the three processes.
+    assert_eq!(value("level{node='n1'}", 90), "900");
+    assert_eq!(value("level{node='n1'}", 7_510), "3100");
+    assert_eq!(value("level{node='n1'}", 7_645), "450");
+    assert_eq!(value("work_total", 7_645), "1035");
+    assert_eq!(value("histogram_count(commit_latency_seconds)", 7_645), "1035");
+    assert_eq!(value("sent_bytes_total{peer='always'}", 7_645), "4500");
+}
