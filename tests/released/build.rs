@@ -1,45 +1,58 @@
-//! Makes a module of each program in `programs/`, so that all of them are one binary: linking
-//! costs most.
+//! Turns each frozen program into a module of one test binary, because linking is the main cost.
 //!
-//! A program is a file, or a folder with a `main.rs`. In the copy that is compiled, `crate` is the
-//! program's module, and a function at the end calls its private `main`.
+//! A program is a file, or a folder with a `main.rs`. The frozen source is compiled from a copy in
+//! which `crate` means the program's module and an added `start` function calls its private `main`.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
+/// Each release, and the folder of its programs.
+const RELEASES: [(&str, &str); 2] = [("7d59e481", "programs"), ("018ab02", "018ab02/programs")];
+
+/// This file is compiled against the wrapper in `harness/http_client.rs` instead of plain `ureq`.
+const EVENT_STORE_CLIENT: &str = "programs/event_store/client.rs";
+
 fn main() -> io::Result<()> {
-    println!("cargo::rerun-if-changed=programs");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
-    let mut programs: Vec<_> = fs::read_dir("programs")?.collect::<Result<_, _>>()?;
-    programs.sort_by_key(fs::DirEntry::file_name);
     let (mut modules, mut list) = (String::new(), String::new());
-    for program in programs {
-        let path = program.path();
-        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let folder = out.join(&name);
-        fs::create_dir_all(&folder)?;
-        if path.is_dir() {
-            for file in fs::read_dir(&path)? {
-                copy(&file?.path(), &name, &folder)?;
+    for (release, source) in RELEASES {
+        println!("cargo::rerun-if-changed={source}");
+        for program in entries(Path::new(source))? {
+            let name = program.file_stem().unwrap_or_default().to_string_lossy();
+            let module = format!("{name}_{release}");
+            let folder = out.join(&module);
+            fs::create_dir_all(&folder)?;
+            let files = if program.is_dir() { entries(&program)? } else { vec![program.clone()] };
+            for file in files {
+                let is_root = file == program || file.ends_with("main.rs");
+                let copy = if is_root { Path::new("mod.rs") } else { &file };
+                let copy = folder.join(copy.file_name().unwrap_or_default());
+                fs::write(copy, adapted(&file, &module, is_root)?)?;
             }
-        } else {
-            copy(&path, &name, &folder)?;
+            modules += &format!("pub mod {module};\n");
+            list += &format!("(\"{release}/{name}\", {module}::start),\n");
         }
-        let main = if path.is_dir() { "main.rs".into() } else { format!("{name}.rs") };
-        let main = folder.join(main);
-        modules += &format!("#[path = {main:?}]\npub mod {name};\n");
-        list += &format!("({name:?}, {name}::start),\n");
     }
     let list = format!("pub const ALL: &[(&str, fn() -> std::process::ExitCode)] = &[\n{list}];\n");
     fs::write(out.join("programs.rs"), modules + &list)
 }
 
-fn copy(file: &Path, program: &str, folder: &Path) -> io::Result<()> {
-    let mut text = fs::read_to_string(file)?;
-    text = text.replace("crate::", &format!("crate::programs::{program}::"));
-    if text.contains("fn main()") {
+fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
+    let mut paths = paths.collect::<io::Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}
+
+fn adapted(file: &Path, module: &str, is_root: bool) -> io::Result<String> {
+    let text = fs::read_to_string(file)?;
+    let mut text = text.replace("crate::", &format!("crate::programs::{module}::"));
+    if is_root {
         text += "\npub fn start() -> std::process::ExitCode {\n";
         text += "    std::process::Termination::report(main())\n}\n";
     }
-    fs::write(folder.join(file.file_name().unwrap_or_default()), text)
+    if file == Path::new(EVENT_STORE_CLIENT) {
+        text += "\nuse crate::harness::http_client as ureq;\n";
+    }
+    Ok(text)
 }

@@ -1,10 +1,13 @@
-//! What the first release had in public, used as it was declared; and a server for programs written against it.
+//! An HTTP server for the frozen programs, and a compile-time check of 7d59e481's signatures.
 
 #[cfg(feature = "all")]
 pub mod server;
 
-#[cfg_attr(feature = "all", path = "surface/all.rs")]
-#[cfg_attr(not(feature = "all"), path = "surface/bare.rs")]
-#[allow(warnings, clippy::all, clippy::pedantic, reason = "only to be compiled")]
+#[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code")]
 #[rustfmt::skip]
-mod surface;
+mod surface {
+    #[cfg(feature = "all")]
+    mod all;
+    #[cfg(not(feature = "all"))]
+    mod bare;
+}

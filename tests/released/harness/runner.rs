@@ -1,0 +1,82 @@
+//! Runs a frozen program in its own process, which is another instance of the test binary.
+
+use std::ffi::OsStr;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use released::server::ask;
+
+use super::{Result, root};
+
+/// The environment variable that makes the test binary act as the named program.
+pub const PROGRAM: &str = "RELEASED_PROGRAM";
+
+pub fn run(program: &str) -> Result {
+    let mut command = command(program)?;
+    match program {
+        "7d59e481/axum" => return axum_serves(command),
+        "7d59e481/files" => return reads_data(program, &["data", "018ab02/data/files"]),
+        "018ab02/recorded" => return reads_data(program, &["018ab02/data/recorded"]),
+        "7d59e481/event_store" => command.args(["--for", "0s"]),
+        // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
+        "7d59e481/history_soak" => command.arg("0"),
+        "7d59e481/hot_paths" => command.args(["group_4_counters_1_histogram", "1000"]),
+        "018ab02/hot_paths" => command.args(["histogram_batch_of_64", "1000"]),
+        "018ab02/service" => {
+            command.args(["--for", "0"]).env("LISTEN", "127.0.0.1:0");
+            command.env_remove("HISTORY").env_remove("WEBHOOK").env_remove("OTLP")
+        }
+        _ => &mut command,
+    };
+    succeeds(&mut command)
+}
+
+fn command(program: &str) -> Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.env(PROGRAM, program);
+    Ok(command)
+}
+
+fn succeeds(command: &mut Command) -> Result {
+    let output = command.output()?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let arguments: Vec<&OsStr> = command.get_args().collect();
+    let [out, error] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    Err(format!("{} with the arguments {arguments:?}\n{out}{error}", output.status).into())
+}
+
+/// Has a program check each folder of frozen data, and then data that it writes now.
+fn reads_data(program: &str, folders: &[&str]) -> Result {
+    for folder in folders {
+        succeeds(command(program)?.arg(root().join(folder)))?;
+    }
+    let folder = tempfile::tempdir()?;
+    succeeds(command(program)?.arg("write").arg(folder.path()))?;
+    succeeds(command(program)?.arg(folder.path()))
+}
+
+/// A child process that is killed on drop.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // An error means that it has already exited.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Sends requests to the `axum` example, which serves until it is killed.
+fn axum_serves(mut command: Command) -> Result {
+    let mut server = Running(command.arg("127.0.0.1:0").stdout(Stdio::piped()).spawn()?);
+    let mut url = String::new();
+    BufReader::new(server.0.stdout.as_mut().ok_or("stdout is not piped")?).read_line(&mut url)?;
+    let address = url.trim_start_matches("http://").split_once('/');
+    let address = address.ok_or(format!("expected a URL, got {url:?}"))?.0.parse()?;
+    assert_eq!(ask(address, "/hello", "")?, (200, "hello\n".to_owned()));
+    let (_, metrics) = ask(address, "/internal/metrics", "")?;
+    assert!(metrics.contains("\nhellos_total{service=\"hello\"} 1\n"), "{metrics}");
+    Ok(())
+}
