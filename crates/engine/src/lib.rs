@@ -77,6 +77,7 @@ pub mod inside {
     pub use crate::snapshot::histogram::{bucket_bounds, recorded_bounds};
     pub use crate::snapshot::outgoing::{Gone, Outgoing};
     pub use crate::snapshot::series::has_labels;
+    pub use crate::tell::escape::{escape, escape_lines, needs_escape};
     pub use crate::tell::{Level, Trouble, tell};
     pub use crate::thread::OwnThread;
     pub use tachometer_kernel::cut::sums::Extremes;

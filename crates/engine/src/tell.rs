@@ -1,5 +1,6 @@
 //! What an operator must see although nobody asked: a line where the host's own lines go, or else on standard error.
 
+pub(crate) mod escape;
 #[cfg(any(feature = "log", feature = "tracing"))]
 mod host;
 
@@ -48,7 +49,7 @@ impl Trouble {
 
 /// Tells `what` in one line. Callers do it once for a cause, not once a second. They may be inside a record, and have locks.
 pub fn tell(level: Level, what: impl Display) {
-    let line = what.to_string();
+    let line = escape::escape(&what.to_string()).into_owned();
     #[cfg(any(feature = "log", feature = "tracing"))]
     if host::listens() {
         return host::hand_over(level, line);

@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_engine::inside::{escape, needs_escape};
 use tachometer_limits::MAX_NOTIFY_LINE_BYTES;
 use tachometer_query::inside::calendar::rfc3339_millis;
 use tachometer_query::inside::number_text;
@@ -139,22 +140,13 @@ fn line(notice: &Notice) -> String {
 
 fn pair(line: &mut String, of: &str, name: &str, value: &str) {
     let blank = if line.is_empty() { "" } else { " " };
-    let _ = write!(line, "{blank}{of}{name}=");
+    let _ = write!(line, "{blank}{of}{}=", escape(name));
     let is_plain =
-        |c: char| !c.is_whitespace() && !c.is_control() && !matches!(c, '"' | '=' | '\\');
+        |c: char| !c.is_whitespace() && !needs_escape(c) && !matches!(c, '"' | '=' | '\\');
     if !value.is_empty() && value.chars().all(is_plain) {
         line.push_str(value);
         return;
     }
-    line.push('"');
-    for c in value.chars() {
-        match c {
-            '"' | '\\' | '\n' | '\r' | '\t' => line.extend(c.escape_default()),
-            c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') => {
-                let _ = write!(line, "\\u{:04x}", u32::from(c));
-            }
-            c => line.push(c),
-        }
-    }
-    line.push('"');
+    let quoted = value.replace('\\', r"\\").replace('"', r#"\""#);
+    let _ = write!(line, "\"{}\"", escape(&quoted));
 }
