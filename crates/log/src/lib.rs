@@ -10,11 +10,15 @@
 //! A process can be killed, and a machine lose power, in the middle of a write. So a file counts up to its first record that
 //! is not whole and sound: [`scan`] finds that place, and [`LogFile::open`] cuts the file there and goes on. Nothing behind
 //! damage is read, as it cannot be trusted to begin where a record does.
+//!
+//! Files that are replaced as a whole are written through a [`StagedFile`].
 
 mod file;
 mod owner;
 mod record;
+mod staged;
 
 pub use file::{Locked, LogFile, open_or_create, sync_folder};
 pub use owner::{Keeping, Owner, beside, may_pass, troubles};
 pub use record::{Checksum, FRAME, Scanned, Stopped, push, scan, seal};
+pub use staged::StagedFile;

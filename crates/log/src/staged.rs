@@ -1,0 +1,182 @@
+//! Writes a file atomically: under a temporary name in the same directory, which is then renamed.
+//!
+//! Readers see the old file or the complete new one. A failure removes the temporary file. One that a killed process left is reused
+//! by the next attempt, because its name is fixed; a lock keeps two writers apart.
+
+use crate::{Locked, beside};
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+
+/// How often opening the temporary file is tried while other writers rename it.
+const TRIES: u32 = 8;
+/// Symbolic links that are followed, as in Linux.
+const MAX_LINKS: u32 = 40;
+
+/// A file that is being written, and that appears at its path only when it is committed.
+///
+/// Symbolic links are followed, and a file that is replaced keeps its permissions. What cannot be replaced, such as a pipe or
+/// `/dev/stdout`, is written directly.
+#[derive(Debug)]
+pub struct StagedFile(Target);
+
+#[derive(Debug)]
+enum Target {
+    Direct(File),
+    Staged(Temporary),
+}
+
+#[derive(Debug)]
+struct Temporary {
+    file: Locked,
+    path: PathBuf,
+    destination: PathBuf,
+    /// Those of the file that is replaced.
+    permissions: Option<Permissions>,
+    is_renamed: bool,
+}
+
+impl StagedFile {
+    /// Starts to write `path`. The temporary file's name ends with `suffix`.
+    ///
+    /// # Errors
+    /// [`ErrorKind::ResourceBusy`] if somebody else is writing the same file, or the operating system's error.
+    pub fn create(path: &Path, suffix: &str) -> io::Result<StagedFile> {
+        let Some(destination) = replaceable(path)? else {
+            return File::create(path).map(|file| StagedFile(Target::Direct(file)));
+        };
+        let path = beside(&destination, suffix);
+        let file = open_locked(&path)?;
+        let old = fs::metadata(&destination).ok();
+        let permissions = old.as_ref().map(fs::Metadata::permissions);
+        let temporary = Temporary { file, path, destination, permissions, is_renamed: false };
+        if temporary.file.metadata()?.len() > 0 {
+            temporary.file.set_len(0)?;
+        }
+        if let Some(old) = old.filter(|_| temporary.is_regular()) {
+            // Both are best efforts: only root can give a file away, and some file systems have no modes. The file stays writable
+            // until it is committed, so that the next attempt can reuse it.
+            let _ = fchown(&*temporary.file, Some(old.uid()), Some(old.gid()));
+            let _ = temporary.file.set_permissions(Permissions::from_mode(old.mode() | 0o200));
+        }
+        Ok(StagedFile(Target::Staged(temporary)))
+    }
+
+    /// Waits until the content survives a loss of power.
+    ///
+    /// # Errors
+    /// The operating system's.
+    pub fn sync(&self) -> io::Result<()> {
+        match &self.0 {
+            Target::Direct(_) => Ok(()),
+            Target::Staged(temporary) => temporary.file.sync_data(),
+        }
+    }
+
+    /// Puts the file in place, replacing what is there.
+    ///
+    /// # Errors
+    /// The operating system's. The old file is then unchanged.
+    pub fn commit(self) -> io::Result<()> {
+        let Target::Staged(mut temporary) = self.0 else { return Ok(()) };
+        temporary.rename()
+    }
+
+    /// Puts the file in place, unless there is one.
+    ///
+    /// # Errors
+    /// [`ErrorKind::AlreadyExists`], or another error of the operating system.
+    pub fn commit_new(self) -> io::Result<()> {
+        let Target::Staged(mut temporary) = self.0 else { return Ok(()) };
+        match fs::hard_link(&temporary.path, &temporary.destination) {
+            // The file system has no hard links.
+            Err(_) if temporary.destination.symlink_metadata().is_err() => temporary.rename(),
+            linked => linked,
+        }
+    }
+}
+
+impl Write for StagedFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match &mut self.0 {
+            Target::Direct(file) => file.write(bytes),
+            Target::Staged(temporary) => (&*temporary.file).write(bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Temporary {
+    fn is_regular(&self) -> bool {
+        self.path.symlink_metadata().is_ok_and(|data| data.is_file())
+    }
+
+    fn rename(&mut self) -> io::Result<()> {
+        if let Some(permissions) = self.permissions.take().filter(|_| self.is_regular()) {
+            let _ = self.file.set_permissions(permissions);
+        }
+        fs::rename(&self.path, &self.destination)?;
+        self.is_renamed = true;
+        Ok(())
+    }
+}
+
+impl Drop for Temporary {
+    fn drop(&mut self) {
+        // The lock is still held, so the file at this path is not another writer's.
+        if !self.is_renamed && self.file.is_own() && self.is_regular() {
+            let _ = fs::remove_file(&self.path);
+        }
+    }
+}
+
+/// Follows symbolic links to the path that a rename has to replace. Returns `None` if that is not a regular file or a free name.
+fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
+    let mut path = path.to_owned();
+    for _ in 0..MAX_LINKS {
+        match path.symlink_metadata() {
+            Ok(data) if data.is_symlink() => {}
+            Ok(data) => return Ok(data.is_file().then_some(path)),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Some(path)),
+            Err(error) => return Err(error),
+        }
+        let directory = path.parent().unwrap_or(Path::new(""));
+        // A link in /proc/PID/fd stands for an open file, which would not see a replacement.
+        if directory.canonicalize().is_ok_and(|real| real.starts_with("/proc")) {
+            return Ok(None);
+        }
+        path = directory.join(fs::read_link(&path)?);
+    }
+    // Opening it reports the loop.
+    Ok(None)
+}
+
+/// Opens and locks the temporary file.
+fn open_locked(path: &Path) -> io::Result<Locked> {
+    for _ in 0..TRIES {
+        let file = File::options().create(true).truncate(false).write(true).open(path)?;
+        let file = match Locked::new(file) {
+            Ok(file) => file,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+            Err(error) => return Err(error),
+        };
+        // Another writer may have renamed it before it was locked.
+        let opened = file.metadata()?;
+        if !fs::metadata(path)
+            .is_ok_and(|now| (now.dev(), now.ino()) == (opened.dev(), opened.ino()))
+        {
+            continue;
+        }
+        // A process that was killed in `commit_new` left a second name of a finished file.
+        if opened.nlink() > 1 {
+            fs::remove_file(path)?;
+            continue;
+        }
+        return Ok(file);
+    }
+    Err(io::Error::new(ErrorKind::ResourceBusy, "another run is writing the same file"))
+}
