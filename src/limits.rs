@@ -24,6 +24,9 @@
 //! | [`METRICS_THREAD_HANDLES`] that a thread remembers (feature `metrics`) | the macro finds the handle in the recorder's own table: slower | nowhere |
 //! | [`MAX_OPENRAFT_MARKS`] along a log (feature `openraft`) | each stands for twice the time: ages and weights within it are less exact | nowhere: nothing is lost |
 //! | [`MAX_CONFIG_BYTES`] of a configuration file | it is refused | the error |
+//! | [`MAX_SECRET_BYTES`] of a file with a secret, [`MAX_PEM_BYTES`] of a PEM file | it is refused | the error |
+//! | [`MIN_DECODED_BYTES`] plus [`MAX_INPUT_EXPANSION`] times its size, at most [`MAX_DECODED_BYTES`], of memory for a backend's response | it is refused | `tachometer_backend_calls_total`, the error |
+//! | the same for a source's page, plus [`SOURCE_SERIES_BYTES`] for each series that it may give | the poll fails | `tachometer_source_failures_total` |
 //! | [`MAX_SOURCES`], [`MAX_SOURCE_NAME_BYTES`] (feature `source`, as all of the following) | adding one returns an error | the error |
 //! | [`MIN_SOURCE_TIME`], [`MAX_SOURCE_TIME`] of intervals and time limits | adding the source returns an error | the error |
 //! | [`DEFAULT_SOURCE_TIME_LIMIT`] for a poll, unless set | it has failed; what it still gives counts for nothing, and it is not polled again before it returns | `tachometer_source_failures_total{reason="timeout"}` |
@@ -63,6 +66,7 @@
 //! | [`STATSD_DATAGRAM_BYTES`] of a datagram | a datagram ends at a line; a series too long for one goes by its name and a hash of its labels | the tag `collision` |
 //! | [`MAX_STATSD_LINES`] of a histogram in one delta | its buckets are combined until they fit | nowhere: counts stay exact |
 //! | [`MAX_JSON_BYTES`], [`MAX_JSON_COUNT`] of a page that is read (feature `json`) | an error that says where | the error |
+//! | [`MAX_DECODED_BYTES`] of memory for a JSON snapshot, [`MAX_JSON_MEMBERS`] labels of one of its series | it is refused before that memory is allocated | the error |
 //! | [`MAX_PUSH_TARGETS`] of a pusher (feature `push`, as all of the following) | starting it returns an error | the error |
 //! | [`MAX_PUSH_GONE_SERIES`] that went while a target was away | what further ones had in the end is not sent | `tachometer_push_dropped_total{reason="gone"}` |
 //! | a target's spool: [`DEFAULT_PUSH_SPOOL_ENTRIES`], [`DEFAULT_PUSH_SPOOL_BYTES`], at most [`MAX_PUSH_SPOOL_BYTES`] | the oldest payload is dropped | `tachometer_push_dropped_total{reason="full"}` |
@@ -86,7 +90,7 @@
 //! | [`DEFAULT_QUERY_TIME_LIMIT`], [`DEFAULT_QUERY_SAMPLES`], [`DEFAULT_QUERY_BYTES`] of memory for a request, over all of its parts | it ends with an error that says what to ask instead | the error |
 //! | [`DEFAULT_QUERY_POINTS`], [`MAX_QUERY_STEPS`], [`MAX_QUERY_SUBSTEPS`] of an evaluation | the same | the error |
 //! | [`MAX_RULE_FILES`] of a configuration | it is refused | the error |
-//! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] of a rule file (feature `rules`, as all of the following) | it is refused | the error |
+//! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] of a rule file (feature `rules`, as all of the following) | it is refused | the error |
 //! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] of a template's expansion | the text is the error, in its place | the text itself |
 //! | [`MAX_RULE_ALERTS`] of one alerting rule | as at its group's `limit`, the alerts that are there stay, new ones are left out, and the rule counts as failed | `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
 //! | [`MAX_RECORDED_SERIES`] of all rules together | further series are not kept for later rules; the caller still gets them | `Rules::dropped` |
@@ -128,8 +132,10 @@
 //! | [`MAX_ARTIFACT_READINGS`] of its memory | every second one goes, but for the first and the latest | nowhere: they lie further apart |
 //! | [`MAX_ARTIFACT_FACTS`] | further ones are left out | `dropped_facts` of the artifact |
 //! | [`MAX_ARTIFACT_TEXT_BYTES`] of a text in it | it is cut, and ends with `…` | the text itself |
-//! | [`MAX_JSON_BYTES`] of an artifact | its metrics are left out | `metrics_left_out` of the artifact |
+//! | [`MAX_JSON_BYTES`] of an artifact, [`MAX_DECODED_BYTES`] of its metrics in memory | its metrics are left out | `metrics_left_out` of the artifact |
 //! | [`ARTIFACT_PERIOD`] between two writes | what came meanwhile goes out with the next | nowhere: nothing is lost, but to a SIGKILL |
+//! | [`MAX_ARCHIVE_EXPANSION`] times its size, from [`MIN_ARCHIVE_BYTES`] to [`MAX_ARCHIVE_BYTES`], that `tacho open` unpacks from an archive; [`MAX_ARCHIVE_ENTRIES`], [`MAX_ARCHIVE_HEADER_BYTES`] | it is refused; its directory can still be opened after unpacking it with `tar` | the error |
+//! | [`MAX_TOP_RESPONSE_VALUES`] of a response to `tacho top` | it is refused | the error |
 
 pub use tachometer_engine::limits::*;
 pub use tachometer_limits::*;

@@ -100,10 +100,9 @@ use error::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::io::Read as _;
 use std::path::Path;
+use tachometer_input::{read_at_most, text::decoded};
 use tachometer_limits::{MAX_CONFIG_BYTES, MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
-use tachometer_net::text::decoded;
 
 /// A configuration with every key, its default and what it means.
 pub const EXAMPLE: &str = include_str!("example.toml");
@@ -323,13 +322,8 @@ fn read(path: &Path) -> Result<String, ConfigError> {
             "it cannot be opened: {error}; `tacho config example` prints one to begin with"
         ))
     })?;
-    let mut text = Vec::new();
-    let limit = MAX_CONFIG_BYTES as u64;
-    file.take(limit + 1)
-        .read_to_end(&mut text)
-        .map_err(|error| ConfigError::new(format!("it cannot be read: {error}")))?;
-    if text.len() > MAX_CONFIG_BYTES {
-        return Err(ConfigError::new(format!("it is longer than {MAX_CONFIG_BYTES} bytes")));
-    }
+    let text = read_at_most(file, MAX_CONFIG_BYTES)
+        .map_err(|error| ConfigError::new(format!("it cannot be read: {error}")))?
+        .ok_or_else(|| ConfigError::new(format!("it is longer than {MAX_CONFIG_BYTES} bytes")))?;
     decoded(&text).map_err(ConfigError::new)
 }

@@ -10,7 +10,11 @@ use tachometer_limits::MAX_RULE_FILES;
 use {
     super::{Config, error::given, files::files},
     tachometer_engine::Error,
-    tachometer_net::text::{decoded, typographic},
+    tachometer_input::{
+        read_file,
+        text::{decoded, typographic},
+    },
+    tachometer_limits::MAX_RULE_FILE_BYTES,
     tachometer_rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings},
 };
 
@@ -57,7 +61,14 @@ impl RulesConfig {
         let wrong = |reason: String| Problem::at(&["rules", "files"], reason);
         let read = |path: PathBuf| {
             let name = path.display().to_string();
-            let text = std::fs::read(&path).map_err(|error| error.to_string());
+            // The limit applies to the decoded text, which is twice as long in UTF-16.
+            let text = read_file(&path, 2 * (MAX_RULE_FILE_BYTES + 1));
+            let text = text.map_err(|error| match error.kind() {
+                std::io::ErrorKind::FileTooLarge => {
+                    format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes")
+                }
+                _ => error.to_string(),
+            });
             let text = text
                 .and_then(|text| decoded(&text))
                 .map_err(|error| wrong(format!("{name} cannot be read: {error}")))?;

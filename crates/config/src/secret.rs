@@ -5,7 +5,9 @@ use super::error::Problem;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::path::PathBuf;
-use tachometer_net::{secret, text::decoded};
+use tachometer_input::{read_file, text::decoded};
+use tachometer_limits::MAX_SECRET_BYTES;
+use tachometer_net::secret;
 
 /// A password or token, or where it is: a text, `{ file = "…" }`, or `{ env = "…" }`.
 ///
@@ -54,11 +56,14 @@ impl Secret {
     pub fn reveal(&self) -> Result<String, String> {
         let text = match &self.0 {
             Place::Text(text) => Ok(text.reveal().to_owned()),
-            Place::File(path) => std::fs::read(path)
+            Place::File(path) => read_file(path, MAX_SECRET_BYTES)
                 .map_err(|error| error.to_string())
                 .and_then(|bytes| decoded(&bytes))
                 .map(|text| text.trim_end().to_owned()),
-            Place::Env(name) => std::env::var(name).map_err(|error| error.to_string()),
+            // It may have been set from a file with a byte order mark.
+            Place::Env(name) => std::env::var(name)
+                .map(|text| text.trim_start_matches('\u{feff}').to_owned())
+                .map_err(|error| error.to_string()),
         };
         // A line's end is there because something was piped in, and can be in no header.
         let text = text.map(|text| text.trim_end_matches(['\r', '\n']).to_owned());

@@ -18,6 +18,20 @@ pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;
 pub const DEFAULT_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
 /// Bytes of a configuration file.
 pub const MAX_CONFIG_BYTES: usize = 1 << 20;
+/// Bytes of a file with a password or a token.
+pub const MAX_SECRET_BYTES: usize = 1 << 20;
+/// Bytes of a PEM file. A system's bundle of certificate authorities has about 220 KB.
+pub const MAX_PEM_BYTES: usize = 16 << 20;
+/// Bytes that a scraped page or a backend's response may take in memory for each of its own bytes, on top of
+/// [`MIN_DECODED_BYTES`].
+pub const MAX_INPUT_EXPANSION: usize = 8;
+/// Bytes that a scraped page or a backend's response may take in memory, however short it is.
+pub const MIN_DECODED_BYTES: usize = 16 << 20;
+/// Bytes that a JSON snapshot, a run artifact's metrics or a backend's response may take in memory. A histogram takes 1 KiB (8 KiB
+/// with three significant figures) for each power of two in which it has values.
+pub const MAX_DECODED_BYTES: usize = 768 << 20;
+/// Bytes that a scraped page may take in memory for each series that its source may give, on top of [`MAX_INPUT_EXPANSION`].
+pub const SOURCE_SERIES_BYTES: usize = 1 << 10;
 /// Attributes of an OTLP resource, and of its scope: OpenTelemetry's own default.
 pub const MAX_OTLP_ATTRIBUTES: usize = 128;
 /// Buckets of a native histogram by remote write, unless it is set otherwise: the figure that Prometheus's client libraries advise.
@@ -112,6 +126,20 @@ pub const MIN_STATSD_DATAGRAM_BYTES: usize = 512;
 pub const MAX_STATSD_LINES: usize = 128;
 /// Bytes of a JSON page that is read.
 pub const MAX_JSON_BYTES: usize = 64 << 20;
+/// Labels of one series in a JSON snapshot, and facts of a run artifact that is read.
+pub const MAX_JSON_MEMBERS: usize = 1 << 16;
+/// JSON values of a response with health, alerts or bundles that `tacho top` reads.
+pub const MAX_TOP_RESPONSE_VALUES: usize = 1 << 20;
+/// Bytes that `tacho open` unpacks from an archive, however small it is: twice [`DEFAULT_HISTORY_DISK_BYTES`].
+pub const MIN_ARCHIVE_BYTES: u64 = 2 * DEFAULT_HISTORY_DISK_BYTES;
+/// Bytes that `tacho open` unpacks for each byte of an archive, if that is more than [`MIN_ARCHIVE_BYTES`].
+pub const MAX_ARCHIVE_EXPANSION: u64 = 64;
+/// Bytes that `tacho open` unpacks from any archive.
+pub const MAX_ARCHIVE_BYTES: u64 = 16 << 30;
+/// Entries of an archive.
+pub const MAX_ARCHIVE_ENTRIES: usize = 1 << 14;
+/// Bytes of the headers of one entry of an archive, its name included.
+pub const MAX_ARCHIVE_HEADER_BYTES: u64 = 1 << 20;
 /// Operations a second of a load: one in 11 days.
 pub const MIN_LOAD_RATE: f64 = 1e-6;
 /// Operations a second of a load: one a nanosecond.
@@ -281,6 +309,11 @@ pub const HISTORY_PACKING_WORK: usize = 4 << 10;
 pub const MAX_RULE_FILE_BYTES: usize = 1 << 20;
 /// Values of a rule file's YAML, those that its aliases repeat counted each time.
 pub const MAX_RULE_FILE_NODES: usize = 100_000;
+/// Bytes of a rule file's text once aliases are expanded and each rule has its group's labels. Expressions count eight times,
+/// because each is parsed into a tree.
+pub const MAX_RULE_FILE_EXPANDED_BYTES: usize = 16 << 20;
+/// Bytes of a rule file's compiled regular expressions. Each counts as at least 16 KiB.
+pub const MAX_RULE_FILE_REGEX_BYTES: usize = 256 << 20;
 /// How deep a rule file's YAML may nest; rules need six levels.
 pub const MAX_RULE_FILE_DEPTH: usize = 32;
 /// How deep actions and parentheses of a template may nest.

@@ -1,4 +1,4 @@
-//! Shared by the crates of tachometer that talk to other processes: URLs, secrets, the encoding of text, retries, TLS, the HTTP
+//! Shared by the crates of tachometer that talk to other processes: URLs, secrets, retries, TLS, the HTTP
 //! client, and threads that call a host's code. An internal crate: programs use the front, `tachometer`.
 
 pub mod caller;
@@ -6,7 +6,6 @@ pub mod caller;
 pub mod client;
 pub mod retry;
 pub mod secret;
-pub mod text;
 #[cfg(feature = "tls")]
 pub mod tls;
 pub mod url;

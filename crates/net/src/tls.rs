@@ -3,7 +3,6 @@
 //! rustls with ring, whose build needs a C compiler and nothing else. The listener (`serve::tls`) and the pusher (`push::tls`)
 //! use the sessions; the HTTP client (`client`) has those of `ureq`, with the certificates from here.
 
-use crate::text::utf8;
 use rustls::Connection;
 use rustls::RootCertStore;
 use rustls::crypto::CryptoProvider;
@@ -13,6 +12,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::Error;
+use tachometer_input::{read_file, text::utf8};
+use tachometer_limits::MAX_PEM_BYTES;
 
 /// Bytes that a session holds for a peer that does not read.
 const BUFFERED: usize = 64 << 10;
@@ -23,11 +24,11 @@ pub fn provider() -> Arc<CryptoProvider> {
 
 /// A PEM file, with each beginning on a line of its own: `cat` joins files whose last line has no end.
 fn read(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
-    let bytes =
-        std::fs::read(path).map_err(|error| unreadable(what, path, &pem::Error::Io(error)))?;
-    let text =
-        String::from_utf8_lossy(&utf8(&bytes)).replace("----------BEGIN", "-----\n-----BEGIN");
-    Ok(text.into_bytes())
+    let bytes = read_file(path, MAX_PEM_BYTES)
+        .map_err(|error| unreadable(what, path, &pem::Error::Io(error)))?;
+    // Each of the joined files may have had a byte order mark.
+    let text = String::from_utf8_lossy(&utf8(&bytes)).replace('\u{feff}', "");
+    Ok(text.replace("----------BEGIN", "-----\n-----BEGIN").into_bytes())
 }
 
 /// All certificates of a PEM file; at least one, and none passed over.

@@ -116,7 +116,7 @@ fn of_protobuf(answer: &[u8]) -> Option<(u64, String)> {
 
 /// As [`of_protobuf`], of a JSON answer.
 fn of_json(answer: &[u8]) -> Option<(u64, String)> {
-    let answer: Json = serde_json::from_slice(answer).ok()?;
+    let answer: Json = serde_json::from_slice(&tachometer_input::text::utf8(answer)).ok()?;
     // Null is not there.
     let partial = answer.get("partialSuccess").filter(|partial| !partial.is_null())?;
     // 64 bits are a string in protobuf's JSON; numbers are to be read all the same.

@@ -109,6 +109,17 @@ impl Query {
         Ok(Cow::Owned(parse::parse(&self.text, Some((seconds(step_ms), seconds(range_ms))))?.0))
     }
 
+    #[doc(hidden)]
+    /// Estimates the size of the compiled regular expressions in its selectors.
+    pub fn regex_bytes(&self) -> usize {
+        let mut bytes = 0;
+        self.root.any_selector(0, &mut |matchers, _| {
+            bytes += matchers.iter().map(crate::Matcher::regex_bytes).sum::<usize>();
+            false
+        });
+        bytes
+    }
+
     /// The query as it was written.
     pub fn text(&self) -> &str {
         &self.text

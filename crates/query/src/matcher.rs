@@ -50,6 +50,8 @@ pub struct Matcher {
     op: MatchOp,
     value: String,
     regex: Option<Regex>,
+    /// The size limit within which `regex` was compiled, or 0.
+    regex_bytes: usize,
 }
 
 impl Matcher {
@@ -58,11 +60,18 @@ impl Matcher {
     /// # Errors
     /// The regular expression cannot be read, or is too large.
     pub fn new(name: &str, op: MatchOp, value: &str) -> Result<Matcher, QueryError> {
-        let regex = match op {
-            MatchOp::Equal | MatchOp::NotEqual => None,
-            MatchOp::Regex | MatchOp::NotRegex => Some(anchored(value)?),
+        let (regex, regex_bytes) = match op {
+            MatchOp::Equal | MatchOp::NotEqual => (None, 0),
+            MatchOp::Regex | MatchOp::NotRegex => {
+                let (regex, bytes) = anchored(value)?;
+                (Some(regex), bytes / REGEX_PARTS)
+            }
         };
-        Ok(Matcher { name: name.to_owned(), op, value: value.to_owned(), regex })
+        Ok(Matcher { name: name.to_owned(), op, value: value.to_owned(), regex, regex_bytes })
+    }
+
+    pub(crate) fn regex_bytes(&self) -> usize {
+        self.regex_bytes
     }
 
     /// The label's name.
@@ -107,8 +116,8 @@ impl fmt::Debug for Matcher {
     }
 }
 
-/// A regular expression that must match the whole text.
-pub(crate) fn anchored(pattern: &str) -> Result<Regex, QueryError> {
+/// A regular expression that must match the whole text, and about how many bytes it takes.
+pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
     // The pattern by itself first: `a)(b` is invalid, but would be valid within the anchors' parentheses.
     let whole =
         |pattern: &str| compiled(pattern).and_then(|_| compiled(&format!("^(?s:{pattern})$")));
@@ -118,7 +127,7 @@ pub(crate) fn anchored(pattern: &str) -> Result<Regex, QueryError> {
     });
     let (regex, bytes) = regex.map_err(|error| refused(pattern, error))?;
     take(bytes)?;
-    Ok(regex)
+    Ok((regex, bytes))
 }
 
 /// The pattern with a backslash before each brace that begins no repetition: in Go `a{b}` matches itself.

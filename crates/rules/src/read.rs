@@ -4,14 +4,27 @@ use super::error::{RuleError, RuleErrors};
 use super::file::{Group, Rule, RuleFile};
 use super::template::Template;
 use super::yaml::{self, Kind, Node, Place};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
+use tachometer_input::Allowance;
+use tachometer_limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use tachometer_query::inside::duration;
 use tachometer_query::{METRIC_NAME, Query};
 
+/// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`].
+const EXPRESSION_WEIGHT: usize = 8;
+
 /// See [`RuleFile::parse`].
 pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
-    let mut reader = Reader { file: name, group: None, rule: None, errors: Vec::new() };
+    let mut reader = Reader {
+        file: name,
+        group: None,
+        rule: None,
+        errors: Vec::new(),
+        texts: Allowance::new(MAX_RULE_FILE_EXPANDED_BYTES),
+        regexes: Allowance::new(MAX_RULE_FILE_REGEX_BYTES),
+        templates: HashMap::new(),
+    };
     let groups = match yaml::read(text) {
         Ok(documents) => reader.groups(&documents),
         Err((at, reason)) => {
@@ -30,6 +43,11 @@ struct Reader<'a> {
     group: Option<String>,
     rule: Option<(usize, String)>,
     errors: Vec<RuleError>,
+    /// Counts the text of rules and of errors.
+    texts: Allowance,
+    regexes: Allowance,
+    /// Parsed templates by their text, so that aliases and group labels share them.
+    templates: HashMap<String, Result<Template, String>>,
 }
 
 /// A label or an annotation as it is written.
@@ -41,7 +59,42 @@ struct Text {
 }
 
 impl Reader<'_> {
+    /// Whether a limit was exceeded. That is the last error, and the remaining rules are skipped.
+    fn has_stopped(&self) -> bool {
+        self.texts.is_exceeded() || self.regexes.is_exceeded()
+    }
+
+    /// Counts `bytes` of text. Returns `None` if reading has to stop.
+    fn take(&mut self, at: Place, bytes: usize) -> Option<()> {
+        if !self.has_stopped() && self.texts.take(bytes).is_err() {
+            self.report(at, yaml::too_large());
+        }
+        (!self.has_stopped()).then_some(())
+    }
+
+    fn take_regexes(&mut self, at: Place, query: &Query) {
+        if !self.has_stopped() && self.regexes.take(query.regex_bytes()).is_err() {
+            let reason = format!(
+                "the file's regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes; \
+                 split the file, or simplify them"
+            );
+            self.report(at, reason);
+        }
+    }
+
+    /// The length of the names of the current group and rule, which each error and each rule repeats.
+    fn names_bytes(&self) -> usize {
+        let names = self.group.iter().chain(self.rule.iter().map(|(_, name)| name));
+        names.map(String::len).sum()
+    }
+
     fn fail(&mut self, at: Place, reason: impl AsRef<str>) {
+        if self.take(at, self.names_bytes() + reason.as_ref().len()).is_some() {
+            self.report(at, reason);
+        }
+    }
+
+    fn report(&mut self, at: Place, reason: impl AsRef<str>) {
         self.errors.push(RuleError {
             file: self.file.to_owned(),
             line: at.line,
@@ -73,7 +126,8 @@ impl Reader<'_> {
     }
 
     fn text(&mut self, node: &Node, what: &str) -> String {
-        let text = if let Kind::Scalar(text, _) = &node.kind { Some(text.clone()) } else { None };
+        let text =
+            if let Kind::Scalar(text, _) = &node.kind { Some(text.to_string()) } else { None };
         self.found(node, text, what, "a text")
     }
 
@@ -165,6 +219,7 @@ impl Reader<'_> {
         let (record, alert, expr) = (text("record"), text("alert"), text("expr"));
         let name = if record.is_empty() { alert.clone() } else { record.clone() };
         self.rule = Some((number, name.clone()));
+        self.take(node.at, self.names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
         match (record.is_empty(), alert.is_empty()) {
             (true, true) => self.fail(node.at, "one of record and alert must be set"),
             (false, false) => self.fail(node.at, "only one of record and alert may be set"),
@@ -193,7 +248,7 @@ impl Reader<'_> {
         let query = Query::parse(&expr);
         match &query {
             _ if expr.is_empty() => self.fail(at("expr"), "expr must be set"),
-            Ok(_) => {}
+            Ok(query) => self.take_regexes(at("expr"), query),
             Err(error) => self.fail(at("expr"), format!("expr: {error}")),
         }
         if !is_alert && !record.is_empty() {
@@ -214,8 +269,12 @@ impl Reader<'_> {
                 }
             }
         }
-        let is_own = |of_group: &&Text| labels.iter().any(|label| label.name == of_group.name);
-        let of_group: Vec<_> = of_group.iter().filter(|label| !is_own(label)).cloned().collect();
+        let texts = labels.iter().chain(&annotations).chain(of_group);
+        let bytes = |text: &Text| size_of::<Text>() + text.name.len() + text.value.len();
+        self.take(node.at, texts.map(bytes).sum())?;
+        let own: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
+        let of_group: Vec<_> =
+            of_group.iter().filter(|label| !own.contains(&*label.name)).cloned().collect();
         labels.extend(of_group);
         let labels = self.templates(labels, "label", is_alert);
         let annotations = self.templates(annotations, "annotation", is_alert);
@@ -248,7 +307,15 @@ impl Reader<'_> {
     ) -> Vec<(String, Template)> {
         let mut out = Vec::with_capacity(texts.len());
         for Text { at, name, value } in texts {
-            match if is_alert { Template::parse(&value) } else { Ok(Template::plain(&value)) } {
+            let template = match is_alert {
+                true => self
+                    .templates
+                    .entry(value)
+                    .or_insert_with_key(|text| Template::parse(text))
+                    .clone(),
+                false => Ok(Template::plain(&value)),
+            };
+            match template {
                 Ok(template) => out.push((name, template)),
                 Err(reason) => self.fail(at, format!("{what} {name:?}: {reason}")),
             }

@@ -1,9 +1,14 @@
 //! YAML documents as trees in which every value has its place, for errors in rule files. Built from the events of
 //! `saphyr-parser`, with merge keys (`<<`) as Go's `yaml.v3` has them.
+//!
+//! An alias shares its anchor's value instead of copying it, but counts towards the limits as if it were a copy.
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use std::collections::HashMap;
-use tachometer_limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
+use std::rc::Rc;
+use tachometer_limits::{
+    MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_NODES,
+};
 
 /// Where something begins; both from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,20 +30,22 @@ pub(crate) struct Node {
     pub(crate) kind: Kind,
     /// How many values it has, itself included.
     size: usize,
+    /// The length of all its scalars.
+    bytes: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
     /// Its text, and whether it has no quotes, so that it may be a number or null.
-    Scalar(String, bool),
-    List(Vec<Node>),
-    Map(Vec<(Node, Node)>),
+    Scalar(Rc<str>, bool),
+    List(Rc<[Node]>),
+    Map(Rc<[(Node, Node)]>),
 }
 
 impl Node {
     /// `~`, `null` or nothing at all.
     pub(crate) fn is_null(&self) -> bool {
-        matches!(&self.kind, Kind::Scalar(text, true) if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
+        matches!(&self.kind, Kind::Scalar(text, true) if matches!(&**text, "" | "~" | "null" | "Null" | "NULL"))
     }
 
     /// The text of a scalar.
@@ -82,7 +89,7 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
     let mut open: Vec<Open> = Vec::new();
     let mut anchors: HashMap<usize, Node> = HashMap::new();
     let mut documents = Vec::new();
-    let mut nodes = 0;
+    let (mut nodes, mut bytes) = (0, 0);
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| {
             (error.marker().into(), format!("this is no YAML: {}", error.info()))
@@ -91,8 +98,8 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
         let is_alias = matches!(event, Event::Alias(_));
         let (node, anchor) = match event {
             Event::Scalar(text, style, anchor, _) => {
-                let kind = Kind::Scalar(text.into_owned(), style == ScalarStyle::Plain);
-                (Node { at, kind, size: 1 }, anchor)
+                let kind = Kind::Scalar(Rc::from(&*text), style == ScalarStyle::Plain);
+                (Node { at, kind, size: 1, bytes: text.len() }, anchor)
             }
             Event::Alias(anchor) => match anchors.get(&anchor) {
                 Some(node) => (node.clone(), 0),
@@ -121,6 +128,12 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
         if nodes > MAX_RULE_FILE_NODES {
             return fail(at, format!("more than {MAX_RULE_FILE_NODES} values"));
         }
+        if is_alias || matches!(node.kind, Kind::Scalar(..)) {
+            bytes += node.bytes;
+        }
+        if bytes > MAX_RULE_FILE_EXPANDED_BYTES {
+            return fail(at, too_large());
+        }
         match open.last_mut() {
             Some(open) => open.items.push(node),
             None => documents.push(node),
@@ -129,14 +142,23 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
     Ok(documents)
 }
 
+/// The error for a file that exceeds [`MAX_RULE_FILE_EXPANDED_BYTES`].
+pub(crate) fn too_large() -> String {
+    format!(
+        "the file expands to more than {MAX_RULE_FILE_EXPANDED_BYTES} bytes; \
+         split it, or repeat less text through aliases and group labels"
+    )
+}
+
 fn closed(open: Open) -> Result<Node, (Place, String)> {
     let size = 1 + open.items.iter().map(|node| node.size).sum::<usize>();
+    let bytes = open.items.iter().map(|node| node.bytes).sum();
     let Open { at, is_map, items, .. } = open;
     if !is_map {
-        return Ok(Node { at, kind: Kind::List(items), size });
+        return Ok(Node { at, kind: Kind::List(items.into()), size, bytes });
     }
     let mut pairs: Vec<(Node, Node)> = Vec::with_capacity(items.len() / 2);
-    let mut seen: HashMap<String, usize> = HashMap::new();
+    let mut seen: HashMap<Rc<str>, usize> = HashMap::new();
     let mut merged = None;
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
@@ -146,14 +168,14 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
         if let Some(first) = seen.insert(text.clone(), key.at.line) {
             return Err((key.at, format!("the key {text:?} is already set in line {first}")));
         }
-        match *is_plain && text == "<<" {
+        match *is_plain && &**text == "<<" {
             true => merged = Some(value),
             false => pairs.push((key, value)),
         }
     }
     // A mapping's own keys count, then those of the first one that it merges.
     let merged = merged.map(|value| match value.kind {
-        Kind::List(all) => all,
+        Kind::List(all) => all.to_vec(),
         _ => vec![value],
     });
     for one in merged.into_iter().flatten() {
@@ -163,9 +185,10 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
             return Err((one.at, reason));
         };
         pairs.extend(
-            more.into_iter()
-                .filter(|(key, _)| seen.insert(key.text().to_owned(), key.at.line).is_none()),
+            more.iter()
+                .filter(|(key, _)| seen.insert(key.text().into(), key.at.line).is_none())
+                .cloned(),
         );
     }
-    Ok(Node { at, kind: Kind::Map(pairs), size })
+    Ok(Node { at, kind: Kind::Map(pairs.into()), size, bytes })
 }

@@ -203,8 +203,8 @@ impl Source for CommandSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let printed = self.run(limits)?;
         match &self.output {
-            Output::Page(format) => format::read(*format, &printed),
-            Output::Mapped(mapping) => mapping.read(&printed),
+            Output::Page(format) => format::read(*format, &printed, Some(limits)),
+            Output::Mapped(mapping) => mapping.read_within(&printed, Some(limits)),
         }
     }
 }

@@ -4,7 +4,8 @@ use super::{PollLimits, SourceError};
 use flate2::read::MultiGzDecoder;
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_net::client::{Client, Failure, Settings, Why, read_at_most};
+use tachometer_input::read_at_most;
+use tachometer_net::client::{Client, Failure, Settings, Why};
 use tachometer_net::url::Url;
 
 /// An answer: its type, and its body, unpacked.

@@ -68,6 +68,6 @@ impl Source for JsonSource {
     /// Whatever its type says: many servers call JSON something else.
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let answer = http::get(&self.client, "application/json", limits)?;
-        self.mapping.read(&answer.body)
+        self.mapping.read_within(&answer.body, Some(limits))
     }
 }

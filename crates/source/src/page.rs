@@ -65,7 +65,7 @@ impl PageSource {
         weighted.collect::<Vec<_>>().join(",")
     }
 
-    fn read(&self, answer: &Answer) -> Result<Samples, SourceError> {
+    fn read(&self, answer: &Answer, limits: &PollLimits) -> Result<Samples, SourceError> {
         let Some(format) = PageFormat::of_content_type(&answer.content_type) else {
             let kind: String = answer.content_type.chars().take(80).collect();
             let reason = format!(
@@ -73,7 +73,7 @@ impl PageSource {
             );
             return Err(SourceError::malformed(reason));
         };
-        format::read(format, &answer.body)
+        format::read(format, &answer.body, Some(limits))
     }
 }
 
@@ -109,7 +109,7 @@ impl Source for PageSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let began = std::time::Instant::now();
         let answer = http::get(&self.client, &self.accept(), limits)?;
-        let read = self.read(&answer);
+        let read = self.read(&answer, limits);
         let json = PageFormat::of_content_type(&answer.content_type) == Some(PageFormat::Json);
         let others = self.formats.iter().any(|format| *format != PageFormat::Json);
         if read.is_ok() || !json || !others || self.other_json {
@@ -119,6 +119,6 @@ impl Source for PageSource {
         self.other_json = true;
         let left = PollLimits { time: limits.time.saturating_sub(began.elapsed()), ..*limits };
         let answer = http::get(&self.client, &self.accept(), &left)?;
-        self.read(&answer)
+        self.read(&answer, limits)
     }
 }

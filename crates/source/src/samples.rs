@@ -284,6 +284,11 @@ impl Sample {
 }
 
 impl SampleValue {
+    /// About the size of its buckets or quantiles.
+    pub(super) fn heap_bytes(&self) -> usize {
+        self.weight() * size_of::<(f64, f64)>()
+    }
+
     fn weight(&self) -> usize {
         match self {
             SampleValue::Number(_) | SampleValue::Hdr(_) | SampleValue::Malformed(_) => 1,

@@ -117,8 +117,19 @@ fn integer(out: &mut Vec<u8>, value: i64) {
 /// Why bytes are no histogram.
 type Refused = String;
 
-/// The precision and the buckets, by ordinal, that are in bytes of the compressed V2 form.
-pub fn read(bytes: &[u8]) -> Result<(Precision, Vec<(usize, u64)>), Refused> {
+/// A histogram that was read from the compressed V2 form.
+#[derive(Debug)]
+pub struct Decoded {
+    /// Its significant figures.
+    pub precision: Precision,
+    /// Ordinals and counts of the buckets that are not empty.
+    pub buckets: Vec<(usize, u64)>,
+    /// The size of the decompressed form.
+    pub inflated_bytes: usize,
+}
+
+/// Decodes the compressed V2 form.
+pub fn read(bytes: &[u8]) -> Result<Decoded, Refused> {
     let (cookie, rest) = word(bytes)?;
     if cookie != COMPRESSED_COOKIE {
         return Err(format!(
@@ -150,7 +161,7 @@ pub fn read(bytes: &[u8]) -> Result<(Precision, Vec<(usize, u64)>), Refused> {
         (COOKIE, ..) => return Err("its buckets are shifted, which is not supported".to_owned()),
         (other, ..) => return Err(format!("what was compressed begins with {other:#010x}")),
     }
-    Ok((precision, buckets(precision, counts)?))
+    Ok(Decoded { precision, buckets: buckets(precision, counts)?, inflated_bytes: payload.len() })
 }
 
 fn word(bytes: &[u8]) -> Result<(u32, &[u8]), Refused> {
@@ -248,10 +259,8 @@ impl HistogramSnapshot {
     /// The bytes are not that form, or the histogram has a precision that is not ours, or more than
     /// [`MAX_JSON_COUNT`] values.
     pub fn from_hdr_v2(bytes: &[u8], unit: Unit) -> Result<Self, Error> {
-        let (precision, buckets) = read(bytes).map_err(|reason| Error::Unreadable {
-            what: "HdrHistogram",
-            at: "its bytes".to_owned(),
-            reason,
+        let Decoded { precision, buckets, .. } = read(bytes).map_err(|reason| {
+            Error::Unreadable { what: "HdrHistogram", at: "its bytes".to_owned(), reason }
         })?;
         let extremes = extremes(precision, &buckets);
         let sums = Sums::Middles;

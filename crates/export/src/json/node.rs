@@ -1,16 +1,18 @@
 //! JSON with the way to each of its values, so that an error says where it is.
 
-use serde_json::Value;
-use std::fmt;
+use std::collections::BTreeMap;
+use std::fmt::{self, Write as _};
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_engine::inside::escape;
 use tachometer_engine::limits::MAX_JSON_COUNT;
-use tachometer_limits::MAX_JSON_BYTES;
+use tachometer_input::json::{Document, Json};
+use tachometer_limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
 
 /// A value of a page, and the way to it.
 #[derive(Debug)]
 pub struct Node<'a> {
-    value: &'a Value,
+    value: Json<'a>,
     parent: Option<&'a Node<'a>>,
     step: Step<'a>,
     /// What the page should be.
@@ -31,29 +33,38 @@ impl fmt::Display for Node<'_> {
         }
         match self.step {
             Step::Root => f.write_str("$"),
-            Step::Field(name) => write!(f, ".{name}"),
+            Step::Field(name) => write!(f, ".{}", escape(name)),
             Step::Item(index) => write!(f, "[{index}]"),
         }
     }
 }
 
+/// Keeps the first 40 characters that are written to it, and fails at the next.
+struct Excerpt(String);
+
+impl fmt::Write for Excerpt {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let mut chars = text.chars();
+        self.0.extend(chars.by_ref().take(40 - self.0.chars().count()));
+        if chars.next().is_some() { Err(fmt::Error) } else { Ok(()) }
+    }
+}
+
 /// Reads JSON of up to [`MAX_JSON_BYTES`].
-pub fn parse(page: &[u8], what: &'static str) -> Result<Value, Error> {
+pub fn parse(page: &[u8], what: &'static str) -> Result<Document, Error> {
     let unreadable = |at: String, reason| Error::Unreadable { what, at, reason };
     if page.len() > MAX_JSON_BYTES {
         let reason = format!("the page has {} bytes, the limit is {MAX_JSON_BYTES}", page.len());
         return Err(unreadable("its end".to_owned(), reason));
     }
-    serde_json::from_slice(page).map_err(|error| {
-        let said = error.to_string();
-        let reason = said.rsplit_once(" at line ").map_or(&*said, |(reason, _)| reason);
-        unreadable(format!("line {} column {}", error.line(), error.column()), reason.to_owned())
+    Document::parse(page).map_err(|error| {
+        unreadable(format!("line {} column {}", error.line, error.column), error.reason)
     })
 }
 
 impl<'a> Node<'a> {
-    pub fn root(value: &'a Value, what: &'static str) -> Node<'a> {
-        Node { value, parent: None, step: Step::Root, what }
+    pub fn root(document: &'a Document, what: &'static str) -> Node<'a> {
+        Node { value: document.root(), parent: None, step: Step::Root, what }
     }
 }
 
@@ -63,12 +74,9 @@ impl Node<'_> {
     }
 
     pub fn expected(&self, what: &str) -> Error {
-        let mut found = self.value.to_string();
-        if let Some((end, _)) = found.char_indices().nth(40) {
-            found.truncate(end);
-            found.push('…');
-        }
-        self.error(format!("{what} was expected, not {found}"))
+        let mut found = Excerpt(String::new());
+        let ellipsis = if write!(found, "{}", self.value).is_err() { "…" } else { "" };
+        self.error(format!("{what} was expected, not {}{ellipsis}", escape(&found.0)))
     }
 
     pub fn field<'b>(&'b self, name: &'b str) -> Result<Node<'b>, Error> {
@@ -82,12 +90,19 @@ impl Node<'_> {
         self.field(name).ok().filter(|node| !node.value.is_null())
     }
 
-    pub fn each<T>(&self, read: impl Fn(Node<'_>) -> Result<T, Error>) -> Result<Vec<T>, Error> {
+    /// The items of a list.
+    pub(crate) fn items(&self) -> Result<impl Iterator<Item = Node<'_>>, Error> {
         let items = self.value.as_array().ok_or_else(|| self.expected("a list"))?;
-        let node = |(index, value)| {
-            read(Node { value, parent: Some(self), step: Step::Item(index), what: self.what })
-        };
-        items.iter().enumerate().map(node).collect()
+        Ok(items.enumerate().map(|(index, value)| Node {
+            value,
+            parent: Some(self),
+            step: Step::Item(index),
+            what: self.what,
+        }))
+    }
+
+    pub fn each<T>(&self, read: impl Fn(Node<'_>) -> Result<T, Error>) -> Result<Vec<T>, Error> {
+        self.items()?.map(read).collect()
     }
 
     pub fn text(&self) -> Result<&str, Error> {
@@ -96,6 +111,10 @@ impl Node<'_> {
 
     pub fn truth(&self) -> Result<bool, Error> {
         self.value.as_bool().ok_or_else(|| self.expected("true or false"))
+    }
+
+    fn as_u64(&self) -> Option<u64> {
+        self.value.as_number()?.as_u64()
     }
 
     /// A number, or a string of its digits.
@@ -109,12 +128,12 @@ impl Node<'_> {
     }
 
     pub fn unsigned(&self) -> Result<u64, Error> {
-        self.digits(self.value.as_u64(), "an integer from 0 to 2^64-1, as a number or a string,")
+        self.digits(self.as_u64(), "an integer from 0 to 2^64-1, as a number or a string,")
     }
 
     pub(crate) fn signed(&self) -> Result<i64, Error> {
         self.digits(
-            self.value.as_i64(),
+            self.value.as_number().and_then(|number| number.as_i64()),
             "an integer from -2^63 to 2^63-1, as a number or a string,",
         )
     }
@@ -125,20 +144,24 @@ impl Node<'_> {
             Some("+Inf") => Ok(f64::INFINITY),
             Some("-Inf") => Ok(f64::NEG_INFINITY),
             Some(_) => Err(self.expected("a number, \"NaN\", \"+Inf\" or \"-Inf\"")),
-            None => self.value.as_f64().ok_or_else(|| self.expected("a number")),
+            None => self
+                .value
+                .as_number()
+                .and_then(|number| number.as_f64())
+                .ok_or_else(|| self.expected("a number")),
         }
     }
 
     /// A sum of as many values as a histogram can have.
     pub(crate) fn sum(&self) -> Result<u128, Error> {
-        let sum = self.digits(self.value.as_u64().map(u128::from), "an integer, as a string,")?;
+        let sum = self.digits(self.as_u64().map(u128::from), "an integer, as a string,")?;
         let most = u128::from(MAX_JSON_COUNT) << 64;
         if sum > most { Err(self.error(format!("it is above {most}"))) } else { Ok(sum) }
     }
 
     pub fn time(&self) -> Result<Duration, Error> {
         const SECOND: u128 = 1_000_000_000;
-        let all = self.digits(self.value.as_u64().map(u128::from), "nanoseconds, as a string,")?;
+        let all = self.digits(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;
         let seconds = u64::try_from(all / SECOND).map_err(|_| self.expected("a time"))?;
         Ok(Duration::new(seconds, (all % SECOND) as u32))
     }
@@ -147,9 +170,16 @@ impl Node<'_> {
     pub fn entries<T>(
         &self,
         read: impl Fn(Node<'_>) -> Result<T, Error>,
-    ) -> Result<std::collections::BTreeMap<String, T>, Error> {
+    ) -> Result<BTreeMap<String, T>, Error> {
         let object = self.value.as_object().ok_or_else(|| self.expected("an object"))?;
-        object.keys().map(|name| Ok((name.clone(), read(self.field(name)?)?))).collect()
+        if object.count() > MAX_JSON_MEMBERS {
+            return Err(self.error(format!("it has more than {MAX_JSON_MEMBERS} members")));
+        }
+        let entry = |(name, value): (&str, Json<'_>)| {
+            let node = Node { value, parent: Some(self), step: Step::Field(name), what: self.what };
+            Ok((name.to_owned(), read(node)?))
+        };
+        object.members().map(entry).collect()
     }
 
     pub(crate) fn texts(&self) -> Result<Vec<(String, String)>, Error> {

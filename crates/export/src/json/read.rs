@@ -1,12 +1,20 @@
 //! Reads what [`JsonEncoder`](super::JsonEncoder) writes. Any input is safe: the reader never panics, takes at most
 //! [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES), and its errors say where in the page they are.
+//!
+//! A few hundred bytes of a compressed histogram can become 450 KB of buckets. So a large page is read twice: first to measure it,
+//! keeping only its beginning, and again if it fits [`MAX_DECODED_BYTES`].
 
 use super::UNITS;
 use super::node::{self, Node};
 use crate::KINDS;
 use std::time::Duration;
 use tachometer_engine::inside::{Parts, Sums, hdr_v2};
-use tachometer_engine::{Error, HistogramSnapshot, Kind, Unit};
+use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
+use tachometer_input::Allowance;
+use tachometer_limits::MAX_DECODED_BYTES;
+
+/// Bytes of series that are kept before the page is known to fit [`MAX_DECODED_BYTES`].
+const TRIAL_BYTES: usize = 32 << 20;
 
 /// A snapshot that was read from JSON. See [`JsonEncoder`](super::JsonEncoder) for an example.
 #[derive(Clone, Debug, PartialEq)]
@@ -66,14 +74,29 @@ pub enum JsonValue {
 }
 
 impl JsonSnapshot {
-    /// Reads a page. Fields that are not known are passed over.
+    /// Reads a page. Unknown fields are ignored, and a byte order mark is accepted.
     ///
     /// # Errors
     /// `Unreadable`, with line and column or with the path to the value, if this is not JSON, not such a page, or of a later
-    /// version; if it is longer than [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES), or a histogram has more than [`MAX_JSON_COUNT`](tachometer_engine::limits::MAX_JSON_COUNT) values.
+    /// version; if it is longer than [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES), or a histogram has more than [`MAX_JSON_COUNT`](tachometer_engine::limits::MAX_JSON_COUNT) values;
+    /// or if it would take more than [`MAX_DECODED_BYTES`] of memory.
     pub fn parse(page: &[u8]) -> Result<JsonSnapshot, Error> {
         let value = node::parse(page, WHAT)?;
         JsonSnapshot::of(&Node::root(&value, WHAT))
+    }
+
+    #[doc(hidden)]
+    /// An upper bound of what the page of `snapshot` counts towards [`MAX_DECODED_BYTES`].
+    pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
+        let columns = snapshot.columns();
+        let series = columns.layout.families.iter().flat_map(|family| {
+            family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
+        });
+        // A bucket takes 8 bytes in memory and at most 9 decompressed; 64 cover the header of an octave or of the form.
+        let histograms = columns.histograms.iter().map(|histogram| {
+            64 + histogram.cells().octaves().map(|(_, cells)| 64 + 9 * cells.len()).sum::<usize>()
+        });
+        series.chain(histograms).sum()
     }
 
     #[doc(hidden)]
@@ -88,7 +111,7 @@ impl JsonSnapshot {
             unix_time: root.field("unix_time_ns")?.time()?,
             complete: root.field("complete")?.truth()?,
             moving_shards: root.field("moving_shards")?.unsigned()?,
-            families: root.field("families")?.each(|node| family(&node))?,
+            families: families(&root.field("families")?)?,
             rejected: root.field("rejected")?.each(|node| {
                 Ok((node.field("metric")?.text()?.to_owned(), node.field("records")?.unsigned()?))
             })?,
@@ -98,16 +121,50 @@ impl JsonSnapshot {
 
 const WHAT: &str = "JSON snapshot";
 
-fn family(node: &Node<'_>) -> Result<JsonFamily, Error> {
+fn families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
+    let read = |keep_bytes| {
+        let allowance = Allowance::new(MAX_DECODED_BYTES);
+        let families = list.each(|node| family(&node, &allowance, keep_bytes))?;
+        Ok::<_, Error>((allowance.used() <= keep_bytes).then_some(families))
+    };
+    match read(TRIAL_BYTES)? {
+        Some(families) => Ok(families),
+        None => Ok(read(MAX_DECODED_BYTES)?.expect("the allowance is not exceeded")),
+    }
+}
+
+/// The memory of a series without its buckets. Whoever lists series repeats the family's name for each.
+fn series_bytes(name: &str, labels: &[(String, String)]) -> usize {
+    let label = |pair: &(String, String)| size_of_val(pair) + pair.0.len() + pair.1.len();
+    size_of::<JsonSeries>() + name.len() + labels.iter().map(label).sum::<usize>()
+}
+
+/// Counts `bytes` for what is at `node`.
+fn take(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Error> {
+    allowance.take(bytes).map_err(|_| {
+        node.error(format!(
+            "the metrics expand to more than {MAX_DECODED_BYTES} bytes in memory; \
+             record fewer histograms, or use a lower precision"
+        ))
+    })
+}
+
+/// Reads a family. Series are only measured once more than `keep_bytes` of the allowance are used.
+fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<JsonFamily, Error> {
     let kind = named(&node.field("type")?, &KINDS)?;
     let unit = named(&node.field("unit")?, &UNITS)?;
-    Ok(JsonFamily {
-        name: node.field("name")?.text()?.to_owned(),
-        kind,
-        unit,
-        help: node.field("help")?.text()?.to_owned(),
-        series: node.field("series")?.each(|node| series(&node, kind, unit))?,
-    })
+    let name = node.field("name")?.text()?.to_owned();
+    let help = node.field("help")?.text()?.to_owned();
+    let mut all = Vec::new();
+    for node in node.field("series")?.items()? {
+        let series = series(&node, kind, unit, allowance)?;
+        take(allowance, series_bytes(&name, &series.labels), &node)?;
+        if allowance.used() <= keep_bytes {
+            all.push(series);
+        }
+    }
+    all.shrink_to_fit();
+    Ok(JsonFamily { name, kind, unit, help, series: all })
 }
 
 /// The value whose name is in `node`.
@@ -121,22 +178,32 @@ fn named<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> {
     })
 }
 
-fn series(node: &Node<'_>, kind: Kind, unit: Unit) -> Result<JsonSeries, Error> {
+fn series(
+    node: &Node<'_>,
+    kind: Kind,
+    unit: Unit,
+    allowance: &Allowance,
+) -> Result<JsonSeries, Error> {
     let value = node.field("value")?;
     let value = match kind {
         Kind::Counter => JsonValue::Counter(value.unsigned()?),
         Kind::UpDownCounter => JsonValue::UpDownCounter(value.signed()?),
         Kind::Gauge | Kind::Info | Kind::StateSet => JsonValue::Gauge(value.float()?),
-        _ => JsonValue::Histogram(histogram(&value, unit)?),
+        _ => JsonValue::Histogram(histogram(&value, unit, allowance)?),
     };
     let labels = node.field("labels")?.texts()?;
     Ok(JsonSeries { labels, created: node.field("created_ns")?.time()?, value })
 }
 
-fn histogram(node: &Node<'_>, unit: Unit) -> Result<HistogramSnapshot, Error> {
+fn histogram(
+    node: &Node<'_>,
+    unit: Unit,
+    allowance: &Allowance,
+) -> Result<HistogramSnapshot, Error> {
     let hdr = node.field("hdr")?;
     let bytes = hdr_v2::from_base64(hdr.text()?).map_err(|reason| hdr.error(reason))?;
-    let (precision, buckets) = hdr_v2::read(&bytes).map_err(|reason| hdr.error(reason))?;
+    let hdr_v2::Decoded { precision, buckets, inflated_bytes } =
+        hdr_v2::read(&bytes).map_err(|reason| hdr.error(reason))?;
     let count = node.field("count")?;
     let counted: u64 = buckets.iter().map(|(_, count)| count).sum();
     if count.unsigned()? != counted {
@@ -147,11 +214,11 @@ fn histogram(node: &Node<'_>, unit: Unit) -> Result<HistogramSnapshot, Error> {
     let octaves = match node.optional("octave_sums") {
         None => None,
         Some(sums) => {
-            let read = sums.each(|node| node.sum())?;
             let wanted = HistogramSnapshot::octaves_of(precision, &buckets);
-            if read.len() != wanted {
+            if sums.items()?.count() != wanted {
                 return Err(sums.error(format!("the buckets in hdr lie in {wanted} octaves")));
             }
+            let read = sums.each(|node| node.sum())?;
             // Each is below the limit, and there are at most 60.
             if read.iter().sum::<u128>() != total {
                 return Err(sums.error(format!("they do not add up to {total}, the sum")));
@@ -175,5 +242,11 @@ fn histogram(node: &Node<'_>, unit: Unit) -> Result<HistogramSnapshot, Error> {
     if counted == 0 && total != 0 {
         return Err(sum.error("nothing was recorded"));
     }
-    Ok(HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes }))
+    let grown =
+        HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes });
+    // A clone has no spare capacity.
+    let histogram = grown.clone();
+    // Runs of empty buckets take no memory, but time to decompress.
+    take(allowance, histogram.cells().heap().max(inflated_bytes), node)?;
+    Ok(histogram)
 }

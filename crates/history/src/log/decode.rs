@@ -74,7 +74,11 @@ impl Decoder {
             row.came.push(came);
         }
         let mut last = -1;
-        for _ in 0..input.count()? {
+        let changes = input.count()?;
+        if changes > self.series.len() {
+            return Err("more series change than there are");
+        }
+        for _ in 0..changes {
             let number = self.number(input, &mut last)?;
             let series = &mut self.series[number];
             if !series.there {

@@ -12,6 +12,7 @@ use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
+use tachometer_input::read_at_most;
 use ureq::http::{HeaderName, HeaderValue, Method, Request, Response, Uri};
 use ureq::{Agent, Body};
 
@@ -251,13 +252,6 @@ impl Answer {
         let _ = self.response.body_mut().as_reader().take(SHOWN as u64).read_to_end(&mut said);
         shown(&String::from_utf8_lossy(&said))
     }
-}
-
-/// All that `reader` has; `None` if that is more than `most` bytes.
-pub fn read_at_most(reader: impl io::Read, most: usize) -> io::Result<Option<Vec<u8>>> {
-    let mut all = Vec::new();
-    reader.take((most as u64).saturating_add(1)).read_to_end(&mut all)?;
-    Ok((all.len() <= most).then_some(all))
 }
 
 /// Somebody else's words, short enough and on one line.

@@ -33,7 +33,11 @@ impl SpoolFile {
         let file = open_or_create(path)?;
         let lock = Locked::new(file.try_clone()?)?;
         let (mut bytes, largest) = (Vec::new(), 4 * MAX_PUSH_SPOOL_BYTES as u64);
-        (&file).take(largest).read_to_end(&mut bytes)?;
+        (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes)?;
+        // Another program's file, or a device, is refused without reading the rest.
+        if bytes == MAGIC {
+            (&file).take(largest).read_to_end(&mut bytes)?;
+        }
         let Some(contents) = record::read(&bytes) else {
             let foreign = "it is not a spool, and is left as it is; name another file";
             return Err(io::Error::new(ErrorKind::InvalidData, foreign));

@@ -50,7 +50,7 @@ fn with(request: &Request, labels: &Labels, name: &str, value: &str) -> Result<L
 pub(crate) fn replace(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
     let mut lines = evaluation.vector(&args[0])?;
     let [to, replacement, from, pattern] = [1, 2, 3, 4].map(|index| text(&args[index]));
-    let regex = anchored(pattern)?;
+    let (regex, _) = anchored(pattern)?;
     check_name(to, "destination", "label_replace")?;
     for line in &mut lines {
         evaluation.worked(1)?;

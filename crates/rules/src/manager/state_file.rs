@@ -15,8 +15,9 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::Error;
+use tachometer_input::text::utf8;
 use tachometer_limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
-use tachometer_log::{Keeping, Owner, beside};
+use tachometer_log::{Keeping, Owner, StagedFile, beside};
 
 /// How each of these files begins.
 const HEAD: &[u8] = br#"{"format":"tachometer-rules","version":"#;
@@ -156,15 +157,18 @@ impl StateFile {
 
     /// Reads the state; or says what is wrong with it, and to where it was renamed.
     fn load(path: &Path) -> Result<Found, Unread> {
-        let file = match File::open(path) {
+        // Before it is opened: a named pipe would wait for a writer.
+        let metadata = match fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok((None, None)),
-            file => file?,
+            metadata => metadata?,
         };
-        if !file.metadata().is_ok_and(|data| data.is_file()) {
+        if !metadata.is_file() {
             return Err(Unread::Foreign("is no file"));
         }
-        let (mut bytes, mut file) = (Vec::new(), file.take(MAX_RULE_STATE_BYTES as u64 + 1));
-        file.read_to_end(&mut bytes)?;
+        let mut bytes = Vec::new();
+        File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+        let is_too_long = bytes.len() > MAX_RULE_STATE_BYTES;
+        let bytes = utf8(&bytes);
         let is_cut = HEAD.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
         if !bytes.starts_with(HEAD) && !is_cut {
             return Err(Unread::Foreign("has something that no rules wrote"));
@@ -173,11 +177,12 @@ impl StateFile {
         if version.is_ok_and(|head| head.version != VERSION) {
             return Err(Unread::Foreign("is of another version"));
         }
-        let why = match serde_json::from_slice::<Content<RulesState>>(&bytes) {
-            _ if bytes.len() > MAX_RULE_STATE_BYTES => too_long(),
-            Ok(read) => return Ok((Some(read.state), None)),
-            Err(error) => error.to_string(),
-        };
+        let why =
+            match (!is_too_long).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
+                None => too_long(),
+                Some(Ok(read)) => return Ok((Some(read.state), None)),
+                Some(Err(error)) => error.to_string(),
+            };
         let aside = beside(path, ".damaged");
         fs::rename(path, &aside)?;
         Ok((None, Some(format!("{why}; the file is now {}", aside.display()))))
@@ -223,12 +228,11 @@ impl StateFile {
         if bytes.len() > MAX_RULE_STATE_BYTES {
             return Err(io::Error::new(ErrorKind::FileTooLarge, too_long()));
         }
-        let beside = beside(&self.path, ".new");
-        let mut file = File::create(&beside)?;
+        let mut file = StagedFile::create(&self.path, ".new")?;
         file.write_all(&bytes)?;
         // Or after a loss of power there may be the name without the content.
-        file.sync_data()?;
-        fs::rename(&beside, &self.path)
+        file.sync()?;
+        file.commit()
     }
 }
 

@@ -13,16 +13,17 @@ mod tree;
 mod value;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tachometer_query::{InstantSample, Labels, Sample};
 use tree::Item;
 
-/// A template, parsed.
+/// A parsed template. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Template {
-    text: String,
-    items: Vec<Item>,
+    text: Arc<str>,
+    items: Arc<[Item]>,
     /// What `define` and `block` name.
-    defined: BTreeMap<String, Vec<Item>>,
+    defined: Arc<BTreeMap<String, Vec<Item>>>,
 }
 
 /// What a template is expanded with.
@@ -47,13 +48,13 @@ impl Template {
     /// Reads a template.
     pub(crate) fn parse(text: &str) -> Result<Template, String> {
         let (items, defined) = parse::parse(text)?;
-        Ok(Template { text: text.to_owned(), items, defined })
+        Ok(Template { text: text.into(), items: items.into(), defined: Arc::new(defined) })
     }
 
     /// A text that expands to itself.
     pub(crate) fn plain(text: &str) -> Template {
-        let items = vec![Item::Text(text.to_owned())];
-        Template { text: text.to_owned(), items, defined: BTreeMap::new() }
+        let items = Arc::from([Item::Text(text.to_owned())]);
+        Template { text: text.into(), items, defined: Arc::default() }
     }
 
     /// As it was written.

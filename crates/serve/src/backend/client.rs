@@ -2,6 +2,7 @@
 
 use super::{Backend, BackendError, read};
 use std::time::{Duration, Instant};
+use tachometer_engine::inside::escape;
 use tachometer_net::client::{Client, Failure, Why};
 use tachometer_net::url::form;
 
@@ -61,7 +62,9 @@ impl Server {
             self.client.ask(&format!("{path}{question}{form}"), &[accept], None, limit)
         };
         let answer = answer.map_err(failed)?;
-        Ok((answer.status(), answer.body(self.max_bytes).map_err(failed)?))
+        let (status, body) = (answer.status(), answer.body(self.max_bytes).map_err(failed)?);
+        // A body may be forwarded, and JSON has no byte order mark there.
+        Ok((status, body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body)))
     }
 
     pub(super) fn malformed(&self, reason: impl Into<String>) -> BackendError {
@@ -139,8 +142,7 @@ impl Backend {
 fn shown(text: &str) -> String {
     let text: String = text.chars().take(4 * SHOWN).collect();
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let plain = words.chars().map(|one| if one.is_control() { '\u{fffd}' } else { one });
-    plain.take(SHOWN).collect()
+    escape(&words.chars().take(SHOWN).collect::<String>()).into_owned()
 }
 
 fn beginning(text: &str) -> String {

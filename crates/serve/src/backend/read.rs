@@ -1,54 +1,15 @@
-//! Answers of Prometheus's API, read. What comes from outside may be anything: all that is not as it should be is an error.
+//! Reads responses of Prometheus's API. They are untrusted: anything unexpected is an error, and what is built from them is bounded
+//! by an [`Allowance`].
 
-use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use tachometer_input::Allowance;
+use tachometer_input::json::{Document, Items, Json};
 use tachometer_query::inside::{inform, warn};
 use tachometer_query::{
     Answer, Bucket, Distribution, InstantSample, Labels, Metadata, Sample, SampleRange,
 };
 
-/// What else an object has. Also makes that there must be an object: derived readers take a list of its values, too.
-type More = HashMap<String, IgnoredAny>;
-
-/// What all answers are in.
-#[derive(Deserialize)]
-struct Envelope<D> {
-    status: String,
-    data: Option<D>,
-    #[serde(rename = "errorType", default)]
-    kind: String,
-    #[serde(default)]
-    error: String,
-    /// What Thanos and Prometheus say of stores that did not answer, and of the query.
-    warnings: Option<Vec<String>>,
-    infos: Option<Vec<String>>,
-    /// VictoriaMetrics: a node did not answer.
-    #[serde(rename = "isPartial")]
-    is_partial: Option<bool>,
-    #[serde(flatten)]
-    _more: More,
-}
-
-impl<D> Envelope<D> {
-    /// Why series may be missing in the answer.
-    fn gap(&self) -> Option<String> {
-        // The others are of storage.
-        let of_query = |text: &&String| text.starts_with("PromQL ");
-        let mut warnings = self.warnings.iter().flatten().filter(|text| !of_query(text));
-        let partial = self.is_partial.filter(|partial| *partial);
-        warnings.next().cloned().or(partial.map(|_| "isPartial is true".to_owned()))
-    }
-
-    /// Hands on what is said of the answer to whoever wants to know.
-    fn note(&self) {
-        self.warnings.iter().flatten().for_each(|text| warn(|| text.clone()));
-        self.infos.iter().flatten().for_each(|text| inform(|| text.clone()));
-    }
-}
-
-/// What is asked of the `data` of an answer that is handed on.
+/// What the `data` of a forwarded response has to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// A `resultType` and a `result`.
@@ -57,204 +18,244 @@ pub(crate) enum Shape {
     Object,
 }
 
-#[derive(Deserialize)]
-struct AnyResult {
-    #[serde(rename = "resultType")]
-    _kind: String,
-    #[serde(rename = "result")]
-    _result: Vec<IgnoredAny>,
-    #[serde(flatten)]
-    _more: More,
-}
-
 impl Shape {
-    /// Whether a text is a success of this shape. Reads all of it, keeps nothing. If not, why.
+    /// Checks that `text` is a successful response of this shape.
     pub(crate) fn check(self, text: &str) -> Result<(), String> {
-        match self {
-            Shape::Result => data::<AnyResult>(text).map(drop),
-            Shape::List => data::<Vec<IgnoredAny>>(text).map(drop),
-            Shape::Object => data::<BTreeMap<String, IgnoredAny>>(text).map(drop),
-        }
-    }
-}
-
-/// Kind and text of an error of the API.
-pub(super) fn error(text: &str) -> Option<(String, String)> {
-    let read: Envelope<IgnoredAny> = serde_json::from_str(text).ok()?;
-    (read.status == "error" && !read.kind.is_empty()).then_some((read.kind, read.error))
-}
-
-/// The alerts that an answer has, as a list in JSON.
-pub(super) fn alerts(text: &str) -> Result<String, String> {
-    #[derive(Deserialize)]
-    struct Alerts {
-        alerts: Vec<serde_json::Value>,
-    }
-    let read: Alerts = data(text)?;
-    Ok(serde_json::Value::Array(read.alerts).to_string())
-}
-
-/// The `data` of a success.
-fn data<D: DeserializeOwned>(text: &str) -> Result<D, String> {
-    data_and_gap(text).map(|(data, _)| data)
-}
-
-/// The `data` of a success, and why it may lack something.
-fn data_and_gap<D: DeserializeOwned>(text: &str) -> Result<(D, Option<String>), String> {
-    let read: Envelope<D> = serde_json::from_str(text)
-        .map_err(|error| format!("the answer cannot be read ({error})"))?;
-    read.note();
-    let gap = read.gap();
-    match read.data {
-        Some(data) if read.status == "success" => Ok((data, gap)),
-        _ => Err(format!("the answer has status {:?} or no data", read.status)),
-    }
-}
-
-#[derive(Deserialize)]
-struct QueryData {
-    #[serde(rename = "resultType")]
-    kind: String,
-    result: Vec<Element>,
-    #[serde(flatten)]
-    _more: More,
-}
-
-/// Of `result`: a series, or one of the two of a scalar or text.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Element {
-    Series(Box<One>),
-    Number(f64),
-    Text(String),
-}
-
-#[derive(Deserialize)]
-struct One {
-    metric: BTreeMap<String, String>,
-    value: Option<(f64, String)>,
-    histogram: Option<(f64, Native)>,
-    #[serde(default)]
-    values: Vec<(f64, String)>,
-    #[serde(default)]
-    histograms: Vec<(f64, Native)>,
-    #[serde(flatten)]
-    _more: More,
-}
-
-/// A native histogram.
-#[derive(Deserialize)]
-struct Native {
-    count: String,
-    sum: String,
-    #[serde(default)]
-    buckets: Vec<(u8, String, String, String)>,
-    #[serde(flatten)]
-    _more: More,
-}
-
-/// What a query came to, and why series may be missing there.
-pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
-    let (QueryData { kind, result, .. }, gap) = data_and_gap(text)?;
-    let point = |result: &[Element]| match result {
-        [Element::Number(time), Element::Text(text)] => Ok((ms(*time), text.clone())),
-        _ => Err(format!("a {kind} is a time and a text")),
-    };
-    let series = |result: Vec<Element>| {
-        let one = |element| match element {
-            Element::Series(one) => Ok(*one),
-            _ => Err(format!("a {kind} is of series")),
+        let check = |data: Json<'_>, _: &Allowance| match self {
+            Shape::Result => result(data).map(drop),
+            Shape::List => list(data, "data").map(drop),
+            Shape::Object => data.as_object().map(drop).ok_or_else(|| wrong("data", "an object")),
         };
-        result.into_iter().map(one).collect::<Result<Vec<One>, String>>()
-    };
-    let answer = match &*kind {
-        "scalar" => {
-            let (time_ms, text) = point(&result)?;
-            Answer::Scalar { time_ms, value: number(&text)? }
-        }
-        "string" => {
-            let (time_ms, value) = point(&result)?;
-            Answer::Text { time_ms, value }
-        }
-        "vector" => {
-            Answer::Vector(series(result)?.into_iter().map(instant).collect::<Result<_, _>>()?)
-        }
-        "matrix" => {
-            Answer::Matrix(series(result)?.into_iter().map(range).collect::<Result<_, _>>()?)
-        }
-        other => return Err(format!("{other:?} is no type of a result")),
-    };
-    Ok((answer, gap))
+        success(text, check).map(drop)
+    }
 }
 
-fn instant(one: One) -> Result<InstantSample, String> {
-    let (time, value) = match (one.value, one.histogram) {
-        (Some((time, text)), None) => (time, Sample::Float(number(&text)?)),
-        (None, Some((time, native))) => (time, Sample::Histogram(Arc::new(distribution(native)?))),
+/// The type and the message of an error response.
+pub(super) fn error(text: &str) -> Option<(String, String)> {
+    let document = Document::parse(text.as_bytes()).ok()?;
+    let text = |name| document.root().get(name).and_then(Json::as_str).unwrap_or_default();
+    (text("status") == "error" && !text("errorType").is_empty())
+        .then(|| (text("errorType").to_owned(), text("error").to_owned()))
+}
+
+/// The alerts of a response, as a JSON array.
+pub(super) fn alerts(text: &str) -> Result<String, String> {
+    let read = |data: Json<'_>, _: &Allowance| {
+        let alerts = field(data, "alerts")?;
+        list(alerts, "alerts").map(|_| alerts.to_string())
+    };
+    success(text, read).map(|(alerts, _)| alerts)
+}
+
+/// Reads the `data` of a successful response. Also returns why series may be missing from it.
+fn success<T>(
+    text: &str,
+    read: impl FnOnce(Json<'_>, &Allowance) -> Result<T, String>,
+) -> Result<(T, Option<String>), String> {
+    let document = Document::parse(text.as_bytes()).map_err(unreadable)?;
+    let (root, allowance) = (document.root(), Allowance::for_input(text.len(), 0));
+    let status = string(field(root, "status")?, "status")?;
+    let mut gap = None;
+    for warning in optional_list(root, "warnings")? {
+        let warning = string(warning, "a warning")?;
+        warn(|| warning.to_owned());
+        // The others are about storage, such as a store of Thanos that did not respond.
+        if gap.is_none() && !warning.starts_with("PromQL ") {
+            gap = Some(warning.to_owned());
+        }
+    }
+    for info in optional_list(root, "infos")? {
+        let info = string(info, "an info")?;
+        inform(|| info.to_owned());
+    }
+    // VictoriaMetrics: a node did not respond.
+    if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
+        gap.get_or_insert_with(|| "isPartial is true".to_owned());
+    }
+    match optional(root, "data") {
+        Some(data) if status == "success" => Ok((read(data, &allowance)?, gap)),
+        _ => Err(format!("the answer has status {status:.30?} or no data")),
+    }
+}
+
+fn unreadable(reason: impl std::fmt::Display) -> String {
+    format!("the answer cannot be read ({reason})")
+}
+
+fn wrong(what: &str, expected: &str) -> String {
+    unreadable(format_args!("{what} is not {expected}"))
+}
+
+fn field<'a>(object: Json<'a>, name: &str) -> Result<Json<'a>, String> {
+    object.get(name).ok_or_else(|| unreadable(format_args!("missing field `{name}`")))
+}
+
+fn optional<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
+    object.get(name).filter(|value| !value.is_null())
+}
+
+fn string<'a>(value: Json<'a>, what: &str) -> Result<&'a str, String> {
+    value.as_str().ok_or_else(|| wrong(what, "a string"))
+}
+
+fn list<'a>(value: Json<'a>, what: &str) -> Result<Items<'a>, String> {
+    value.as_array().ok_or_else(|| wrong(what, "a list"))
+}
+
+fn optional_list<'a>(object: Json<'a>, name: &str) -> Result<Items<'a>, String> {
+    optional(object, name).map_or(Ok(Items::default()), |value| list(value, name))
+}
+
+/// Reads all `items`, and counts the size of each.
+fn each<'a, T>(
+    items: Items<'a>,
+    allowance: &Allowance,
+    read: impl Fn(Json<'a>) -> Result<T, String>,
+) -> Result<Vec<T>, String> {
+    let count = items.clone().count();
+    allowance.take(count.saturating_mul(size_of::<T>()))?;
+    let mut all = Vec::with_capacity(count);
+    for item in items {
+        all.push(read(item)?);
+    }
+    Ok(all)
+}
+
+/// The type of a query's result, and the result.
+fn result(data: Json<'_>) -> Result<(&str, Items<'_>), String> {
+    Ok((string(field(data, "resultType")?, "resultType")?, list(field(data, "result")?, "result")?))
+}
+
+/// The result of a query, and why series may be missing from it.
+pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
+    success(text, |data, allowance| {
+        let (kind, result) = result(data)?;
+        Ok(match kind {
+            "scalar" => {
+                let (time_ms, value) = point(result)?;
+                Answer::Scalar { time_ms, value: number(value)? }
+            }
+            "string" => {
+                let (time_ms, value) = point(result)?;
+                Answer::Text { time_ms, value: string(value, "the result")?.to_owned() }
+            }
+            "vector" => Answer::Vector(each(result, allowance, |one| instant(one, allowance))?),
+            "matrix" => Answer::Matrix(each(result, allowance, |one| range(one, allowance))?),
+            other => return Err(format!("{other:.30?} is no type of a result")),
+        })
+    })
+}
+
+/// A time in milliseconds, and the value at that time.
+fn point(mut pair: Items<'_>) -> Result<(i64, Json<'_>), String> {
+    let seconds = pair.next().and_then(|time| time.as_number()?.as_f64());
+    match (seconds, pair.next(), pair.next()) {
+        (Some(seconds), Some(value), None) => Ok(((seconds * 1000.0).round() as i64, value)),
+        _ => Err(wrong("a sample", "a time and a value")),
+    }
+}
+
+fn float_point(pair: Json<'_>) -> Result<(i64, f64), String> {
+    let (time_ms, value) = point(list(pair, "a sample")?)?;
+    Ok((time_ms, number(value)?))
+}
+
+/// A sample of a native histogram.
+fn histogram_point(
+    pair: Json<'_>,
+    allowance: &Allowance,
+) -> Result<(i64, Arc<Distribution>), String> {
+    let (time_ms, native) = point(list(pair, "a sample")?)?;
+    let bucket = |bucket| {
+        let mut parts = list(bucket, "a bucket")?;
+        match std::array::from_fn(|_| parts.next()) {
+            [Some(_boundaries), Some(lower), Some(upper), Some(count), None] => {
+                Ok(Bucket { lower: number(lower)?, upper: number(upper)?, count: number(count)? })
+            }
+            _ => Err(wrong("a bucket", "a list of four")),
+        }
+    };
+    allowance.take(size_of::<Distribution>())?;
+    let buckets = each(optional_list(native, "buckets")?, allowance, bucket)?;
+    let (count, sum) = (number(field(native, "count")?)?, number(field(native, "sum")?)?);
+    Ok((time_ms, Arc::new(Distribution::new(count, sum, buckets))))
+}
+
+fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
+    let metric =
+        field(series, "metric")?.as_object().ok_or_else(|| wrong("metric", "an object"))?;
+    let mut pairs = Vec::new();
+    for (name, value) in metric.members() {
+        let value = string(value, "a label's value")?;
+        allowance.take_label(name, value)?;
+        pairs.push((name, value));
+    }
+    Ok(Labels::new(pairs))
+}
+
+fn instant(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, String> {
+    let labels = labels(series, allowance)?;
+    let (time_ms, value) = match (optional(series, "value"), optional(series, "histogram")) {
+        (Some(pair), None) => {
+            float_point(pair).map(|(time, value)| (time, Sample::Float(value)))?
+        }
+        (None, Some(pair)) => histogram_point(pair, allowance)
+            .map(|(time, value)| (time, Sample::Histogram(value)))?,
         _ => return Err("a series has one value".to_owned()),
     };
-    Ok(InstantSample { labels: Labels::new(one.metric), time_ms: ms(time), value })
+    Ok(InstantSample { labels, time_ms, value })
 }
 
-fn range(one: One) -> Result<SampleRange, String> {
-    let floats = one.values.into_iter().map(|(time, text)| Ok((ms(time), number(&text)?)));
-    let floats = floats.collect::<Result<Vec<_>, String>>()?;
-    let native = |(time, native)| Ok((ms(time), Arc::new(distribution(native)?)));
-    let histograms = one.histograms.into_iter().map(native).collect::<Result<Vec<_>, String>>()?;
-    // Whoever evaluates them relies on it.
+fn range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String> {
+    let labels = labels(series, allowance)?;
+    let floats = each(optional_list(series, "values")?, allowance, float_point)?;
+    let histograms = optional_list(series, "histograms")?;
+    let histograms = each(histograms, allowance, |pair| histogram_point(pair, allowance))?;
+    // Evaluation relies on the order.
     if !floats.is_sorted_by(|a, b| a.0 < b.0) || !histograms.is_sorted_by(|a, b| a.0 < b.0) {
         return Err("the times of a series do not rise".to_owned());
     }
-    Ok(SampleRange { labels: Labels::new(one.metric), floats, histograms })
+    Ok(SampleRange { labels, floats, histograms })
 }
 
-fn distribution(native: Native) -> Result<Distribution, String> {
-    let bucket = |(_, lower, upper, count): (u8, String, String, String)| {
-        Ok(Bucket { lower: number(&lower)?, upper: number(&upper)?, count: number(&count)? })
-    };
-    let buckets = native.buckets.into_iter().map(bucket).collect::<Result<Vec<_>, String>>()?;
-    Ok(Distribution::new(number(&native.count)?, number(&native.sum)?, buckets))
+/// The API writes values as strings.
+fn number(value: Json<'_>) -> Result<f64, String> {
+    let text = string(value, "a value")?;
+    text.parse().map_err(|_| format!("{text:.30?} is no number"))
 }
 
-fn number(text: &str) -> Result<f64, String> {
-    text.parse().map_err(|_| format!("{:.30?} is no number", text))
-}
-
-/// Seconds as milliseconds; what is no time is one beyond all others.
-fn ms(seconds: f64) -> i64 {
-    (seconds * 1000.0).round() as i64
-}
-
+/// Label names or values, sorted.
 pub(super) fn names(text: &str) -> Result<Vec<String>, String> {
-    let mut names: Vec<String> = data(text)?;
+    let (mut names, _) = success(text, |data, allowance| {
+        each(list(data, "data")?, allowance, |name| string(name, "a name").map(str::to_owned))
+    })?;
     names.sort();
     Ok(names)
 }
 
-#[derive(Deserialize)]
-struct OneMetadata {
-    #[serde(rename = "type")]
-    kind: String,
-    #[serde(default)]
-    help: String,
-    #[serde(default)]
-    unit: String,
-    #[serde(flatten)]
-    _more: More,
-}
-
-/// What is known of metrics.
+/// The metadata of metrics.
 pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
-    let all: BTreeMap<String, Vec<OneMetadata>> = data(text)?;
-    let of = |metric: String, one: OneMetadata| {
-        let kinds = ["counter", "gauge", "histogram", "summary", "info", "stateset"];
-        let kind = kinds.into_iter().find(|kind| *kind == one.kind).unwrap_or("unknown");
-        Metadata { metric, kind, help: one.help, unit: one.unit }
+    const KINDS: [&str; 6] = ["counter", "gauge", "histogram", "summary", "info", "stateset"];
+    let read = |data: Json<'_>, allowance: &Allowance| {
+        let mut all = Vec::new();
+        for (metric, entries) in
+            data.as_object().ok_or_else(|| wrong("data", "an object"))?.members()
+        {
+            all.extend(each(list(entries, "a metric's metadata")?, allowance, |entry| {
+                allowance.take(metric.len())?;
+                let text = |name| optional(entry, name).map_or(Ok(""), |text| string(text, name));
+                let kind = string(field(entry, "type")?, "type")?;
+                Ok(Metadata {
+                    metric: metric.to_owned(),
+                    kind: KINDS.into_iter().find(|known| *known == kind).unwrap_or("unknown"),
+                    help: text("help")?.to_owned(),
+                    unit: text("unit")?.to_owned(),
+                })
+            })?);
+        }
+        Ok(all)
     };
-    let flat = all
-        .into_iter()
-        .flat_map(|(metric, ones)| ones.into_iter().map(move |one| of(metric.clone(), one)));
-    Ok(flat.collect())
+    success(text, read).map(|(all, _)| all)
 }
 
 #[cfg(test)]

@@ -37,6 +37,11 @@ impl Families {
         Families { open_metrics, ..Families::default() }
     }
 
+    /// The size of the families, without their series and texts.
+    pub(super) fn bytes(&self) -> usize {
+        self.all.len() * (size_of::<Draft>() + size_of::<(String, usize)>())
+    }
+
     /// The family of this name, which may be new.
     fn family(&mut self, name: &str) -> usize {
         if let Some(&at) = self.by_name.get(name) {
@@ -168,6 +173,10 @@ impl Draft {
                         && matches!((kind, suffix), (Counter, "_total") | (Info, "_info")) =>
             {
                 let sample = Sample::new(line.labels, SampleValue::Number(line.value));
+                // Many families have one series, and the first push would make room for four.
+                if self.family.series.is_empty() {
+                    self.family.series.reserve_exact(1);
+                }
                 self.family.series.push(Sample { time_ms: line.time_ms, ..sample });
             }
             _ => return Ok(Some(line)),

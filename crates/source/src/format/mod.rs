@@ -3,27 +3,32 @@
 //! They take what Prometheus takes. What it would refuse costs the family that it stands in, and is told with line and reason. What
 //! they are given may be anything: they never panic, and use memory in proportion to the page.
 
+mod allowance;
 mod families;
 mod line;
 mod protobuf;
 mod text;
 
+pub(super) use allowance::{allowance, exceeded};
 pub(super) use families::complete;
 pub(super) use line::shown;
 
-use super::{Samples, SourceError};
-use tachometer_net::text::utf8;
+use super::{PollLimits, Samples, SourceError};
 
 /// Reads what can be read of a page.
 ///
 /// # Errors
-/// The page is none, was cut off, or has nothing that can be read.
-pub(super) fn read(format: PageFormat, page: &[u8]) -> Result<Samples, SourceError> {
+/// The page is none, was cut off, or has nothing that can be read; or it expands beyond its allowance.
+pub(super) fn read(
+    format: PageFormat,
+    page: &[u8],
+    limits: Option<&PollLimits>,
+) -> Result<Samples, SourceError> {
     let mut samples = match format {
-        PageFormat::Text => text::parse(page, false)?,
-        PageFormat::OpenMetrics => text::parse(page, true)?,
-        PageFormat::Protobuf => protobuf::parse(page)?,
-        PageFormat::Json => tachometer_export::JsonSnapshot::parse(&utf8(page))
+        PageFormat::Text => text::parse(page, false, limits)?,
+        PageFormat::OpenMetrics => text::parse(page, true, limits)?,
+        PageFormat::Protobuf => protobuf::parse(page, &allowance(page, limits))?,
+        PageFormat::Json => tachometer_export::JsonSnapshot::parse(page)
             .map(Samples::from)
             .map_err(|error| SourceError::malformed(error.to_string()))?,
     };
@@ -111,8 +116,9 @@ impl Samples {
     ///
     /// # Errors
     /// `Malformed`, with the line of a text: a part of it is not what it should be. Sources take the rest of such a page.
+    /// `Failed`: its samples would take far more memory than the page itself.
     pub fn parse(format: PageFormat, page: &[u8]) -> Result<Samples, SourceError> {
-        let samples = read(format, page)?;
+        let samples = read(format, page, None)?;
         let error = samples.malformed().next().cloned();
         error.map_or(Ok(samples), Err)
     }

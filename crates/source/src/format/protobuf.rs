@@ -4,16 +4,23 @@ use super::super::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
     SourceError, SummaryValue,
 };
+use super::allowance::exceeded;
 use super::families::complete;
 use tachometer_export::inside::{Fields, Value, delimited};
+use tachometer_input::Allowance;
 
-pub(super) fn parse(mut page: &[u8]) -> Result<Samples, SourceError> {
+/// The most memory that a byte of a histogram or summary becomes while it is read: a delta, and then a bucket.
+const BUCKET_EXPANSION: usize = 24;
+
+pub(super) fn parse(mut page: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
     let mut samples = Samples::new();
     while !page.is_empty() {
         let number = samples.families.len() + 1;
         let wrong =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
-        let family = family(delimited(&mut page).map_err(wrong)?);
+        let family = family(delimited(&mut page).map_err(wrong)?, allowance);
+        // This also ends the page if the family exceeded the allowance.
+        allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded)?;
         let family = family.unwrap_or_else(|reason| SampleFamily::malformed("", wrong(reason)));
         samples.families.push(family);
     }
@@ -35,7 +42,7 @@ macro_rules! read {
     };
 }
 
-fn family(bytes: &[u8]) -> Result<SampleFamily, String> {
+fn family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
     let mut family = SampleFamily::default();
     // The enum's first value is what a missing field means.
     let (mut kind, mut metrics) = (0, Vec::new());
@@ -43,7 +50,10 @@ fn family(bytes: &[u8]) -> Result<SampleFamily, String> {
         1 => family.name = field.text()?,
         2 => family.help = field.text()?,
         3 => kind = field.uint()?,
-        4 => metrics.push(field.bytes()?),
+        4 => {
+            allowance.take(size_of::<Sample>())?;
+            metrics.push(field.bytes()?);
+        },
         5 => family.unit = field.text()?,
     });
     if family.name.is_empty() {
@@ -58,19 +68,27 @@ fn family(bytes: &[u8]) -> Result<SampleFamily, String> {
         5 => SampleKind::GaugeHistogram,
         other => return Err(format!("{}: there is no type {other}", family.name)),
     };
+    family.series.reserve_exact(metrics.len());
     for metric in metrics {
-        let read = metric_of(metric, family.kind);
+        let read = metric_of(metric, family.kind, allowance);
         family.series.push(read.map_err(|reason| format!("{}: {reason}", family.name))?);
     }
     Ok(family)
 }
 
-fn metric_of(bytes: &[u8], kind: SampleKind) -> Result<Sample, String> {
+fn metric_of(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result<Sample, String> {
     let mut labels = Vec::new();
     let (mut value, mut time_ms, mut created) = (None, None, None);
     let is_histogram = matches!(kind, SampleKind::Histogram | SampleKind::GaugeHistogram);
+    if is_histogram || kind == SampleKind::Summary {
+        allowance.borrow(BUCKET_EXPANSION * bytes.len())?;
+    }
     read!(bytes, field {
-        1 => labels.push(label(field.bytes()?)?),
+        1 => {
+            let (name, value) = label(field.bytes()?)?;
+            allowance.take_label(&name, &value)?;
+            labels.push((name, value));
+        },
         2 if kind == SampleKind::Gauge => value = Some(scalar(field.bytes()?, &mut created)?),
         3 if kind == SampleKind::Counter => value = Some(scalar(field.bytes()?, &mut created)?),
         4 if kind == SampleKind::Summary => value = Some(summary(field.bytes()?, &mut created)?),
@@ -79,6 +97,7 @@ fn metric_of(bytes: &[u8], kind: SampleKind) -> Result<Sample, String> {
         7 if is_histogram => value = Some(histogram(field.bytes()?, &mut created)?),
     });
     let value = value.ok_or_else(|| format!("a series is no {}", kind.name()))?;
+    allowance.take(value.heap_bytes())?;
     let sample = Sample { time_ms, created, ..Sample::new(labels, value) };
     match sample.labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
         Some(pair) => Err(format!("label {:?} is there twice", pair[0].0)),

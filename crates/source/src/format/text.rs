@@ -1,15 +1,20 @@
 //! Text pages: Prometheus's 0.0.4 and OpenMetrics 1.0.
 
-use super::super::{SampleKind, Samples, SourceError};
+use super::super::{PollLimits, Sample, SampleKind, Samples, SourceError};
+use super::allowance::{allowance, exceeded};
 use super::families::Families;
 use super::line::{self, shown, subject, unescaped};
 use std::borrow::Cow;
-use tachometer_net::text::utf8;
+use tachometer_input::text::utf8;
 
 const BLANK: [char; 2] = [' ', '\t'];
 
 /// Reads a page. In OpenMetrics it has to end with `# EOF`: one that was cut off does not.
-pub(super) fn parse(page: &[u8], open_metrics: bool) -> Result<Samples, SourceError> {
+pub(super) fn parse(
+    page: &[u8],
+    open_metrics: bool,
+    limits: Option<&PollLimits>,
+) -> Result<Samples, SourceError> {
     let malformed = |line: usize, reason: &str| SourceError::Malformed {
         line: Some(line),
         reason: reason.to_owned(),
@@ -19,6 +24,14 @@ pub(super) fn parse(page: &[u8], open_metrics: bool) -> Result<Samples, SourceEr
     let is_sound = matches!(text, Cow::Borrowed(_));
     let lines =
         || text.split('\n').map(|line| line.trim_end_matches('\r').trim_start_matches(BLANK));
+    let allowance = allowance(&page, limits);
+    let too_large = |error| {
+        let series = lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
+        match limits.map(|limits| limits.series) {
+            Some(limit) if series > limit => SourceError::TooManySeries { series, limit },
+            _ => exceeded(error),
+        }
+    };
     let mut families = Families::new(open_metrics);
     for comment in lines().filter_map(|line| line.strip_prefix('#')) {
         if let Some(("TYPE", said)) = parts(comment)
@@ -34,6 +47,11 @@ pub(super) fn parse(page: &[u8], open_metrics: bool) -> Result<Samples, SourceEr
         if ended {
             return Err(malformed(last, "there is something behind # EOF"));
         }
+        // Each label has an equals sign. They are counted before they are parsed, because one line can have millions.
+        let labels = line.bytes().filter(|byte| *byte == b'=').count();
+        let bytes = size_of::<Sample>() + labels * size_of::<(String, String)>() + line.len();
+        allowance.take(bytes).map_err(too_large)?;
+        let before = families.bytes();
         let read = match line.strip_prefix('#') {
             Some(comment) if open_metrics && comment.trim_end() == " EOF" => {
                 ended = true;
@@ -52,6 +70,7 @@ pub(super) fn parse(page: &[u8], open_metrics: bool) -> Result<Samples, SourceEr
             let name = name.unwrap_or_else(first);
             families.leave_out(&name, malformed(last, &reason));
         }
+        allowance.take(families.bytes() - before).map_err(too_large)?;
     }
     if open_metrics && !ended {
         return Err(malformed(last, "it does not end with # EOF: it was cut off"));

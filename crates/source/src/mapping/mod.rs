@@ -3,11 +3,13 @@
 mod path;
 mod value;
 
-use super::{Sample, SampleFamily, SampleKind, Samples, SourceError};
+use super::format::{allowance, exceeded};
+use super::{PollLimits, Sample, SampleFamily, SampleKind, Samples, SourceError};
 use path::{Match, Path, Step, follow, walk};
-use serde_json::Value;
 use tachometer_engine::Error;
 use tachometer_engine::limits::MAX_LABELS;
+use tachometer_input::Allowance;
+use tachometer_input::json::{Document, Json, Value};
 use tachometer_limits::MAX_MAPPING_METRICS;
 
 /// Which fields of a JSON page are which metrics.
@@ -167,33 +169,41 @@ impl Mapping {
     /// # Errors
     /// It is not JSON, or what a path leads to is not what it should be: the error has line and column, or the path.
     pub fn read(&self, page: &[u8]) -> Result<Samples, SourceError> {
-        let page = tachometer_net::text::utf8(page);
-        let page: Value = serde_json::from_slice(&page).map_err(|error| {
-            let said = error.to_string();
-            let said = said.rsplit_once(" at line ").map_or(&*said, |(said, _)| said);
-            SourceError::Malformed {
-                line: Some(error.line()),
-                reason: format!("column {}: it is not JSON: {said}", error.column()),
-            }
+        self.read_within(page, None)
+    }
+
+    /// Reads the page of a poll with `limits`.
+    pub(super) fn read_within(
+        &self,
+        page: &[u8],
+        limits: Option<&PollLimits>,
+    ) -> Result<Samples, SourceError> {
+        let document = Document::parse(page).map_err(|error| SourceError::Malformed {
+            line: Some(error.line),
+            reason: format!("column {}: it is not JSON: {}", error.column, error.reason),
         })?;
-        let families = self.metrics.iter().map(|metric| metric.read(&page));
-        Ok(Samples {
-            families: families.collect::<Result<_, _>>().map_err(SourceError::malformed)?,
-        })
+        let allowance = allowance(page, limits);
+        let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
+        let families = families.collect::<Result<_, _>>();
+        allowance.take(0).map_err(exceeded)?;
+        Ok(Samples { families: families.map_err(SourceError::malformed)? })
     }
 }
 
 impl Ready {
-    fn read(&self, page: &Value) -> Result<SampleFamily, String> {
+    fn read(&self, page: Json<'_>, allowance: &Allowance) -> Result<SampleFamily, String> {
         let mut family = self.metric.family.clone();
+        let mut lookups = vec![None; self.labels.len()];
         walk(&self.path.0, page, &mut Vec::new(), &mut |value, matches| {
             let read = value::read(value, family.kind, self.metric.scale)
                 .map_err(|reason| format!("{}{reason}", self.path.at(matches)))?;
             let Some(value) = read else { return Ok(()) };
+            allowance.take(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
-            for (name, path) in &self.labels {
-                labels.extend(label(page, path, matches)?.map(|text| (name.clone(), text)));
+            for ((name, path), last) in self.labels.iter().zip(&mut lookups) {
+                labels.extend(label(page, path, matches, last)?.map(|text| (name.clone(), text)));
             }
+            labels.iter().try_for_each(|(name, value)| allowance.take_label(name, value))?;
             family.series.push(Sample::new(labels, value));
             Ok(())
         })?;
@@ -206,11 +216,18 @@ impl Ready {
 }
 
 /// The value of a label for a series that was found at `matches`; `None` if there is none.
-fn label(page: &Value, path: &Path, matches: &[Match<'_>]) -> Result<Option<String>, String> {
+///
+/// `last` is where the previous lookup started and what it found: neighbouring series often share a label, and a lookup is linear.
+fn label<'a>(
+    page: Json<'a>,
+    path: &Path,
+    matches: &[Match<'a>],
+    last: &mut Option<(Json<'a>, Option<Json<'a>>)>,
+) -> Result<Option<String>, String> {
     let (_, rest) = path.split();
     // Each `[*]` of the label's path is one of the metric's.
     let one = path.everywheres().checked_sub(1).and_then(|at| matches.get(at));
-    let found = match one {
+    let start = match one {
         Some(one) if rest.is_empty() => {
             return Ok(match &one.step {
                 Step::Key(key) => Some(key.clone()),
@@ -218,12 +235,14 @@ fn label(page: &Value, path: &Path, matches: &[Match<'_>]) -> Result<Option<Stri
                 Step::Each => None,
             });
         }
-        Some(one) => follow(one.value, rest),
-        None => follow(page, rest),
+        Some(one) => one.value,
+        None => page,
     };
-    match found {
+    let cached = last.filter(|(from, _)| from.is_same(start));
+    let (_, found) = *last.insert(cached.unwrap_or_else(|| (start, follow(start, rest))));
+    match found.map(Json::value) {
         None | Some(Value::Null) => Ok(None),
-        Some(Value::String(text)) => Ok(Some(text.clone()).filter(|text| !text.is_empty())),
+        Some(Value::String(text)) => Ok(Some(text.to_owned()).filter(|text| !text.is_empty())),
         Some(Value::Number(number)) => Ok(Some(number.to_string())),
         Some(Value::Bool(truth)) => Ok(Some(truth.to_string())),
         Some(_) => Err(format!("{}: expected a text, found a list or an object", path.at(matches))),

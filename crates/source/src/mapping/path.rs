@@ -1,7 +1,7 @@
 //! Paths to values in JSON: `nodes[*].cpu`.
 
-use serde_json::Value;
 use std::fmt::{self, Write as _};
+use tachometer_input::json::{Json, Value};
 use tachometer_limits::MAX_MAPPING_STEPS;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(super) struct Path(pub(super) Vec<Step>);
 pub(super) struct Match<'a> {
     /// Its key or index.
     pub(super) step: Step,
-    pub(super) value: &'a Value,
+    pub(super) value: Json<'a>,
 }
 
 impl Path {
@@ -100,9 +100,9 @@ impl Path {
 /// Calls `each` with every value that is there behind `steps`, and what each `[*]` stood for.
 pub(super) fn walk<'a>(
     steps: &[Step],
-    value: &'a Value,
+    value: Json<'a>,
     matches: &mut Vec<Match<'a>>,
-    each: &mut impl FnMut(&'a Value, &[Match<'a>]) -> Result<(), String>,
+    each: &mut impl FnMut(Json<'a>, &[Match<'a>]) -> Result<(), String>,
 ) -> Result<(), String> {
     let Some((step, rest)) = steps.split_first() else { return each(value, matches) };
     if *step != Step::Each {
@@ -114,27 +114,27 @@ pub(super) fn walk<'a>(
         matches.pop();
         walked
     };
-    match value {
+    match value.value() {
         Value::Array(all) => {
-            all.iter().enumerate().try_for_each(|(at, value)| visit(Step::Index(at), value))
+            all.enumerate().try_for_each(|(at, value)| visit(Step::Index(at), value))
         }
         Value::Object(all) => {
-            all.iter().try_for_each(|(key, value)| visit(Step::Key(key.clone()), value))
+            all.members().try_for_each(|(key, value)| visit(Step::Key(key.to_owned()), value))
         }
         _ => Ok(()),
     }
 }
 
-fn down<'a>(value: &'a Value, step: &Step) -> Option<&'a Value> {
+fn down<'a>(value: Json<'a>, step: &Step) -> Option<Json<'a>> {
     match step {
-        Step::Key(key) => value.as_object()?.get(key),
-        Step::Index(index) => value.as_array()?.get(*index),
+        Step::Key(key) => value.get(key),
+        Step::Index(index) => value.as_array()?.nth(*index),
         Step::Each => None,
     }
 }
 
 /// The value behind `steps`, none of which is `[*]`.
-pub(super) fn follow<'a>(value: &'a Value, steps: &[Step]) -> Option<&'a Value> {
+pub(super) fn follow<'a>(value: Json<'a>, steps: &[Step]) -> Option<Json<'a>> {
     steps.iter().try_fold(value, down)
 }
 

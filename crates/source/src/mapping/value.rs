@@ -2,11 +2,11 @@
 
 use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
 use crate::format::{complete, shown};
-use serde_json::Value;
+use tachometer_input::json::{Json, Value};
 
 /// The value of a metric; `None` for what is as good as absent. An error begins with what follows the path.
 pub(super) fn read(
-    value: &Value,
+    value: Json<'_>,
     kind: SampleKind,
     scale: f64,
 ) -> Result<Option<SampleValue>, String> {
@@ -43,24 +43,28 @@ fn expected(found: String) -> String {
 }
 
 /// A number, or what is there instead.
-fn number(value: &Value) -> Result<f64, String> {
-    match value {
+fn number(value: Json<'_>) -> Result<f64, String> {
+    match value.value() {
         Value::Number(number) => number.as_f64().ok_or_else(|| number.to_string()),
-        Value::Bool(truth) => Ok(f64::from(u8::from(*truth))),
-        Value::String(text) => text.trim().parse().map_err(|_| shown(text, 40)),
+        Value::Bool(truth) => Ok(f64::from(u8::from(truth))),
+        Value::String(text) => number_in(text),
         Value::Null => Err("null".to_owned()),
         Value::Array(_) => Err("a list".to_owned()),
         Value::Object(_) => Err("an object".to_owned()),
     }
 }
 
+fn number_in(text: &str) -> Result<f64, String> {
+    text.trim().parse().map_err(|_| shown(text, 40))
+}
+
 /// A number of an object, which may be missing.
-fn field(value: &Value, name: &str) -> Result<Option<f64>, String> {
+fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     let Some(object) = value.as_object() else {
         return Err(": expected an object with the parts of a distribution".to_owned());
     };
-    match object.get(name) {
-        None | Some(Value::Null) => Ok(None),
+    match object.get(name).filter(|found| !found.is_null()) {
+        None => Ok(None),
         Some(found) => {
             number(found).map(Some).map_err(|found| format!(".{name}{}", expected(found)))
         }
@@ -68,30 +72,33 @@ fn field(value: &Value, name: &str) -> Result<Option<f64>, String> {
 }
 
 /// Bounds with counts, or quantiles with values.
-fn pairs(value: &Value, name: &str, first: &str, second: &str) -> Result<Vec<(f64, f64)>, String> {
-    let pair = |at: String, one: Option<&Value>, two: Option<&Value>| {
+fn pairs(
+    value: Json<'_>,
+    name: &str,
+    first: &str,
+    second: &str,
+) -> Result<Vec<(f64, f64)>, String> {
+    let pair = |at: String, one: Option<Result<f64, String>>, two: Option<Json<'_>>| {
         let (Some(one), Some(two)) = (one, two) else {
             return Err(format!(
                 ".{name}[{at}]: expected two numbers, or an object with {first:?} and {second:?}"
             ));
         };
         let wrong = |found| format!(".{name}[{at}]{}", expected(found));
-        match number(one).map_err(wrong)? {
+        match one.map_err(wrong)? {
             bound if bound.is_nan() => Err(wrong("NaN".to_owned())),
             bound => Ok((bound, number(two).map_err(wrong)?)),
         }
     };
-    let element = |(at, value): (usize, &Value)| match value {
-        Value::Array(two) => pair(at.to_string(), two.first(), two.get(1)),
-        value => pair(at.to_string(), value.get(first), value.get(second)),
+    let element = |(at, value): (usize, Json<'_>)| match value.as_array() {
+        Some(mut two) => pair(at.to_string(), two.next().map(number), two.next()),
+        None => pair(at.to_string(), value.get(first).map(number), value.get(second)),
     };
-    let member = |(key, value): (&String, &Value)| {
-        pair(format!("{key:?}"), Some(&Value::String(key.clone())), Some(value))
-    };
-    match value.get(name) {
+    let member = |(key, value)| pair(format!("{key:?}"), Some(number_in(key)), Some(value));
+    match value.get(name).map(Json::value) {
         None | Some(Value::Null) => Ok(Vec::new()),
-        Some(Value::Object(all)) => all.iter().map(member).collect(),
-        Some(Value::Array(all)) => all.iter().enumerate().map(element).collect(),
+        Some(Value::Object(all)) => all.members().map(member).collect(),
+        Some(Value::Array(all)) => all.enumerate().map(element).collect(),
         Some(_) => Err(format!(".{name}: expected a list or an object")),
     }
 }

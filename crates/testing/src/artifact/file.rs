@@ -4,13 +4,10 @@ use super::state::HEAD;
 use crate::invalid;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_log::Locked;
-
-/// How often opening the temporary file is tried, if another run renames it meanwhile.
-const TRIES: u32 = 8;
+use tachometer_input::text::utf8;
+use tachometer_log::StagedFile;
 
 pub(super) fn failed(attempt: &str, path: &Path, error: &io::Error) -> Error {
     let advice = match error.kind() {
@@ -31,15 +28,18 @@ pub(super) fn failed(attempt: &str, path: &Path, error: &io::Error) -> Error {
 
 /// Fails unless the path is free, or has the artifact of an earlier run, which is replaced.
 pub(super) fn check(path: &Path) -> Result<(), Error> {
-    let wrong = match File::open(path) {
+    // Opening a named pipe would wait for a writer.
+    let wrong = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(failed("read", path, &error)),
-        Ok(file) if !file.metadata().is_ok_and(|data| data.is_file()) => "is no file",
-        Ok(file) => {
-            let mut head = Vec::new();
-            let read = file.take(HEAD.len() as u64).read_to_end(&mut head);
+        Ok(data) if !data.is_file() => "is no file",
+        Ok(_) => {
+            // Enough for a byte order mark and UTF-16.
+            let (mut head, length) = (Vec::new(), 2 + 2 * HEAD.len() as u64);
+            let read = File::open(path).and_then(|file| file.take(length).read_to_end(&mut head));
             read.map_err(|error| failed("read", path, &error))?;
-            if head.is_empty() || head == HEAD {
+            let head = utf8(&head);
+            if head.is_empty() || head.starts_with(HEAD) {
                 return Ok(());
             }
             "has something that no run wrote"
@@ -54,30 +54,7 @@ pub(super) fn check(path: &Path) -> Result<(), Error> {
 /// At any moment there is either the old file or the new one. That holds after a loss of power too, if the file system writes a file's
 /// data before its rename, as most do. The file is not synced: that would disturb what the run measures.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".new");
-    let file = open(beside.as_ref())?;
-    file.set_len(0)?;
-    (&*file).write_all(bytes)?;
-    fs::rename(&beside, path)
-}
-
-/// Opens and locks the temporary file.
-fn open(beside: &Path) -> io::Result<Locked> {
-    for _ in 0..TRIES {
-        let file = File::options().create(true).truncate(false).write(true).open(beside)?;
-        let file = match Locked::new(file) {
-            Ok(file) => file,
-            Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-            Err(error) => return Err(error),
-        };
-        // Another run may have renamed it between the two.
-        let opened = file.metadata()?;
-        let same = fs::metadata(beside)
-            .is_ok_and(|now| (now.dev(), now.ino()) == (opened.dev(), opened.ino()));
-        if same {
-            return Ok(file);
-        }
-    }
-    Err(io::Error::new(ErrorKind::ResourceBusy, "another run is writing the same file"))
+    let mut file = StagedFile::create(path, ".new")?;
+    file.write_all(bytes)?;
+    file.commit()
 }

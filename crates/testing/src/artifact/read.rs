@@ -5,13 +5,13 @@ use super::state::{FORMAT, Fact, Status, VERSION};
 use crate::ProcessMemory;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_export::JsonSnapshot;
 pub use tachometer_export::inside::Node;
 pub use tachometer_export::inside::node;
+use tachometer_input::{read_at_most, text::utf8};
 use tachometer_limits::MAX_JSON_BYTES;
 
 const WHAT: &str = "artifact of a run";
@@ -82,10 +82,14 @@ impl Run {
     /// It cannot be read, or as [`Run::parse`], with the file's name.
     pub fn read(path: impl AsRef<Path>) -> Result<Run, Error> {
         let path = path.as_ref();
-        let mut bytes = Vec::new();
         let file = File::open(path).map_err(|error| failed("read", path, &error))?;
-        let read = file.take(MAX_JSON_BYTES as u64 + 1).read_to_end(&mut bytes);
-        read.map_err(|error| failed("read", path, &error))?;
+        let bytes =
+            read_at_most(file, MAX_JSON_BYTES).map_err(|error| failed("read", path, &error))?;
+        let bytes = bytes.ok_or_else(|| Error::Unreadable {
+            what: WHAT,
+            at: format!("{}, its end", path.display()),
+            reason: format!("the file is too large, the limit is {MAX_JSON_BYTES} bytes"),
+        })?;
         Run::parse(&bytes).map_err(|error| match error {
             Error::Unreadable { what, at, reason } => {
                 Error::Unreadable { what, at: format!("{}, {at}", path.display()), reason }
@@ -94,13 +98,13 @@ impl Run {
         })
     }
 
-    /// Reads a file's bytes. Fields that are not known are passed over.
+    /// Reads a file's bytes. Unknown fields are ignored, and a byte order mark is accepted.
     ///
     /// # Errors
     /// `Unreadable`, with line and column or with the path to the value, if this is not JSON, no artifact, or of a later version;
-    /// if it is longer than [`MAX_JSON_BYTES`].
+    /// if it is longer than [`MAX_JSON_BYTES`], or its metrics are too large for [`JsonSnapshot::parse`].
     pub fn parse(bytes: &[u8]) -> Result<Run, Error> {
-        if bytes.iter().all(u8::is_ascii_whitespace) {
+        if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
             let reason = "it is empty".to_owned();
             return Err(Error::Unreadable { what: WHAT, at: "its beginning".to_owned(), reason });
         }

@@ -7,10 +7,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{Moment, Snapshot};
-use tachometer_export::{Encoder, JsonEncoder};
+use tachometer_export::{Encoder, JsonEncoder, JsonSnapshot};
 use tachometer_limits::{
     MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
-    MAX_JSON_BYTES,
+    MAX_DECODED_BYTES, MAX_JSON_BYTES,
 };
 
 /// How each of these files begins.
@@ -229,7 +229,9 @@ impl Contents {
         }
         // Room for the names and signs that follow.
         let rest = metrics.as_ref().map_or(0, Vec::len) + 64;
-        let left_out = page.len() + rest > limit;
+        let is_too_large = |snapshot| JsonSnapshot::decoded_bytes(snapshot) > MAX_DECODED_BYTES;
+        let left_out =
+            page.len() + rest > limit || self.metrics.as_deref().is_some_and(is_too_large);
         page.extend_from_slice(
             format!(",\n\"metrics_left_out\":{left_out},\n\"metrics\":").as_bytes(),
         );

@@ -1,0 +1,91 @@
+//! Accounts for the memory of what a reader builds from one input.
+
+use std::cell::Cell;
+use std::fmt;
+use tachometer_limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
+
+/// The bytes that a reader may build from one input.
+///
+/// Readers count the size of their values and the length of their strings, without the allocator's overhead.
+#[derive(Debug)]
+pub struct Allowance {
+    limit: usize,
+    used: Cell<usize>,
+}
+
+/// The error of an exhausted [`Allowance`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Exceeded {
+    limit: usize,
+}
+
+impl Allowance {
+    /// An allowance of `limit` bytes.
+    pub fn new(limit: usize) -> Allowance {
+        Allowance { limit, used: Cell::new(0) }
+    }
+
+    /// An allowance in proportion to an input of `length` bytes, with `extra` bytes on top.
+    pub fn for_input(length: usize, extra: usize) -> Allowance {
+        let limit = length.saturating_mul(MAX_INPUT_EXPANSION).saturating_add(MIN_DECODED_BYTES);
+        Allowance::new(limit.min(MAX_DECODED_BYTES).saturating_add(extra))
+    }
+
+    /// Counts `bytes`.
+    ///
+    /// # Errors
+    /// The limit is exceeded. Every later call fails too.
+    pub fn take(&self, bytes: usize) -> Result<(), Exceeded> {
+        self.used.set(self.used.get().saturating_add(bytes));
+        if self.is_exceeded() { Err(Exceeded { limit: self.limit }) } else { Ok(()) }
+    }
+
+    /// As [`Allowance::take`], for memory that is freed again before the next call.
+    pub fn borrow(&self, bytes: usize) -> Result<(), Exceeded> {
+        self.take(bytes)?;
+        self.used.set(self.used.get() - bytes);
+        Ok(())
+    }
+
+    /// Counts a label: two strings.
+    pub fn take_label(&self, name: &str, value: &str) -> Result<(), Exceeded> {
+        self.take(2 * size_of::<String>() + name.len() + value.len())
+    }
+
+    /// The bytes counted so far.
+    pub fn used(&self) -> usize {
+        self.used.get()
+    }
+
+    /// Whether more than the limit was counted.
+    pub fn is_exceeded(&self) -> bool {
+        self.used.get() > self.limit
+    }
+}
+
+impl fmt::Display for Exceeded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "it expands to more than {} bytes in memory", self.limit)
+    }
+}
+
+impl std::error::Error for Exceeded {}
+
+impl From<Exceeded> for String {
+    fn from(error: Exceeded) -> String {
+        error.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn borrowed_bytes_are_returned_and_a_refusal_is_final() {
+        let allowance = Allowance::new(10);
+        assert_eq!((allowance.borrow(10), allowance.take(10)), (Ok(()), Ok(())));
+        assert_eq!(allowance.borrow(1), Err(Exceeded { limit: 10 }));
+        assert_eq!(allowance.take(0), Err(Exceeded { limit: 10 }));
+    }
+}

@@ -1,0 +1,308 @@
+//! JSON documents that take at most 2.5 times the size of their text.
+//!
+//! `serde_json::Value` takes about 700 bytes for the 8 bytes of `{"a":0},`. A [`Document`] is one buffer instead, in which each value
+//! is a tag byte and then:
+//!
+//! | value | bytes after the tag |
+//! |---|---|
+//! | `null`, `true`, `false` | none |
+//! | integer | its magnitude as a LEB128 number |
+//! | float | 8, little-endian |
+//! | string | its length as a LEB128 number, then UTF-8 |
+//! | array, object | the length of the content as 4 bytes, then the items, or keys and values in turn |
+//!
+//! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with `serde_json::Value`, the last of
+//! several members with one key wins.
+
+mod build;
+
+use serde_json::Number;
+use std::fmt;
+
+const NULL: u8 = 0;
+const FALSE: u8 = 1;
+const TRUE: u8 = 2;
+const UNSIGNED: u8 = 3;
+const NEGATIVE: u8 = 4;
+const FLOAT: u8 = 5;
+const STRING: u8 = 6;
+const ARRAY: u8 = 7;
+const OBJECT: u8 = 8;
+
+/// A parsed JSON text.
+#[derive(Debug)]
+pub struct Document {
+    bytes: Vec<u8>,
+    values: usize,
+}
+
+/// Why a text is not JSON, and where.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SyntaxError {
+    /// The line, from 1.
+    pub line: usize,
+    /// The column, from 1.
+    pub column: usize,
+    /// What is wrong.
+    pub reason: String,
+}
+
+/// A value of a [`Document`]. `Display` writes it as compact JSON.
+#[derive(Clone, Copy, Debug)]
+pub struct Json<'a>(&'a [u8]);
+
+/// The content of a [`Json`] value.
+#[derive(Clone, Debug)]
+pub enum Value<'a> {
+    Null,
+    Bool(bool),
+    Number(Number),
+    String(&'a str),
+    Array(Items<'a>),
+    Object(Object<'a>),
+}
+
+/// An iterator over the items of an array.
+#[derive(Clone, Debug, Default)]
+pub struct Items<'a>(&'a [u8]);
+
+/// The members of an object.
+#[derive(Clone, Copy, Debug)]
+pub struct Object<'a>(&'a [u8]);
+
+impl Document {
+    /// Parses `text`, which may have a byte order mark.
+    ///
+    /// # Errors
+    /// It is not JSON, or is nested more than 128 levels deep.
+    pub fn parse(text: &[u8]) -> Result<Document, SyntaxError> {
+        build::document(&crate::text::utf8(text)).map_err(|error| {
+            let message = error.to_string();
+            let reason = message.rsplit_once(" at line ").map_or(&*message, |(reason, _)| reason);
+            SyntaxError { line: error.line(), column: error.column(), reason: reason.to_owned() }
+        })
+    }
+
+    /// The outermost value.
+    pub fn root(&self) -> Json<'_> {
+        Json(&self.bytes)
+    }
+
+    /// The number of values, keys included.
+    pub fn values(&self) -> usize {
+        self.values
+    }
+}
+
+impl fmt::Display for SyntaxError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at line {} column {}", self.reason, self.line, self.column)
+    }
+}
+
+impl std::error::Error for SyntaxError {}
+
+impl<'a> Json<'a> {
+    /// Decodes the value.
+    pub fn value(self) -> Value<'a> {
+        let rest = &self.0[1..];
+        match self.0[0] {
+            NULL => Value::Null,
+            tag @ (FALSE | TRUE) => Value::Bool(tag == TRUE),
+            UNSIGNED => Value::Number(leb128(rest).0.into()),
+            NEGATIVE => Value::Number((leb128(rest).0 as i64).wrapping_neg().into()),
+            FLOAT => {
+                let float = f64::from_le_bytes(*rest.first_chunk().expect("a float has 8 bytes"));
+                Number::from_f64(float).map_or(Value::Null, Value::Number)
+            }
+            STRING => Value::String(str::from_utf8(self.string()).expect("copied from a str")),
+            ARRAY => Value::Array(Items(&rest[4..])),
+            _ => Value::Object(Object(&rest[4..])),
+        }
+    }
+
+    /// Whether it is `null`.
+    pub fn is_null(self) -> bool {
+        self.0[0] == NULL
+    }
+
+    /// Whether both are the same value of the same document.
+    pub fn is_same(self, other: Json<'_>) -> bool {
+        std::ptr::eq(self.0, other.0)
+    }
+
+    pub fn as_bool(self) -> Option<bool> {
+        matches!(self.0[0], FALSE | TRUE).then_some(self.0[0] == TRUE)
+    }
+
+    pub fn as_number(self) -> Option<Number> {
+        if let Value::Number(number) = self.value() { Some(number) } else { None }
+    }
+
+    pub fn as_str(self) -> Option<&'a str> {
+        if let Value::String(text) = self.value() { Some(text) } else { None }
+    }
+
+    pub fn as_array(self) -> Option<Items<'a>> {
+        (self.0[0] == ARRAY).then(|| Items(&self.0[5..]))
+    }
+
+    pub fn as_object(self) -> Option<Object<'a>> {
+        (self.0[0] == OBJECT).then(|| Object(&self.0[5..]))
+    }
+
+    /// The member `key`, if this is an object that has it.
+    pub fn get(self, key: &str) -> Option<Json<'a>> {
+        self.as_object()?.get(key)
+    }
+
+    /// The bytes of a string.
+    fn string(self) -> &'a [u8] {
+        let rest = &self.0[1..];
+        &rest[leb128(rest).1..]
+    }
+}
+
+impl<'a> Iterator for Items<'a> {
+    type Item = Json<'a>;
+
+    fn next(&mut self) -> Option<Json<'a>> {
+        let (&tag, rest) = self.0.split_first()?;
+        let length = match tag {
+            NULL | FALSE | TRUE => 0,
+            UNSIGNED | NEGATIVE => leb128(rest).1,
+            FLOAT => 8,
+            STRING => {
+                let (length, prefix) = leb128(rest);
+                prefix + length as usize
+            }
+            _ => {
+                4 + u32::from_le_bytes(*rest.first_chunk().expect("a length has 4 bytes")) as usize
+            }
+        };
+        let (value, rest) = self.0.split_at(1 + length);
+        self.0 = rest;
+        Some(Json(value))
+    }
+}
+
+impl<'a> Object<'a> {
+    /// The value of `key`.
+    pub fn get(self, key: &str) -> Option<Json<'a>> {
+        let matches = self.pairs().filter(|(name, _)| name.string() == key.as_bytes());
+        matches.last().map(|(_, value)| value)
+    }
+
+    /// The members, sorted by key, each key once.
+    pub fn members(self) -> impl ExactSizeIterator<Item = (&'a str, Json<'a>)> {
+        let at = move |offset: u32| {
+            Object(&self.0[offset as usize..]).pairs().next().expect("a member starts there")
+        };
+        // Offsets, because a member can be as short as 5 bytes of text.
+        let mut next = 0;
+        let offset = |(key, value): (Json<'_>, Json<'_>)| {
+            let start = next;
+            next += (key.0.len() + value.0.len()) as u32;
+            start
+        };
+        let mut offsets: Vec<u32> = self.pairs().map(offset).collect();
+        offsets.sort_unstable_by_key(|&offset| (at(offset).0.string(), std::cmp::Reverse(offset)));
+        offsets.dedup_by_key(|offset| at(*offset).0.string());
+        offsets.into_iter().map(at).map(|(key, value)| (key.as_str().unwrap_or_default(), value))
+    }
+
+    /// The number of members as written, repeated keys included.
+    pub fn count(self) -> usize {
+        self.pairs().count()
+    }
+
+    fn pairs(self) -> impl Iterator<Item = (Json<'a>, Json<'a>)> {
+        let mut items = Items(self.0);
+        std::iter::from_fn(move || items.next().zip(items.next()))
+    }
+}
+
+impl fmt::Display for Json<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let comma = |index| if index == 0 { "" } else { "," };
+        match self.value() {
+            Value::Null => f.write_str("null"),
+            Value::Bool(value) => write!(f, "{value}"),
+            Value::Number(number) => write!(f, "{number}"),
+            Value::String(text) => write!(f, "{}", serde_json::Value::from(text)),
+            Value::Array(items) => {
+                f.write_str("[")?;
+                items.enumerate().try_for_each(|(at, item)| write!(f, "{}{item}", comma(at)))?;
+                f.write_str("]")
+            }
+            Value::Object(object) => {
+                f.write_str("{")?;
+                for (at, (key, value)) in object.members().enumerate() {
+                    write!(f, "{}{}:{value}", comma(at), serde_json::Value::from(key))?;
+                }
+                f.write_str("}")
+            }
+        }
+    }
+}
+
+/// Decodes the number at the start of `bytes`, and returns it with its length.
+fn leb128(bytes: &[u8]) -> (u64, usize) {
+    let (mut value, mut length) = (0, 0);
+    loop {
+        let byte = bytes[length];
+        value |= u64::from(byte & 0x7f) << (7 * length);
+        length += 1;
+        if byte < 0x80 {
+            return (value, length);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn documents_agree_with_serde_json() {
+        let long = format!("[\"{}\",1]", "é".repeat(200));
+        for text in [
+            "null",
+            "[true,false,null,[],{},[[{}]]]",
+            "[0,127,128,-1,-0,0.1,1e300,-9223372036854775808,18446744073709551615,18446744073709551616]",
+            r#"{"":"","a":1,"a":{"x":[2]},"b":"\u0000\n\"\ud83d\ude00"}"#,
+            &long,
+        ] {
+            let expected: serde_json::Value = serde_json::from_str(text).unwrap();
+            let document = Document::parse(text.as_bytes()).unwrap();
+            assert_eq!(document.root().to_string(), expected.to_string());
+        }
+    }
+
+    #[test]
+    fn members_are_sorted_and_the_last_duplicate_wins() {
+        let document = Document::parse(br#"{"b":1,"a":2,"b":3}"#).unwrap();
+        let root = document.root();
+        assert_eq!(root.to_string(), r#"{"a":2,"b":3}"#);
+        assert_eq!(root.get("b").and_then(Json::as_number), Some(3.into()));
+        assert!(root.get("c").is_none());
+        assert_eq!(document.values(), 7);
+    }
+
+    #[test]
+    fn dense_texts_take_at_most_two_and_a_half_times_their_size() {
+        for item in ["0", "[]", "{}", "\"\"", "0.0", "[[[[]]]]", r#"{"a":0}"#] {
+            let text = format!("[{}0]", format!("{item},").repeat(1_000));
+            let document = Document::parse(text.as_bytes()).unwrap();
+            assert!(2 * document.bytes.len() <= 5 * text.len(), "{item}");
+        }
+    }
+
+    #[test]
+    fn errors_have_a_position() {
+        let error = Document::parse(b"\xEF\xBB\xBF[1,\r\n2] x").unwrap_err();
+        assert_eq!(error.to_string(), "trailing characters at line 2 column 4");
+        let error = Document::parse("[".repeat(100_000).as_bytes()).unwrap_err();
+        assert_eq!(error.reason, "recursion limit exceeded");
+    }
+}

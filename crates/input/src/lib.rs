@@ -1,0 +1,18 @@
+//! Reads untrusted input within bounded memory. An internal crate: applications use `tachometer`.
+//!
+//! A reader has three steps, and each is bounded here:
+//!
+//! 1. [`read_file`] and [`read_at_most`] bound the bytes, also those of a device or a decompressor.
+//! 2. [`text`] handles byte order marks, and `json` parses into at most 2.5 times the input's size.
+//! 3. An [`Allowance`] bounds what the reader builds from the result.
+
+#![forbid(unsafe_code)]
+
+mod allowance;
+#[cfg(feature = "json")]
+pub mod json;
+mod read;
+pub mod text;
+
+pub use allowance::{Allowance, Exceeded};
+pub use read::{read_at_most, read_file};
