@@ -9,6 +9,8 @@ use tachometer::Backend;
 use tachometer::backend::BackendError;
 use tachometer::config::Secret;
 
+use crate::terminal::escape;
+
 /// The environment variable of a bearer token.
 pub const TOKEN: &str = "TACHO_TOKEN";
 
@@ -46,7 +48,7 @@ impl Access {
         }
         let token = match &self.token_file {
             Some(path) => Some(Secret::file(path).reveal().map_err(anyhow::Error::msg)?),
-            None => std::env::var(TOKEN).ok(),
+            None => Secret::env(TOKEN).reveal().ok(),
         };
         if let Some(token) = token.as_deref().map(str::trim).filter(|token| !token.is_empty()) {
             builder = builder.bearer_token(token);
@@ -74,7 +76,7 @@ pub fn in_words(url: &str, error: &BackendError) -> anyhow::Error {
         BackendError::Malformed { .. } => anyhow!(
             "{error}\nIs this the address of a process with tachometer's listener, or of a Prometheus?"
         ),
-        _ => anyhow!("{error}"),
+        _ => anyhow!("{}", escape(&error.to_string())),
     }
 }
 

@@ -1,9 +1,8 @@
 //! Runs what the command line asks for, and prints what it came to.
 
 use std::fmt::Display;
-use std::io::{self, Write};
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{anyhow, bail};
 use serde::Serialize;
 use tachometer::config::{Config, EXAMPLE};
 
@@ -11,7 +10,9 @@ use crate::cli::{Command, ConfigCommand};
 use crate::soak::report::Verdict;
 use crate::soak::{self, SoakArgs};
 use crate::system::{Flags as _, System};
-use crate::{artifact, bench, compare, fleet, generate, hotstuff, open, query, raft, run, top};
+use crate::{
+    artifact, bench, compare, fleet, generate, hotstuff, open, query, raft, run, terminal, top,
+};
 
 /// Runs one subcommand.
 pub fn run(command: &Command) -> anyhow::Result<()> {
@@ -19,19 +20,19 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
         Command::Raft(args) => drive::<raft::cluster::Cluster>(args),
         Command::HotStuff(args) => drive::<hotstuff::cluster::Cluster>(args),
         Command::Bench(args) => print(&bench::run(args)?, args.json),
-        Command::Query(args) => write(&query::ask(args)?),
-        Command::Generate(command) => write(&generate::run(command)?),
+        Command::Query(args) => terminal::print(&query::ask(args)?),
+        Command::Generate(command) => terminal::print(&generate::run(command)?),
         Command::Fleet(args) => fleet::run(args),
         Command::Top(args) => top::run(args),
         Command::Open(args) => open::run(args),
         Command::Soak(args) => soak(args),
-        Command::Artifact(command) => write(&artifact::run(command)?),
-        Command::Config(ConfigCommand::Example) => write(EXAMPLE),
+        Command::Artifact(command) => terminal::print(&artifact::run(command)?),
+        Command::Config(ConfigCommand::Example) => terminal::print(EXAMPLE),
         Command::Config(ConfigCommand::Check { file }) => {
             let checked = Config::check_file(file);
             let (_, description) =
                 checked.map_err(|error| anyhow!("{}", query::in_files(&error.to_string())))?;
-            write(&format!("{} is valid\n{description}", file.display()))
+            terminal::print(&format!("{} is valid\n{description}", file.display()))
         }
     }
 }
@@ -58,13 +59,9 @@ fn drive<S: System>(args: &S::Args) -> anyhow::Result<()> {
 }
 
 fn print(result: &(impl Display + Serialize), json: bool) -> anyhow::Result<()> {
-    write(&if json { serde_json::to_string_pretty(result)? + "\n" } else { result.to_string() })
-}
-
-fn write(text: &str) -> anyhow::Result<()> {
-    match io::stdout().write_all(text.as_bytes()) {
-        // Whoever read the output has seen enough.
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written.context("the result cannot be printed"),
-    }
+    terminal::print(&if json {
+        serde_json::to_string_pretty(result)? + "\n"
+    } else {
+        result.to_string()
+    })
 }

@@ -1,16 +1,15 @@
 //! `tacho generate`: files for Grafana and Prometheus, of the bundles that come with tachometer.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use clap::{Args, Subcommand};
 use tachometer::catalogue;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
 
-use crate::access;
+use crate::{access, output};
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum GenerateCommand {
@@ -113,14 +112,7 @@ impl Files {
 }
 
 fn write_all(folder: &Path, texts: Vec<(String, String)>) -> anyhow::Result<String> {
-    let mut said = String::new();
-    for (name, text) in texts {
-        let path = folder.join(name);
-        let parent = path.parent().unwrap_or(folder);
-        fs::create_dir_all(parent)
-            .with_context(|| format!("the folder {} cannot be made", parent.display()))?;
-        fs::write(&path, text).with_context(|| format!("{} cannot be written", path.display()))?;
-        said += &format!("{}\n", path.display());
-    }
-    Ok(said)
+    let files: Vec<_> = texts.into_iter().map(|(name, text)| (folder.join(name), text)).collect();
+    output::write_all(&files)?;
+    Ok(files.iter().map(|(path, _)| format!("{}\n", path.display())).collect())
 }

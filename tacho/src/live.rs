@@ -6,6 +6,7 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use crate::system::Words;
+use crate::terminal::escape;
 use crate::text::{grouped, short};
 use crate::timeline::Moment;
 
@@ -61,9 +62,9 @@ impl Display {
 
     /// As [`Display::show`], with a line of another sort.
     pub fn show_line(&self, moments: &[Moment], line: &str) {
-        let mut text = String::new();
+        let (mut text, line) = (String::new(), escape(line));
         for moment in moments {
-            text += &self.finished(&moment.to_string());
+            text += &self.finished(&escape(&moment.to_string()));
         }
         text += &if self.is_terminal { format!("\r{line}\x1b[K") } else { format!("{line}\n") };
         print(&text);

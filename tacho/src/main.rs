@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use tacho::cli::Cli;
-use tacho::{bench, command};
+use tacho::{bench, command, terminal};
 
 /// Counts allocations, for `tacho bench`; about a nanosecond each.
 #[global_allocator]
@@ -14,7 +14,7 @@ fn main() -> ExitCode {
     match command::run(&Cli::parse().command()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("tacho: {error:#}");
+            terminal::note(format_args!("tacho: {error:#}"));
             ExitCode::FAILURE
         }
     }

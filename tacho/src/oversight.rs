@@ -16,6 +16,7 @@ use tachometer::{Engine, History, ListenerBuilder};
 use crate::alerts::Alerts;
 use crate::report;
 use crate::summary::Fact;
+use crate::terminal;
 
 /// How long handlers may take for what is left when a run ends.
 const FLUSH: Duration = Duration::from_secs(5);
@@ -70,8 +71,8 @@ impl Oversight {
                  whose alerts are shown here"
             );
             if config.rule_manager()?.is_some() {
-                eprintln!(
-                    "the configuration's rules are not evaluated: that takes a history, and none is kept"
+                terminal::note_line(
+                    "the configuration's rules are not evaluated: that takes a history, and none is kept",
                 );
             }
             return Ok(Self {
@@ -162,7 +163,7 @@ fn greet(history: &HistoryConfig) -> anyhow::Result<()> {
     let limit = history.backend_time_limit.map_or(GREETING, |limit| limit.0.min(GREETING));
     let impatient = HistoryConfig { backend_time_limit: Some(Span(limit)), ..history.clone() };
     if let Some(Err(error)) = impatient.backend()?.map(|backend| backend.instant("1", None)) {
-        eprintln!("queries are not answered yet: {error}");
+        terminal::note_line(format_args!("queries are not answered yet: {error}"));
     }
     Ok(())
 }

@@ -18,6 +18,7 @@ use crate::report;
 use crate::settings;
 use crate::summary::Summary;
 use crate::system::{Course, Flags, System, Tasks};
+use crate::terminal;
 use crate::text::rate;
 use crate::timeline::Timeline;
 
@@ -42,10 +43,10 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::WORDS.rules);
     let monitor = metrics.then(start).transpose()?;
     if let Some(page) = monitor.as_ref().and_then(Monitor::page) {
-        eprintln!("live page at {page}");
+        terminal::note_line(format_args!("live page at {page}"));
     }
     if let Some(metrics) = monitor.as_ref().and_then(Monitor::metrics) {
-        eprintln!("metrics at {metrics}");
+        terminal::note_line(format_args!("metrics at {metrics}"));
     }
     let registry = monitor.as_ref().map(Monitor::registry);
     let system = Arc::new(S::start(args, registry, config.recording.sample_every).await?);

@@ -8,15 +8,17 @@ use tachometer::facade::process;
 use tachometer::push::PusherBuilder;
 use tachometer::{Engine, Pusher, Registry};
 
+use crate::terminal;
+
 /// The settings in `file`, or else the defaults; both with what the environment has in their
 /// stead. What all parts share is applied.
 pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     let services = service_variables();
     if !services.is_empty() {
-        eprintln!(
+        terminal::note_line(format_args!(
             "not taken for settings: {}, which tell of a Kubernetes service",
             services.join(", ")
-        );
+        ));
     }
     let (config, shared) = Config::load_all(file)?;
     shared.apply().context("[budget] cannot be applied")?;

@@ -12,6 +12,7 @@ use tachometer::{HistogramSnapshot, Unit};
 use super::flat::{Row, rows};
 use super::show::{levels, told, verdict};
 use crate::report::shown;
+use crate::terminal::escape;
 use crate::text::{grouped, mebibytes, short};
 
 const NAME: usize = 48;
@@ -29,7 +30,13 @@ pub fn diff(before: &Run, after: &Run, all: bool) -> String {
 
 fn write_heads(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     for (name, run) in [("before", before), ("after", after)] {
-        writeln!(out, "{name:<8}{}, {}, {}", run.name, run.run_id, short(run.duration))?;
+        writeln!(
+            out,
+            "{name:<8}{}, {}, {}",
+            escape(&run.name),
+            escape(&run.run_id),
+            short(run.duration)
+        )?;
         writeln!(out, "        {}", verdict(run))?;
     }
     Ok(())
@@ -47,7 +54,7 @@ fn write_facts(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::R
     let names: BTreeSet<&String> = before.facts.keys().chain(after.facts.keys()).collect();
     for name in names {
         let fact = |run: &Run| run.facts.get(name).map(told);
-        rows.push((name.clone(), fact(before), fact(after)));
+        rows.push((escape(name).into_owned(), fact(before), fact(after)));
     }
     rows.retain(|(_, before, after)| all || before != after);
     if rows.is_empty() {
@@ -123,7 +130,7 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
             _ => None,
         });
         let histogram = found.map(|found| match found {
-            Some((_, Row::Histogram(histogram))) => Some(histogram),
+            Some((_, Row::Histogram(histogram))) => Some(&**histogram),
             _ => None,
         });
         if counter.iter().flatten().any(|rate| all || *rate != 0.0) {

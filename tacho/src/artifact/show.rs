@@ -7,6 +7,7 @@ use tachometer::testing::artifact::{Fact, Run, Status};
 
 use super::flat::{Row, rows};
 use crate::report::shown;
+use crate::terminal::escape;
 use crate::text::{grouped, mebibytes, short};
 
 /// Events that are shown without `--all`, of each end.
@@ -30,23 +31,29 @@ pub fn verdict(run: &Run) -> String {
         text += " (it goes on, or was killed)";
     }
     if let Some(error) = &run.error {
-        text += &format!(": {error}");
+        text += &format!(": {}", escape(error));
     }
     text
 }
 
 fn write_head(out: &mut String, run: &Run) -> std::fmt::Result {
-    writeln!(out, "{}: {}", run.name, verdict(run))?;
-    let started = humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + run.started);
+    writeln!(out, "{}: {}", escape(&run.name), verdict(run))?;
+    // RFC 3339 ends with the year 9999.
+    let started = match run.started.as_secs() {
+        0..253_402_300_800 => {
+            humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + run.started).to_string()
+        }
+        seconds => format!("{seconds} s after 1970"),
+    };
     let mut row = |name: &str, value: &str| writeln!(out, "  {name:<28}{value}");
-    row("run", &run.run_id)?;
+    row("run", &escape(&run.run_id))?;
     if let Some(seed) = run.seed {
         row("seed", &seed.to_string())?;
     }
-    row("started", &started.to_string())?;
+    row("started", &started)?;
     row("duration", &short(run.duration))?;
     for (name, fact) in &run.facts {
-        row(name, &told(fact))?;
+        row(&escape(name), &told(fact))?;
     }
     let counts = [
         (run.panics, "panics"),
@@ -115,7 +122,7 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
 pub fn told(fact: &Fact) -> String {
     match fact {
         Fact::Number(number) => figure(*number),
-        other => other.to_string(),
+        other => escape(&other.to_string()).into_owned(),
     }
 }
 
@@ -158,7 +165,13 @@ fn write_events(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
             }
             continue;
         }
-        writeln!(out, "{:>9.1}s  {:<20} {}", event.at.as_secs_f64(), event.name, event.text)?;
+        writeln!(
+            out,
+            "{:>9.1}s  {:<20} {}",
+            event.at.as_secs_f64(),
+            escape(&event.name),
+            escape(&event.text)
+        )?;
     }
     Ok(())
 }

@@ -35,6 +35,7 @@ use crate::alerts;
 use crate::listen;
 use crate::oversight::Oversight;
 use crate::settings;
+use crate::terminal;
 use dashboard::{Dashboard, Node};
 use own::Own;
 use targets::{Target, Wanted};
@@ -48,8 +49,8 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         count => format!("{count} targets"),
     };
     match fleet.page() {
-        Some(page) => eprintln!("{targets}; live page at {page}"),
-        None => eprintln!("{targets}; nothing is served"),
+        Some(page) => terminal::note_line(format_args!("{targets}; live page at {page}")),
+        None => terminal::note_line(format_args!("{targets}; nothing is served")),
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -1,7 +1,7 @@
 //! The fleet's thread: follows the configuration, records how targets and peers do, declares bundles.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
@@ -12,11 +12,15 @@ use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
 use tachometer::config::Config;
 use tachometer::declare::Bundle;
+use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::source::SourceStatus;
 use tachometer::{Engine, Snapshot};
+use tachometer_input::read_file;
 
 use super::{Following, Shared, dashboard, peers, rules_of, targets};
+
+use crate::terminal;
 
 /// How often it looks.
 const TICK: Duration = Duration::from_secs(1);
@@ -88,7 +92,8 @@ struct Watcher {
 
 impl Watcher {
     fn new(shared: Arc<Shared>, following: Following) -> Self {
-        let text = following.config_file.as_ref().and_then(|file| fs::read(file).ok());
+        let text =
+            following.config_file.as_ref().and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
         Self {
             shared,
             following,
@@ -138,7 +143,7 @@ impl Watcher {
         for one in status {
             if self.told.get(&one.name) != one.problem.as_ref() {
                 let said = one.problem.as_deref().unwrap_or("all of it is read now");
-                eprintln!("target {}: {said}", one.name);
+                terminal::note_line(format_args!("target {}: {said}", one.name));
             }
             now.extend(one.problem.clone().map(|problem| (one.name.clone(), problem)));
         }
@@ -149,7 +154,12 @@ impl Watcher {
     fn reload(&mut self) {
         let Some(file) = self.following.config_file.clone() else { return };
         // An editor may just be writing it: what cannot be read now is read at the next look.
-        let Ok(text) = fs::read(&file) else { return };
+        let text = match read_file(&file, MAX_CONFIG_BYTES) {
+            Ok(text) => text,
+            // `Config::load` reports it. No valid configuration has this text, so that happens once.
+            Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
+            Err(_) => return,
+        };
         if self.text.as_ref() == Some(&text) {
             return;
         }
@@ -165,11 +175,18 @@ impl Watcher {
         match result {
             Ok(()) => {
                 reloads.at(Reload::Applied).inc();
-                eprintln!("{} changed; {} targets", file.display(), following.now.len());
+                terminal::note_line(format_args!(
+                    "{} changed; {} targets",
+                    file.display(),
+                    following.now.len()
+                ));
             }
             Err(error) => {
                 reloads.at(Reload::Refused).inc();
-                eprintln!("tacho: {} changed, and is not taken over: {error:#}", file.display());
+                terminal::note(format_args!(
+                    "tacho: {} changed, and is not taken over: {error:#}",
+                    file.display()
+                ));
             }
         }
     }
@@ -200,7 +217,7 @@ impl Watcher {
         let is_ruled = |bundle: &Bundle| self.unruled.iter().all(|one| one.id() != bundle.id());
         match rules_of(catalogue::declarations().into_iter().filter(is_ruled)) {
             Ok(rules) => self.following.oversight.replace_shipped(rules),
-            Err(error) => eprintln!("tacho: {error:#}"),
+            Err(error) => terminal::note(format_args!("tacho: {error:#}")),
         }
     }
 }

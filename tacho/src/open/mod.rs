@@ -24,6 +24,7 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry, generate};
 
 use crate::alerts::{rule_files, told};
 use crate::listen::{self, Listen};
+use crate::terminal::{self, escape};
 use side::Side;
 
 /// Memory that one directory may take.
@@ -53,7 +54,7 @@ pub struct OpenArgs {
 /// Shows directories until the process is asked to end.
 pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     let opened = Opened::start(args)?;
-    eprintln!("{}", opened.said);
+    terminal::note(&opened.said);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("signals cannot be waited for")?;
     runtime.block_on(async {
@@ -194,11 +195,11 @@ fn fired(rules: &Rules) -> String {
             if group == ended::GROUP {
                 advice.extend(alert.annotations.get("action"));
             }
-            format!("  {}\n", told("firing", rule, alert))
+            format!("  {}\n", escape(&told("firing", rule, alert).to_string()))
         })
         .collect();
     lines.sort();
-    lines.extend(advice.iter().map(|line| format!("{line}\n")));
+    lines.extend(advice.iter().map(|line| format!("{}\n", escape(line))));
     lines.concat()
 }
 

@@ -1,25 +1,35 @@
 //! A history directory as one file to send: a gzipped tar archive of its segments.
 
+use std::cell::Cell;
 use std::fs::File;
-use std::io::{Read as _, Write as _};
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
 use anyhow::{Context, ensure};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use tachometer::limits::{
+    MAX_ARCHIVE_BYTES, MAX_ARCHIVE_ENTRIES, MAX_ARCHIVE_EXPANSION, MAX_ARCHIVE_HEADER_BYTES,
+    MIN_ARCHIVE_BYTES,
+};
 use tempfile::TempDir;
+
+use crate::output;
 
 /// How the names of segments end.
 const SEGMENT: &str = ".history";
-/// No archive is unpacked further.
-const MOST_BYTES: u64 = 16 << 30;
 
-/// Packs what `directory` has now into `file`, while its process may go on.
+/// Packs what `directory` has now into `file`, while its process may go on. An existing `file` is not replaced.
 pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     let cannot = || format!("{} cannot be packed", directory.display());
-    let out =
-        File::create_new(file).with_context(|| format!("{} cannot be made", file.display()))?;
+    let cannot_make = || format!("{} cannot be made", file.display());
+    ensure!(
+        file.symlink_metadata().is_err(),
+        "{}: File exists; choose another name, or remove it",
+        cannot_make()
+    );
+    let out = output::stage(file).with_context(cannot_make)?;
     let mut archive = tar::Builder::new(GzEncoder::new(out, Compression::default()));
     let mut segments = 0;
     for entry in directory.read_dir().with_context(cannot)? {
@@ -29,7 +39,12 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
             continue;
         }
         // Old ones are deleted meanwhile, and the newest grows.
-        let Ok(segment) = File::open(entry.path()) else { continue };
+        let segment = match File::open(entry.path()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            opened => {
+                opened.with_context(|| format!("{} cannot be read", entry.path().display()))?
+            }
+        };
         let length = segment.metadata().with_context(cannot)?.len();
         let mut header = tar::Header::new_gnu();
         header.set_size(length);
@@ -37,19 +52,17 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         archive.append_data(&mut header, name, segment.take(length)).with_context(cannot)?;
         segments += 1;
     }
-    let written = archive.into_inner().and_then(GzEncoder::finish).and_then(|mut out| {
-        out.flush()?;
-        out.metadata()
-    });
-    let bytes = written.with_context(cannot)?.len();
-    if segments == 0 {
-        let _ = std::fs::remove_file(file);
-    }
     ensure!(
         segments > 0,
         "{} has no history; name a directory that a process keeps it in",
         directory.display()
     );
+    let written = archive.into_inner().and_then(GzEncoder::finish).and_then(|out| {
+        out.sync()?;
+        out.commit_new()?;
+        file.metadata()
+    });
+    let bytes = written.with_context(cannot_make)?.len();
     Ok(format!(
         "{}: {segments} segments, {} KiB; open it with `tacho open`\n",
         file.display(),
@@ -62,16 +75,56 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     let cannot =
         || format!("{} cannot be read; `tacho artifact pack` makes such files", file.display());
     let folder = tempfile::tempdir().context("no temporary folder can be made")?;
-    let from = GzDecoder::new(File::open(file).with_context(cannot)?);
-    let mut archive = tar::Archive::new(from.take(MOST_BYTES));
-    for entry in archive.entries().with_context(cannot)? {
+    let from = File::open(file).with_context(cannot)?;
+    let expanded =
+        from.metadata().with_context(cannot)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
+    let limit = expanded.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
+    let advice = "if you trust it, unpack it with tar and open the directory";
+    // `tar` reads long names and extended headers into memory, whatever size they claim.
+    let left = Cell::new(MAX_ARCHIVE_HEADER_BYTES);
+    let mut archive = tar::Archive::new(Metered { reader: GzDecoder::new(from), left: &left });
+    let mut total = 0u64;
+    for (index, entry) in archive.entries().with_context(cannot)?.enumerate() {
         let mut entry = entry.with_context(cannot)?;
+        ensure!(
+            index < MAX_ARCHIVE_ENTRIES,
+            "{} has more than {MAX_ARCHIVE_ENTRIES} entries; {advice}",
+            file.display()
+        );
+        total = total
+            .saturating_add(MAX_ARCHIVE_HEADER_BYTES - left.get())
+            .saturating_add(entry.size());
+        ensure!(total <= limit, "{} unpacks to more than {limit} bytes; {advice}", file.display());
+        left.set(entry.size());
         let path = entry.path().with_context(cannot)?.into_owned();
         // Whatever else is in it, and wherever that is to go, is left alone.
         let name = path.file_name().filter(|name| name.to_string_lossy().ends_with(SEGMENT));
-        let Some(name) = name.filter(|_| entry.header().entry_type().is_file()) else { continue };
-        let mut out = File::create(folder.path().join(name)).with_context(cannot)?;
-        std::io::copy(&mut entry, &mut out).with_context(cannot)?;
+        let copied = match name.filter(|_| entry.header().entry_type().is_file()) {
+            Some(name) => File::create(folder.path().join(name))
+                .and_then(|mut out| io::copy(&mut entry, &mut out)),
+            None => io::copy(&mut entry, &mut io::sink()),
+        };
+        copied.with_context(cannot)?;
+        left.set(MAX_ARCHIVE_HEADER_BYTES);
     }
     Ok(folder)
+}
+
+/// A reader that fails once `left` bytes were read.
+struct Metered<'a, R> {
+    reader: R,
+    left: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for Metered<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.reader.read(buffer)?;
+        let left = self.left.get().checked_sub(read as u64).ok_or_else(|| {
+            io::Error::other(format!(
+                "an entry's header is larger than {MAX_ARCHIVE_HEADER_BYTES} bytes"
+            ))
+        })?;
+        self.left.set(left);
+        Ok(read)
+    }
 }

@@ -9,6 +9,7 @@ use tachometer::query::{Answer, noted};
 
 use super::{QueryArgs, mark, show};
 use crate::access;
+use crate::terminal;
 
 /// Points of a range unless its step is given.
 const POINTS: u32 = 60;
@@ -23,7 +24,7 @@ pub fn ask(args: &QueryArgs) -> anyhow::Result<String> {
         for text in texts {
             let text =
                 text.trim_start_matches("PromQL warning: ").trim_start_matches("PromQL info: ");
-            eprintln!("{kind}: {text}");
+            terminal::note_line(format_args!("{kind}: {text}"));
         }
     }
     answer
@@ -74,7 +75,7 @@ fn times(backend: &Backend, args: &QueryArgs, answer: &Answer, at: i64) -> Optio
 fn in_words(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Answered { kind, reason, .. } if kind == "bad_data" => {
-            anyhow!("{}", mark::marked(&args.expression, reason))
+            anyhow!("{}", mark::marked(&args.expression, &terminal::escape(reason)))
         }
         _ => access::in_words(&args.url, error),
     }

@@ -2,6 +2,15 @@
 
 use std::path::Path;
 
+use tachometer::limits::{MAX_CONFIG_BYTES, MAX_RULE_FILE_BYTES};
+use tachometer_engine::inside::escape_lines;
+use tachometer_input::{read_file, text::decoded};
+
+/// Errors that are shown with their line of the file.
+const MAX_EXCERPTS: usize = 100;
+/// A longer line is not shown.
+const MAX_EXCERPT_BYTES: usize = 4 << 10;
+
 /// What is wrong, and the expression with a mark under the place, if the reason says where.
 pub fn marked(expression: &str, reason: &str) -> String {
     let Some((line, column, reason)) = place(reason) else {
@@ -20,17 +29,23 @@ pub fn marked(expression: &str, reason: &str) -> String {
 
 /// An error about files, and behind each of its lines the one that it is about.
 pub fn in_files(error: &str) -> String {
-    let shown = |line: &str| match source(line) {
-        Some((text, column)) => format!("{line}\n  {text}\n{}", mark(&text, column)),
-        None => line.to_owned(),
-    };
-    error.lines().map(shown).collect::<Vec<_>>().join("\n")
+    let shown =
+        |(index, line): (usize, &str)| match (index < MAX_EXCERPTS).then(|| source(line)).flatten()
+        {
+            Some((text, column)) if text.len() <= MAX_EXCERPT_BYTES => {
+                format!("{line}\n  {text}\n{}", mark(&text, column))
+            }
+            _ => line.to_owned(),
+        };
+    error.lines().enumerate().map(shown).collect::<Vec<_>>().join("\n")
 }
 
 fn mark(text: &str, column: usize) -> String {
     // A tab stays one, so that the mark stands under its character.
     let blank = |char: char| if char == '\t' { '\t' } else { ' ' };
-    let before: String = text.chars().take(column - 1).map(blank).collect();
+    let before: String = text.chars().take(column - 1).collect();
+    // An escaped character is printed as several.
+    let before: String = escape_lines(&before).chars().map(blank).collect();
     format!("  {before}^")
 }
 
@@ -59,7 +74,8 @@ fn source(error: &str) -> Option<(String, usize)> {
         Path::new(path).is_file().then_some((path, line, column))
     });
     let (path, line, column): (_, usize, _) = names.next_back()?;
-    let text = std::fs::read_to_string(path).ok()?;
+    let text = read_file(Path::new(path), MAX_CONFIG_BYTES.max(MAX_RULE_FILE_BYTES)).ok()?;
+    let text = decoded(&text).ok()?;
     let at = |line: usize| text.lines().nth(line.checked_sub(1)?);
     let first = at(line)?;
     let said =

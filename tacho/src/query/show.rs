@@ -7,17 +7,23 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde_json::{Value, json};
 use tachometer::query::{Answer, Distribution, Labels, METRIC_NAME, Sample, SampleRange};
 
+use crate::terminal::escape;
 use crate::text::short;
 
 /// The lowest to the highest.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+
+/// Columns are padded to at most this many characters, so that one long label does not lengthen every row.
+const MAX_COLUMN_WIDTH: usize = 512;
+/// Bars of a whole table. Series that have different timestamps each add to the width of all rows.
+const MAX_BARS: usize = 1 << 24;
 
 /// An answer for people: a row for each series, with how long before `at_ms` its sample is from, where `times` (the answer to
 /// `timestamp(…)`) knows it; of ranges, a row with a line of bars.
 pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
     match answer {
         Answer::Scalar { value, .. } => format!("{}\n", number(*value)),
-        Answer::Text { value, .. } => format!("{value}\n"),
+        Answer::Text { value, .. } => format!("{}\n", escape(value)),
         Answer::Vector(samples) => {
             let times = times.map(times_of).unwrap_or_default();
             let mut rows = vec![["SERIES", "VALUE", "AGE"].map(str::to_owned).to_vec()];
@@ -39,8 +45,14 @@ pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
             let head = ["SERIES", "FIRST", "LAST", "MIN", "MAX", "POINTS", ""];
             let mut rows = vec![head.map(str::to_owned).to_vec()];
             let times = all_times(ranges);
-            rows.extend(ranges.iter().map(|range| row(range, &times)));
-            table(&rows)
+            let (times, note) = match times.len().saturating_mul(ranges.len()) <= MAX_BARS {
+                true => (&times[..], ""),
+                false => {
+                    (&[][..], "too many points to draw; query fewer series or a shorter range\n")
+                }
+            };
+            rows.extend(ranges.iter().map(|range| row(range, times)));
+            table(&rows) + note
         }
     }
 }
@@ -89,7 +101,7 @@ fn unnamed(labels: &Labels) -> Labels {
 }
 
 fn series(labels: &Labels) -> String {
-    if labels.is_empty() { "{}".to_owned() } else { labels.to_string() }
+    if labels.is_empty() { "{}".to_owned() } else { escape(&labels.to_string()).into_owned() }
 }
 
 /// The times at which any series has a point.
@@ -148,7 +160,8 @@ fn bars(points: &[(i64, f64)], times: &[i64], (low, high): (f64, f64)) -> String
 fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.first().map_or(0, Vec::len);
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
-    let widths: Vec<usize> = (0..columns).map(|column| width(column).unwrap_or(0)).collect();
+    let widths: Vec<usize> =
+        (0..columns).map(|column| width(column).unwrap_or(0).min(MAX_COLUMN_WIDTH)).collect();
     let mut out = String::new();
     for row in rows {
         let mut line = String::new();

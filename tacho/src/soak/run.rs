@@ -19,6 +19,7 @@ use super::report::{Reading, Report, Verdict};
 use super::workload::{Setting, Workload};
 use crate::live::Display;
 use crate::run::{End, ended};
+use crate::terminal;
 use crate::text::rate;
 use crate::timeline::Timeline;
 use crate::{hotstuff, raft, report};
@@ -59,7 +60,7 @@ struct Soak<'a> {
 
 async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let seed = args.seed.unwrap_or_else(drawn_seed);
-    eprintln!("soak of {}, seed {seed}", W::NAME);
+    terminal::note_line(format_args!("soak of {}, seed {seed}", W::NAME));
     // First, so that a file that cannot be written is told before anything is started.
     let artifact =
         args.artifact.as_ref().map(|file| artifact::<W>(args, seed).create(file)).transpose()?;

@@ -11,6 +11,7 @@ use ratatui::widgets::{Block, BorderType, Paragraph, Wrap};
 use super::figures;
 use super::state::State;
 use super::view::{Alert, Line, Panel, View};
+use crate::terminal::needs_escape;
 
 /// Alerts that are shown before the others are only counted.
 const ALERTS: usize = 5;
@@ -57,6 +58,13 @@ pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
     }
     let last = draw_panels(frame, view, state, panels);
     frame.render_widget(Paragraph::new(keys(view, state, last)), foot);
+    // Ratatui drops control characters, but not bidirectional controls. Escaping them here would break the layout.
+    for cell in &mut frame.buffer_mut().content {
+        if cell.symbol().contains(needs_escape) {
+            let symbol = cell.symbol().replace(needs_escape, "");
+            cell.set_symbol(if symbol.is_empty() { " " } else { &symbol });
+        }
+    }
 }
 
 /// Grounds and not letters, where it matters: yellow letters cannot be read on white.

@@ -8,8 +8,10 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tachometer::Backend;
 use tachometer::backend::BackendError;
+use tachometer::limits::MAX_TOP_RESPONSE_VALUES;
 use tachometer::query::{Answer, Labels, SampleRange};
 use tachometer::rules::{AlertState, causes_by_state};
+use tachometer_input::json::Document;
 
 use super::state::{POINTS, Wanted};
 use super::view::{Alert, Health, Line, Panel, Threshold, View};
@@ -70,6 +72,16 @@ struct RawAlert {
     active_at: Option<String>,
 }
 
+/// Deserializes a response, unless it has so many values that the result could exhaust memory.
+fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
+    let values = Document::parse(text.as_bytes())?.values();
+    anyhow::ensure!(
+        values <= MAX_TOP_RESPONSE_VALUES,
+        "it has {values} JSON values, the limit is {MAX_TOP_RESPONSE_VALUES}"
+    );
+    Ok(serde_json::from_str(text)?)
+}
+
 /// A process, and what it declares.
 #[derive(Debug)]
 pub struct Feed {
@@ -95,7 +107,7 @@ impl Feed {
     pub fn read(&mut self, wanted: &Wanted) -> anyhow::Result<View> {
         let failed = |error: BackendError| in_words(&self.url, &error);
         let (status, health) = self.backend.get("/health", &[]).map_err(failed)?;
-        let health = match serde_json::from_str::<Health>(&health) {
+        let health = match parse::<Health>(&health) {
             Ok(health) if status != 404 => health,
             _ if matches!(status, 401 | 403) => return Err(denied(&self.url)),
             _ => Health { status: "unknown".to_owned(), ..Health::default() },
@@ -140,7 +152,7 @@ impl Feed {
                 self.url
             ));
         }
-        let reply: Reply<T> = serde_json::from_str(&text)
+        let reply: Reply<T> = parse(&text)
             .map_err(|error| anyhow!("{}{path} is not as expected: {error}", self.url))?;
         Ok(reply.data)
     }

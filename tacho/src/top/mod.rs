@@ -8,7 +8,7 @@ mod figures;
 mod state;
 mod view;
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::{Duration, Instant};
 
@@ -132,11 +132,7 @@ fn show(
 /// One page as plain text.
 fn print(view: &View, state: &mut State) -> anyhow::Result<()> {
     state.fit(view);
-    let text = page(view, state, PAGE)?;
-    match io::stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written.context("the page cannot be printed"),
-    }
+    crate::terminal::print(&page(view, state, PAGE)?)
 }
 
 /// What a terminal of this size would show, without colours.

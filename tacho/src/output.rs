@@ -1,0 +1,41 @@
+//! Writes the files that commands produce, atomically.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use tachometer_log::StagedFile;
+
+/// Starts to write `path`, under a temporary name that none of the user's files has.
+pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {
+    StagedFile::create(path, ".tacho-tmp")
+}
+
+/// Writes several files. None is replaced before all are written.
+pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
+    let cannot = |path: &Path| format!("{} cannot be written", path.display());
+    let mut staged = Vec::new();
+    for (path, text) in files {
+        if let Some(parent) = path.parent() {
+            fs::create_dir_all(parent)
+                .with_context(|| format!("the folder {} cannot be made", parent.display()))?;
+        }
+        staged.push(written(path, text).with_context(|| cannot(path))?);
+    }
+    for ((path, _), file) in files.iter().zip(staged) {
+        file.commit().with_context(|| cannot(path))?;
+    }
+    Ok(())
+}
+
+fn written(path: &Path, text: &str) -> io::Result<StagedFile> {
+    if path.is_file() {
+        // A rename would replace a write-protected file.
+        File::options().write(true).open(path)?;
+    }
+    let mut file = stage(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync()?;
+    Ok(file)
+}

@@ -1,0 +1,29 @@
+//! Everything that `tacho` prints goes through here, so that control characters in labels, files and responses are escaped.
+//!
+//! [`print`] and [`note`] keep line feeds and tabs. Foreign text that has to stay on one line goes through [`escape`] first.
+
+use std::fmt::Display;
+use std::io::{self, Write as _};
+
+use anyhow::Context as _;
+use tachometer_engine::inside::escape_lines;
+pub(crate) use tachometer_engine::inside::{escape, needs_escape};
+
+/// Writes a result to standard output. JSON keeps its value, because the escapes are those of JSON.
+pub(crate) fn print(text: &str) -> anyhow::Result<()> {
+    match io::stdout().write_all(escape_lines(text).as_bytes()) {
+        // The reader has seen enough.
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        written => written.context("the result cannot be printed"),
+    }
+}
+
+/// Writes a message, which may have several lines, to standard error. Errors are ignored.
+pub fn note(message: impl Display) {
+    let _ = io::stderr().write_all(escape_lines(&format!("{message}\n")).as_bytes());
+}
+
+/// Writes a message to standard error as exactly one line.
+pub(crate) fn note_line(message: impl Display) {
+    note(escape(&message.to_string()));
+}
