@@ -1,14 +1,11 @@
 //! Health under criterion: what an evaluation costs who evaluates, and what a question costs.
 
-#[path = "../tests/common/promql/memory.rs"]
-mod memory;
-
 use criterion::{Criterion, criterion_group, criterion_main};
-use memory::Memory;
 use std::hint::black_box;
 use std::time::Duration;
 use tachometer::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
 use tachometer::{Engine, Health, ManualClock, Registry};
+use test_support::promql::memory::Memory;
 
 const NOW_MS: i64 = 1_700_000_000_000;
 

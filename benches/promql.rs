@@ -1,15 +1,12 @@
 //! PromQL under criterion: over series in memory, what the evaluator itself costs; over a history, what a query costs a process.
 
-#[path = "../tests/common/promql/memory.rs"]
-mod memory;
-
 use criterion::{Criterion, criterion_group, criterion_main};
-use memory::Memory;
 use std::hint::black_box;
 use std::time::Duration;
 use tachometer::catalogue::raft::{Outcome, RaftMetrics, Rpc};
 use tachometer::query::{Answer, Bucket, Distribution, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, Unit};
+use test_support::promql::memory::Memory;
 
 const END: i64 = 1_700_003_600_000;
 

@@ -21,12 +21,12 @@ export ASAN_OPTIONS="detect_leaks=0${ASAN_OPTIONS:+:$ASAN_OPTIONS}"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
-# Without a sanitizer in the way in which tests are built, so that others' crates are there already, and without `cargo fuzz`, which
-# takes a minute to build itself.
+# Without a sanitizer the targets are built directly, because installing `cargo fuzz` takes a minute.
 build() {
     if [[ $sanitizer == none ]]; then
-        binaries=$target_dir/debug
-        RUSTC_WORKSPACE_WRAPPER=$PWD/covered cargo build --workspace --all-features "${targets[@]/#/--bin=}"
+        binaries=$target_dir/fuzz/debug
+        RUSTFLAGS="--cfg fuzzing" RUSTC_WORKSPACE_WRAPPER=$PWD/covered \
+            cargo build --target-dir "$target_dir/fuzz" "${targets[@]/#/--bin=}"
         return
     fi
     if ! cargo fuzz --version >/dev/null 2>&1; then

@@ -2,7 +2,7 @@
 
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
-use crate::store::Types;
+use super::store::Types;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetwork, RaftNetworkFactory};
 use openraft::raft::{

@@ -1,7 +1,7 @@
 //! See `tachometer_fuzz::alert_config`.
 
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-use libfuzzer_sys::fuzz_target;
+use tachometer_fuzz::fuzz_target;
 
 fuzz_target!(|plan: tachometer_fuzz::alert_config::Plan| tachometer_fuzz::alert_config::run(&plan));

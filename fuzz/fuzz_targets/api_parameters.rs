@@ -1,8 +1,8 @@
 //! See `tachometer_fuzz::api_parameters`.
 
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-use libfuzzer_sys::fuzz_target;
 use tachometer_fuzz::api_parameters::{Input, run};
+use tachometer_fuzz::fuzz_target;
 
 fuzz_target!(|input: Input| run(&input));

@@ -1,7 +1,7 @@
 //! See `tachometer_fuzz::config`.
 
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-use libfuzzer_sys::fuzz_target;
+use tachometer_fuzz::fuzz_target;
 
 fuzz_target!(|plan: tachometer_fuzz::config::Plan| tachometer_fuzz::config::run(&plan));

@@ -1,8 +1,8 @@
 //! See `tachometer_fuzz::otlp`.
 
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-use libfuzzer_sys::fuzz_target;
+use tachometer_fuzz::fuzz_target;
 use tachometer_fuzz::otlp::{Plan, run};
 
 fuzz_target!(|plan: Plan| run(&plan));

@@ -1,7 +1,7 @@
 //! See `tachometer_fuzz::rule_file`.
 
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-use libfuzzer_sys::fuzz_target;
+use tachometer_fuzz::fuzz_target;
 
 fuzz_target!(|text: &str| tachometer_fuzz::rule_file::run(text));

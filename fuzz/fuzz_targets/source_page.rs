@@ -1,7 +1,7 @@
 //! See `tachometer_fuzz::source_page`.
 
-#![no_main]
+#![cfg_attr(fuzzing, no_main)]
 
-use libfuzzer_sys::fuzz_target;
+use tachometer_fuzz::fuzz_target;
 
 fuzz_target!(|plan: tachometer_fuzz::source_page::Plan| tachometer_fuzz::source_page::run(&plan));

@@ -1,7 +1,6 @@
 //! Parameters of the query API: any of them, at any endpoint, is answered with JSON that says whether it worked; a form and a
 //! query string are answered alike; and a moment is the same moment in seconds and in RFC 3339.
 
-use crate::memory::Memory;
 use arbitrary::Arbitrary;
 use serde_json::Value;
 use std::sync::{Arc, OnceLock};
@@ -10,6 +9,7 @@ use tachometer::query::{STALE, Settings};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::serve::Responder;
 use tachometer::{Engine, History, Listener, ManualClock, Registry};
+use test_support::promql::memory::Memory;
 
 /// An input.
 #[derive(Arbitrary, Debug)]

@@ -62,15 +62,30 @@ pub mod rule_file;
 pub mod source_page;
 pub mod traceparent;
 
-#[path = "../../tests/common/protobuf/decoder.rs"]
-mod decoder;
 mod landmarks;
-#[path = "../../tests/common/promql/memory.rs"]
-mod memory;
 mod metrics_page;
 mod naive;
-#[path = "../../tests/common/otlp/oracle.rs"]
-#[allow(dead_code, reason = "tests use more of it")]
-mod oracle;
 mod page;
+#[cfg(test)]
+mod replay;
 mod text;
+
+#[cfg(fuzzing)]
+pub use libfuzzer_sys::fuzz_target;
+
+/// Without libFuzzer, which needs a C++ compiler, a target is a program that runs the input files named on its command line.
+#[cfg(not(fuzzing))]
+#[macro_export]
+macro_rules! fuzz_target {
+    (|$input:ident: $type:ty| $body:expr) => {
+        fn main() -> Result<(), Box<dyn std::error::Error>> {
+            for path in std::env::args_os().skip(1) {
+                let bytes = std::fs::read(path)?;
+                let bytes = arbitrary::Unstructured::new(&bytes);
+                let $input: $type = arbitrary::Arbitrary::arbitrary_take_rest(bytes)?;
+                $body;
+            }
+            Ok(())
+        }
+    };
+}

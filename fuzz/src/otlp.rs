@@ -1,9 +1,8 @@
-//! Any metrics, values, exemplars, series that come and go, requests that are lost and requests that arrive: what a receiver has ([`crate::oracle`], which decodes
+//! Any metrics, values, exemplars, series that come and go, requests that are lost and requests that arrive: what a receiver has ([`test_support::otlp::oracle`], which decodes
 //! with `opentelemetry-proto`) is what the snapshot says, in protobuf and in JSON, cumulative and delta.
 
 use crate::naive::precision;
 use crate::operations::Amount;
-use crate::oracle::{Receiver, decode};
 use crate::text::{LabelName, Text};
 use arbitrary::Arbitrary;
 use std::time::Duration;
@@ -11,6 +10,7 @@ use tachometer::{
     Counter, Encoder, Engine, Gauge, Histogram, ManualClock, OtlpEncoder, Registry, Temporality,
     Unit, UpDownCounter, limits,
 };
+use test_support::otlp::oracle::{Receiver, decode};
 
 /// An input.
 #[derive(Arbitrary, Debug)]

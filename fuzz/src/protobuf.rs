@@ -2,7 +2,6 @@
 //! of both versions, however they are split, is what the snapshot has; and a series that another snapshot has not is ended
 //! there, once.
 
-use crate::decoder::{self, Request, Series};
 use crate::exposition::Metric;
 use crate::openmetrics::ids;
 use arbitrary::Arbitrary;
@@ -13,6 +12,7 @@ use tachometer::{
     Encoder as _, Engine, HistogramSnapshot, Kind, ManualClock, ProtobufEncoder, Registry,
     RemoteWriteEncoder, RemoteWriteVersion, SeriesView, Snapshot, Value,
 };
+use test_support::protobuf::{self, Request, Series};
 
 /// An input.
 #[derive(Arbitrary, Debug)]
@@ -79,7 +79,7 @@ fn same(seen: f64, wanted: f64) {
 }
 
 fn check_page(page: &[u8], snapshot: &Snapshot) {
-    let families = decoder::families(page).expect("a page that can be read");
+    let families = test_support::protobuf::families(page).expect("a page that can be read");
     let mut metrics = families.iter().flat_map(|f| f.metrics.iter().map(move |m| (f, m)));
     for series in snapshot.series() {
         let (family, metric) = metrics.next().expect("as many metrics as series");

@@ -2,10 +2,10 @@
 //!
 //! The oracle is the evaluator itself, asked in another way: a range query of one step has what an instant query has.
 
-use crate::memory::Memory;
 use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer::query::{Answer, Bucket, Distribution, Query, QueryError, STALE, Sample, Settings};
+use test_support::promql::memory::Memory;
 
 const END: i64 = 1_700_000_600_000;
 

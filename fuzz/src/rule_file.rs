@@ -3,11 +3,11 @@
 //! The oracle is the engine itself: rules that take up a state that was saved have the same alerts as those that it is
 //! of.
 
-use crate::memory::Memory;
 use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
+use test_support::promql::memory::Memory;
 
 fn memory() -> &'static Memory {
     static MEMORY: OnceLock<Memory> = OnceLock::new();

@@ -69,7 +69,6 @@ mod sources;
 mod tables;
 mod target;
 #[cfg(test)]
-#[path = "../tests/inside/crate.rs"]
 mod tests;
 mod url;
 

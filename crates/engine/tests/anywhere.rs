@@ -1,14 +1,11 @@
 //! Recording works wherever the host's code runs: in its allocator, in a panic's hook, in a thread-local's destructor, in a
 //! signal's handler.
 
-#[path = "../../../tests/common/mod.rs"]
-mod common;
-
-use common::process::own_process;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit};
+use test_support::own_process;
 
 tachometer::labels! {
     /// By size.
@@ -57,11 +54,11 @@ fn allocate(times: usize) {
 /// allocation counts.
 #[test]
 fn the_hosts_allocator() {
-    own_process("the_hosts_allocator", || {
+    own_process(|| {
         IS_ON.store(true, Relaxed);
         allocate(100);
         std::thread::spawn(|| allocate(100)).join().unwrap();
-        let engine = common::by_hand(Registry::global());
+        let engine = test_support::by_hand(Registry::global());
         // Nobody allocates while both are read, but for the test's own harness: one or two.
         let counts = || {
             IS_ON.store(false, Relaxed);
@@ -107,7 +104,7 @@ thread_local! {
 #[test]
 #[cfg(unix)]
 fn hooks_handlers_and_destructors() {
-    own_process("hooks_handlers_and_destructors", || {
+    own_process(|| {
         extern "C" fn handle(_: i32) {
             SIGNALS.inc();
         }
@@ -128,7 +125,7 @@ fn hooks_handlers_and_destructors() {
         let threads: Vec<_> = threads.collect();
         assert!(threads.into_iter().all(|thread| thread.join().is_err()));
         drop(std::panic::take_hook());
-        let now = common::by_hand(Registry::global()).refresh();
+        let now = test_support::by_hand(Registry::global()).refresh();
         let counts = ["panics_total", "signals_total", "thread_ends_total"];
         assert_eq!(counts.map(|name| now.counter(name).unwrap()), [THREADS, THREADS, 2 * THREADS]);
     });

@@ -9,20 +9,17 @@
 //!
 //! `TACHOMETER_STRESS_SECONDS` sets how long the first two look; three seconds unless set.
 
-#[path = "../../../tests/common/mod.rs"]
-mod common;
-
-use common::process::own_process;
-use common::{by_hand, causality, conservation, stress_time};
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Group, Histogram, Registry, UpDownCounter, group};
+use test_support::own_process;
+use test_support::{by_hand, causality, conservation, stress_time};
 
 #[test]
 fn tokens() {
-    own_process("tokens", || {
+    own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         causality::tokens(&engine, &registry, stress_time());
@@ -31,7 +28,7 @@ fn tokens() {
 
 #[test]
 fn tokens_with_an_engine_that_cuts_on_its_own() {
-    own_process("tokens_with_an_engine_that_cuts_on_its_own", || {
+    own_process(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).own_metrics(false);
         let engine = builder.interval(Duration::from_millis(1)).start().unwrap();
@@ -45,7 +42,7 @@ fn tokens_with_an_engine_that_cuts_on_its_own() {
 
 #[test]
 fn groups() {
-    own_process("groups", || {
+    own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         causality::groups(&engine, &registry, 2, stress_time());
@@ -54,7 +51,7 @@ fn groups() {
 
 #[test]
 fn conservation() {
-    own_process("conservation", || {
+    own_process(|| {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
         let engine = builder.start().unwrap();
@@ -136,7 +133,7 @@ fn destructors_of_thread_locals_still_count() {
 
 #[test]
 fn a_group_that_outlives_its_threads_shard_still_counts() {
-    own_process("a_group_that_outlives_its_threads_shard_still_counts", || {
+    own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, .. } = handles(&registry);
@@ -173,7 +170,7 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
 
 #[test]
 fn a_group_left_open_holds_nobody_up() {
-    own_process("a_group_left_open_holds_nobody_up", || {
+    own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, .. } = handles(&registry);
@@ -268,7 +265,7 @@ const VALUE: u64 = 1 << 50;
 
 #[test]
 fn stopped_by_a_signal_inside_a_record() {
-    own_process("stopped_by_a_signal_inside_a_record", || {
+    own_process(|| {
         catch_signal();
         let registry = Registry::new();
         let limit = Duration::from_millis(5);
@@ -348,7 +345,7 @@ fn stop_and_look(engine: &Engine, progress: &Progress) -> bool {
 #[test]
 #[cfg(target_os = "linux")]
 fn short_lived_threads_do_not_add_up() {
-    own_process("short_lived_threads_do_not_add_up", || {
+    own_process(|| {
         const ALIVE: u32 = 8;
         let threads = if cfg!(debug_assertions) { 20_000 } else { 100_000 };
         let registry = Registry::new();
@@ -374,10 +371,10 @@ fn short_lived_threads_do_not_add_up() {
         };
         live_some(1_000);
         engine.refresh();
-        let before = common::process::resident_bytes();
+        let before = test_support::process::resident_bytes();
         live_some(threads);
         engine.refresh();
-        let after = common::process::resident_bytes();
+        let after = test_support::process::resident_bytes();
         let now = engine.refresh();
         let lived = u64::from(lived.into_inner());
         assert_eq!(now.counter("count_total").unwrap(), lived);
@@ -395,7 +392,7 @@ fn short_lived_threads_do_not_add_up() {
 #[test]
 #[cfg(target_os = "linux")]
 fn many_records_take_no_memory() {
-    own_process("many_records_take_no_memory", || {
+    own_process(|| {
         let records: u64 = if cfg!(debug_assertions) { 10_000_000 } else { 1_000_000_000 };
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
@@ -408,10 +405,10 @@ fn many_records_take_no_memory() {
         };
         record(0, 1_000_000);
         engine.refresh();
-        let before = common::process::resident_bytes();
+        let before = test_support::process::resident_bytes();
         record(1_000_000, records);
         let now = engine.refresh();
-        let after = common::process::resident_bytes();
+        let after = test_support::process::resident_bytes();
         assert_eq!(now.counter("count_total").unwrap(), records / 2);
         assert_eq!(now.histogram("values").unwrap().count(), records);
         let grown = after.saturating_sub(before);

@@ -212,5 +212,4 @@ fn index(value: f64, schema: i32) -> i16 {
 }
 
 #[cfg(test)]
-#[path = "../tests/inside/exponential.rs"]
 mod tests;

@@ -95,5 +95,4 @@ impl Kept {
 }
 
 #[cfg(test)]
-#[path = "../tests/inside/kept.rs"]
 mod tests;

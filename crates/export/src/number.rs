@@ -132,5 +132,4 @@ pub(crate) fn not_finite(value: f64) -> &'static str {
 }
 
 #[cfg(test)]
-#[path = "../tests/inside/number.rs"]
 mod tests;

@@ -121,7 +121,6 @@ mod reading;
 mod settings;
 mod store;
 #[cfg(test)]
-#[path = "../tests/inside/crate.rs"]
 mod tests;
 mod window;
 

@@ -20,5 +20,16 @@ pub(super) fn pack(payload: &mut Payload) {
 }
 
 #[cfg(test)]
-#[path = "../tests/inside/gzip.rs"]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_body_is_packed_once() {
+        let mut payload = Payload::new(b"value ".repeat(100), "text/plain");
+        pack(&mut payload);
+        assert!(payload.body.len() < 100);
+        let packed = payload.clone();
+        pack(&mut payload);
+        assert_eq!(payload, packed);
+    }
+}

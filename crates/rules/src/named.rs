@@ -44,5 +44,71 @@ pub(crate) fn ended(before: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) ->
 }
 
 #[cfg(test)]
-#[path = "../tests/inside/named.rs"]
-mod tests;
+mod tests {
+    use super::*;
+    use crate::RuleFile;
+
+    fn rule(text: &str) -> Rule {
+        let text = format!("groups: [{{name: g, rules: [{{record: r, expr: up, {text}}}]}}]");
+        RuleFile::parse("f.yml", &text).unwrap().groups()[0].rules()[0].clone()
+    }
+
+    fn results(nodes: &[&str]) -> Vec<InstantSample> {
+        let sample = |node: &&str| InstantSample {
+            labels: Labels::new([("node", *node), (METRIC_NAME, "up")]),
+            time_ms: 0,
+            value: Sample::Float(1.0),
+        };
+        nodes.iter().map(sample).collect()
+    }
+
+    #[test]
+    fn remembered_series_are_those_that_a_first_evaluation_makes() {
+        let (rule, mut named) = (rule("labels: {team: a}"), Named::default());
+        let rounds: [&[&str]; 7] = [
+            &["1", "2"],
+            &["1", "2"],
+            &["2", "1"],
+            &["1"],
+            &[],
+            &["1", "2", "3"],
+            &["1", "2", "4"],
+        ];
+        for nodes in rounds {
+            let now = results(nodes);
+            let fresh = Named::default().series(&rule, &now).unwrap().to_vec();
+            assert_eq!(named.series(&rule, &now).unwrap(), fresh);
+            let written: Vec<_> = fresh.iter().map(ToString::to_string).collect();
+            let wanted = nodes.iter().map(|node| format!("r{{node={node:?}, team=\"a\"}}"));
+            assert_eq!(written, wanted.collect::<Vec<_>>());
+        }
+    }
+
+    #[test]
+    fn two_results_that_would_be_one_series_are_refused_each_time() {
+        let (rule, mut named) = (rule("labels: {node: ''}"), Named::default());
+        assert_eq!(named.series(&rule, &results(&["1"])).unwrap().len(), 1);
+        for _ in 0..2 {
+            assert!(named.series(&rule, &results(&["1", "2"])).is_none());
+        }
+        assert_eq!(named.series(&rule, &results(&["2"])).unwrap()[0].to_string(), "r");
+    }
+
+    #[test]
+    fn a_series_ends_once() {
+        let samples = |nodes: &[&str]| -> Vec<_> {
+            results(nodes).into_iter().map(|sample| (sample.labels, sample.value)).collect()
+        };
+        let mut before = Arc::default();
+        let mut ended = |nodes: &[&str]| -> Vec<_> {
+            let ended = super::ended(&mut before, &samples(nodes));
+            ended.iter().map(|labels| labels.get("node").unwrap().to_owned()).collect()
+        };
+        assert!(ended(&["1", "2"]).is_empty());
+        assert!(ended(&["1", "2"]).is_empty());
+        assert!(ended(&["2", "1"]).is_empty(), "the order is no change");
+        assert_eq!(ended(&["2", "3"]), ["1"]);
+        assert!(ended(&["2", "3"]).is_empty());
+        assert_eq!(ended(&[]).len(), 2);
+    }
+}

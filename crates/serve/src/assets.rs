@@ -162,5 +162,4 @@ fn is_among(tag: &str, known: &str) -> bool {
 }
 
 #[cfg(all(test, feature = "page"))]
-#[path = "../tests/inside/assets.rs"]
 mod tests;

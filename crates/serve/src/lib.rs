@@ -65,7 +65,6 @@ mod settings;
 mod site;
 mod stats;
 #[cfg(test)]
-#[path = "../tests/inside/crate.rs"]
 mod tests;
 #[cfg(feature = "tls")]
 mod tls;

@@ -490,5 +490,4 @@ impl Drop for Core {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/aggregate_engine.rs"]
 mod tests;

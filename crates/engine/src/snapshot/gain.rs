@@ -198,5 +198,4 @@ impl<'a> Compared<'a> {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/snapshot_gain.rs"]
 pub(crate) mod tests;

@@ -255,5 +255,13 @@ fn set_length(out: &mut [u8], at: usize) {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/otlp_protobuf.rs"]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn padded_lengths() {
+        let mut out = vec![0; LENGTH + 300];
+        set_length(&mut out, 0);
+        assert_eq!(out[..LENGTH], [0xAC, 0x82, 0x80, 0x00]);
+    }
+}

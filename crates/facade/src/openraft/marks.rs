@@ -205,5 +205,4 @@ fn join(list: &mut VecDeque<Mark>, mark: Mark, grain_ns: u64) -> bool {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/openraft_marks.rs"]
 mod tests;

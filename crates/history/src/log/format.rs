@@ -151,5 +151,15 @@ pub(super) fn number_of(name: &str) -> Option<u64> {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/log_format.rs"]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_known_by_their_names() {
+        assert_eq!(number_of(&name(15_000, 42)), Some(42));
+        for other in ["x.history", "1-.history", "-1ms.history", "a-1ms.history", "1-1ms.historyx"]
+        {
+            assert_eq!(number_of(other), None, "{other}");
+        }
+    }
+}

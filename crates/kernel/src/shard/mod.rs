@@ -61,7 +61,6 @@ pub mod list;
 pub mod local;
 pub mod marks;
 #[cfg(tachometer_loom)]
-#[path = "../../tests/inside/modelled.rs"]
 pub mod modelled;
 pub mod octave;
 pub mod regions;

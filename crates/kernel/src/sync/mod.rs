@@ -8,7 +8,6 @@ pub mod barrier;
 pub mod fork_lock;
 pub mod held;
 #[cfg(tachometer_loom)]
-#[path = "../../tests/inside/swap.rs"]
 mod swap;
 pub mod weaken;
 

@@ -135,5 +135,13 @@ fn shown(message: &str) -> String {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/lane_answers.rs"]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_servers_words_fit_a_line() {
+        assert_eq!(shown(" too old\r\n\x1b[31mred\t\n"), "too old   [31mred");
+        let long = shown(&"\u{e9}x".repeat(MAX_PUSH_MESSAGE_BYTES));
+        assert!((MAX_PUSH_MESSAGE_BYTES - 1..=MAX_PUSH_MESSAGE_BYTES).contains(&long.len()));
+    }
+}

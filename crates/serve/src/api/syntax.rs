@@ -109,5 +109,4 @@ fn moment(shift: &Shift) -> (Option<i64>, Option<&'static str>) {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/api_syntax.rs"]
 mod tests;

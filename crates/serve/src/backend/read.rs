@@ -259,5 +259,4 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
 }
 
 #[cfg(test)]
-#[path = "../../tests/inside/backend_read.rs"]
 mod tests;

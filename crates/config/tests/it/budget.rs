@@ -1,0 +1,44 @@
+//! The section `[budget]`.
+
+use std::path::PathBuf;
+use tachometer::config::{BudgetConfig, Config};
+use tachometer::{Engine, History, Listener, Registry};
+use test_support::own_process;
+
+#[test]
+fn the_configured_budget_holds_for_what_is_there_already() {
+    own_process(|| {
+        let registry = Registry::new();
+        let engine = Engine::builder().registry(&registry).start().unwrap();
+        let _history = History::builder().max_bytes(64 << 20).start(&engine).unwrap();
+        let responder = Listener::builder().responder(&engine).unwrap();
+        let stats = || -> serde_json::Value {
+            serde_json::from_slice(responder.respond("GET", "/stats", []).body()).unwrap()
+        };
+        let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
+        assert_eq!(memory["history"]["limit_bytes"], 64 << 20);
+        assert_eq!(memory["limit_bytes"], (64 << 20) + (1 << 30), "what each may have by itself");
+        assert_eq!(processor["limit"], serde_json::Value::Null);
+
+        let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("budget.toml");
+        std::fs::write(&path, "[budget]\nmemory = 16_000_000\nprocessor = 0.05\n").unwrap();
+        let (_, shared) = Config::load_all(Some(&path)).unwrap();
+        assert_eq!(shared.budget, BudgetConfig::load(Some(&path)).unwrap());
+        shared.apply().unwrap();
+        let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
+        assert_eq!(memory["limit_bytes"], 16_000_000);
+        assert_eq!(memory["history"]["limit_bytes"], 8_000_000, "half of it, and no more");
+        assert_eq!(memory["requests"]["limit_bytes"], 8_000_000);
+        assert_eq!(processor["limit"], 0.05);
+
+        let error = BudgetConfig { memory: Some(1_000), processor: None }.apply().unwrap_err();
+        assert!(error.to_string().contains("1000 bytes are below 1048576"), "{error}");
+        let error = BudgetConfig { memory: None, processor: Some(0.0) }.apply().unwrap_err();
+        assert!(error.to_string().contains("a part of one processor"), "{error}");
+        std::fs::write(&path, "[budget]\nmemory = \"much\"\n").unwrap();
+        let error = BudgetConfig::load(Some(&path)).unwrap_err().to_string();
+        assert!(error.contains("budget.toml") && error.contains("line 2"), "{error}");
+        let error = Config::parse("[budget]\nprocesor = 1").unwrap_err().to_string();
+        assert!(error.contains("line 2") && error.contains("`processor`"), "{error}");
+    });
+}

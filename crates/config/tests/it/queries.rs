@@ -1,0 +1,48 @@
+//! The section `[queries]`.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::config::{Config, QueriesConfig};
+use tachometer::query::Settings;
+use tachometer::rules::{RuleFile, RuleSettings, Rules};
+use tachometer::{Engine, Listener, Registry};
+use test_support::own_process;
+use test_support::promql::memory::Memory;
+
+#[test]
+fn rules_and_listeners_have_the_configured_bounds() {
+    own_process(|| {
+        let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("queries.toml");
+        let text = "[queries]\nmax_bytes = 1_000_000\nmax_samples = 10_000\ntime_limit = \"7s\"\n";
+        std::fs::write(&path, text).unwrap();
+        Config::load(&path).unwrap();
+        QueriesConfig::load(Some(&path)).unwrap().apply();
+        let settings = Settings::default();
+        assert_eq!((settings.max_samples, settings.time_limit), (10_000, Duration::from_secs(7)));
+        let error = Config::parse("[queries]\nmax_bites = 1").unwrap_err().to_string();
+        assert!(error.contains("line 2") && error.contains("`max_bytes`"), "{error}");
+
+        // Each sample is a few bytes, and each series some hundred.
+        let mut many = Memory::default();
+        for key in 0..5_000 {
+            many = many.with(&[("__name__", "a"), ("key", &key.to_string())], &[(0, 1.0)]);
+        }
+        let file = "groups: [{name: g, rules: [{record: one, expr: 'count(a{key=\"1\"})'}, {record: all, expr: a * 2}]}]";
+        let file = RuleFile::parse("rules.yml", file).unwrap();
+        let mut rules = Rules::new([file], RuleSettings::default());
+        assert_eq!(rules.evaluate(1_000, &many).failures, 1);
+        let (_, _, status) = rules.status().next().unwrap();
+        let error = status[1].last_error.as_deref().unwrap();
+        assert!(error.contains("the limit is 1000000") && error.contains("[queries]"), "{error}");
+
+        let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
+        let builder = Listener::builder().query(Arc::new(many), settings);
+        let ask = |builder: tachometer::ListenerBuilder| {
+            let responder = builder.responder(&engine).unwrap();
+            responder.respond("GET", "/api/v1/query?query=count(a)&time=1", []).status()
+        };
+        assert_eq!(ask(builder.clone()), 422);
+        assert_eq!(ask(builder.query_bytes(64 << 20)), 200, "what the program says comes first");
+    });
+}

@@ -1,0 +1,20 @@
+use super::*;
+
+#[test]
+fn ticks_stay_an_interval_apart_for_years() {
+    let ms = Duration::from_millis(1);
+    let start = Instant::now();
+    // After more ticks than 32 bits count: fifty days of one a millisecond.
+    let mut due = start + ms * u32::MAX + ms * 1_000;
+    for late in [0, 10, 999_999] {
+        let (next, missed) = next_tick(due, ms, due + Duration::from_nanos(late));
+        assert_eq!((next, missed), (Some(due + ms), 0));
+        due += ms;
+    }
+    let (next, missed) = next_tick(due, ms, due + ms * 7 + Duration::from_nanos(5));
+    assert_eq!((next, missed), (Some(due + ms * 8), 7));
+    // An aggregator that stood still all the while.
+    let (next, missed) = next_tick(start, ms, due);
+    assert_eq!((next, missed), (Some(due + ms), u64::from(u32::MAX) + 1_003));
+    assert_eq!(next_tick(start, Duration::MAX, start), (None, 0));
+}

@@ -1,0 +1,73 @@
+use super::*;
+use crate::{Precision, Unit};
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+/// A histogram of these values.
+pub(crate) fn snapshot(precision: Precision, values: &[u64]) -> HistogramSnapshot {
+    let mut hdr =
+        hdrhistogram::Histogram::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
+    values.iter().for_each(|&value| hdr.record(value).unwrap());
+    HistogramSnapshot::from_hdr(&hdr, Unit::None).unwrap()
+}
+
+/// Some values of all magnitudes.
+pub(crate) fn values() -> impl Strategy<Value = Vec<u64>> {
+    vec((any::<u64>(), 0u32..64).prop_map(|(value, shift)| value >> shift), 0..60)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn what_is_told_is_what_a_comparison_finds(
+        figures in 0usize..3,
+        steps in vec(vec((values(), any::<bool>()), 3), 1..8),
+    ) {
+        let precision = [Precision::One, Precision::Two, Precision::Three][figures];
+        let empty = Arc::new(HistogramSnapshot::empty(precision, Unit::None));
+        let (mut all, mut before) = ([0; 3].map(|_| empty.clone()), Gains::default());
+        for step in &steps {
+            let (last, mut told) = (all.clone(), Gains::with_capacity(all.len(), &before));
+            for (one, (values, falls)) in all.iter_mut().zip(step) {
+                let more = snapshot(precision, values);
+                if *falls {
+                    *one = Arc::new(more);
+                } else if !more.is_empty() {
+                    Arc::make_mut(one).merge(&more).unwrap();
+                }
+            }
+            all.iter().zip(&last).for_each(|(now, last)| told.push(now, last));
+            for (at, (now, last)) in all.iter().zip(&last).enumerate() {
+                let (mut found, mut known) = (Gain::default(), Gain::default());
+                let rose = found.set(now, last);
+                let tells = told.tell(at, last, &mut known);
+                prop_assert_eq!(tells, rose && !last.is_empty() && !Arc::ptr_eq(now, last));
+                if tells {
+                    prop_assert_eq!(known, found);
+                }
+                let other = Arc::new(HistogramSnapshot::clone(last));
+                prop_assert!(!told.tell(at, &other, &mut Gain::default()), "of another one nothing is known");
+            }
+            before = told;
+        }
+    }
+
+    #[test]
+    fn a_fall_is_seen(before in values(), after in values()) {
+        let (before, after) = (snapshot(Precision::Two, &before), snapshot(Precision::Two, &after));
+        let mut gain = Gain::default();
+        let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();
+        let rose = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
+        // An octave that fell in one bucket as much as it rose in another, in number and sum, is none of an engine's.
+        let totals = |of: &HistogramSnapshot| -> std::collections::HashMap<usize, (u64, u128)> {
+            of.counted_octaves().map(|of| (of.octave, of.counted)).collect()
+        };
+        let (earlier, later) = (totals(&before), totals(&after));
+        prop_assume!(rose || earlier.iter().all(|(octave, counted)| later.get(octave) != Some(counted)));
+        prop_assert_eq!(gain.set(&after, &before), rose);
+        if !rose {
+            prop_assert_eq!(gain, Gain::whole(&after));
+        }
+    }
+}

@@ -1,0 +1,425 @@
+//! Histograms: bucket for bucket and quantile for quantile those of `hdrhistogram`, and exact where that is not: sums
+//! beyond what 64 bits hold, minimum and maximum. Merging two is recording all of both; pages count what lies below a
+//! bound.
+
+use hdrhistogram::Histogram as Hdr;
+use proptest::prelude::*;
+use std::num::NonZeroU32;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer::{
+    Buckets, CsvEncoder, Encoder, Error, GraphiteEncoder, HistogramSnapshot, InfluxEncoder,
+    OpenMetricsEncoder, OtlpEncoder, Precision, ProtobufEncoder, Registry, Sampler, SeriesView,
+    Snapshot, Stamp, StatsdEncoder, Temporality, TextEncoder, Unit, Value, group,
+};
+use test_support::random::Random;
+use test_support::{by_hand, page, page_of};
+
+#[test]
+fn a_value_recorded_no_times_leaves_no_trace() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let histogram = registry.histogram("values", "Values.").unwrap();
+    histogram.record_n(5, 0);
+    histogram.record_n(1 << 40, 0);
+    let now = engine.refresh();
+    assert!(now.histogram("values").unwrap().is_empty());
+    assert_eq!(now.select("values", &[]).next().unwrap().generation_extremes(), None);
+    histogram.record(100);
+    let values = engine.refresh().histogram("values").unwrap();
+    assert_eq!((values.count(), values.sum()), (1, 100));
+    assert_eq!((values.min(), values.max()), (Some(100), Some(100)));
+}
+
+/// On the thread's own cells, inside a group, and more at once than one entry takes.
+#[test]
+fn a_batch_is_as_many_single_values() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let mut random = Random::new(7);
+    let some: Vec<u64> = (0..10_000).map(|_| random.next() >> random.below(64)).collect();
+    for precision in [Precision::One, Precision::Two, Precision::Three] {
+        let histogram = |name: &str| {
+            let name = format!("{name}_{}", precision.figures());
+            registry.metric(name, "Values.").precision(precision).histogram().unwrap()
+        };
+        let (singly, at_once, grouped) =
+            (histogram("singly"), histogram("at_once"), histogram("grouped"));
+        for values in [&some[..0], &some[..1], &[0, u64::MAX, 0], &some] {
+            values.iter().for_each(|&value| singly.record(value));
+            at_once.record_all(values);
+            group().record_all(&grouped, values);
+            let now = engine.refresh();
+            let read = |name: &str| {
+                let name = format!("{name}_{}", precision.figures());
+                let values = now.histogram(&name).unwrap();
+                let extremes = now.select(&name, &[]).next().unwrap().generation_extremes();
+                (values.buckets().collect::<Vec<_>>(), values.sum(), values.min(), extremes)
+            };
+            assert_eq!(read("at_once"), read("singly"));
+            assert_eq!(read("grouped"), read("singly"));
+        }
+    }
+}
+
+#[test]
+fn a_batch_is_in_a_snapshot_whole_or_not_at_all() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let histogram = registry.histogram("values", "Values.").unwrap();
+    let (values, done) = ([3, 70_000, 5, 9, 1 << 33], AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            (0..200_000).for_each(|_| histogram.record_all(&values));
+            done.store(true, Ordering::Release);
+        });
+        while !done.load(Ordering::Acquire) {
+            let now = engine.refresh();
+            let count = now.histogram("values").map_or(0, |values| values.count());
+            assert!(count.is_multiple_of(5) || !now.is_complete(), "{count}");
+        }
+    });
+    assert_eq!(engine.refresh().histogram("values").unwrap().count(), 1_000_000);
+}
+
+#[test]
+fn a_lap_ends_one_span_and_begins_the_next() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let span =
+        |name: &str| registry.metric(name, "A span.").unit(Unit::Nanoseconds).histogram().unwrap();
+    let (first, second) = (span("first_seconds"), span("second_seconds"));
+    let began = Stamp::now();
+    let timer = first.start();
+    std::thread::sleep(Duration::from_millis(3));
+    let timer = timer.lap(&second);
+    std::thread::sleep(Duration::from_millis(5));
+    timer.stop();
+    let all = u128::from(began.elapsed_ns());
+    let now = engine.refresh();
+    let took = |name| now.histogram(name).unwrap();
+    let (first, second) = (took("first_seconds"), took("second_seconds"));
+    assert_eq!((first.count(), second.count()), (1, 1));
+    // A sleep takes no less than it was asked for, but for what the counter's rate is off.
+    assert!(first.sum() > 2_900_000 && second.sum() > 4_900_000, "{first:?} {second:?}");
+    assert!(first.sum() + second.sum() <= all + 1_000, "{first:?} {second:?} {all}");
+}
+
+#[test]
+fn a_sum_beyond_what_a_cell_holds_is_exact() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    for (name, precision) in
+        [("rough", Precision::One), ("fair", Precision::Two), ("fine", Precision::Three)]
+    {
+        let histogram = registry.metric(name, "Values.").precision(precision).histogram().unwrap();
+        let mut random = Random::new(precision.figures().into());
+        let mut sum = 0u128;
+        for _ in 0..50 {
+            // As many as the documentation allows in one generation at one significant figure, near 2⁶⁰.
+            for _ in 0..200 {
+                let value = (1 << 60) + (random.next() >> 6);
+                histogram.record(value);
+                sum += u128::from(value);
+            }
+            for _ in 0..10 {
+                let value = u64::MAX - random.below(1 << 30);
+                histogram.record(value);
+                sum += u128::from(value);
+            }
+            histogram.record(0);
+            assert_eq!(engine.refresh().histogram(name).unwrap().sum(), sum, "{name}");
+        }
+        assert!(sum > 1 << 70);
+    }
+}
+
+/// A snapshot takes the memory of one that nobody has any more; of what somebody has, it takes none.
+#[test]
+fn what_is_held_does_not_change() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let value = |at: usize| registry.metric("values", "Values.").label("at", at.to_string());
+    let histograms: Vec<_> = (0..4).map(|at| value(at).histogram().unwrap()).collect();
+    let shown = |now: &Snapshot| -> Vec<Arc<HistogramSnapshot>> {
+        let series = now.select("values", &[]);
+        let histogram = |one: SeriesView<'_>| match one.value {
+            Value::Histogram(all) => all.clone(),
+            other => panic!("{other:?}"),
+        };
+        series.map(histogram).collect()
+    };
+    let copies = |all: &[Arc<HistogramSnapshot>]| -> Vec<HistogramSnapshot> {
+        all.iter().map(|one| HistogramSnapshot::clone(one)).collect()
+    };
+    let (mut snapshots, mut some) = (Vec::new(), Vec::new());
+    let mut random = Random::new(5);
+    for generation in 0..200 {
+        for one in &histograms[..random.below(5) as usize] {
+            (0..random.below(9)).for_each(|_| one.record(random.magnitude(40)));
+        }
+        let now = engine.refresh();
+        match generation % 5 {
+            0 => snapshots.push((copies(&shown(&now)), now)),
+            1 => some.push((copies(&shown(&now)[..2]), shown(&now)[..2].to_vec())),
+            _ => {}
+        }
+    }
+    snapshots.iter().for_each(|(then, now)| assert_eq!(then, &copies(&shown(now))));
+    some.iter().for_each(|(then, now)| assert_eq!(then, &copies(now)));
+}
+
+const PRECISIONS: [Precision; 3] = [Precision::One, Precision::Two, Precision::Three];
+
+/// A histogram of ours and one of `hdrhistogram`'s, of the same values.
+fn both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, Hdr<u64>) {
+    let registry = Registry::new();
+    let histogram = registry.metric("values", "Values.").precision(precision).histogram().unwrap();
+    let mut hdr = Hdr::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
+    for value in values {
+        histogram.record(*value);
+        hdr.record(*value).unwrap();
+    }
+    let ours = by_hand(&registry).refresh().histogram("values").unwrap();
+    (HistogramSnapshot::clone(&ours), hdr)
+}
+
+/// The counts of a histogram of `hdrhistogram`'s, by the smallest value of their bucket.
+fn counts(hdr: &Hdr<u64>) -> Vec<(u64, u64)> {
+    let recorded = hdr.iter_recorded();
+    recorded.map(|v| (hdr.lowest_equivalent(v.value_iterated_to()), v.count_at_value())).collect()
+}
+
+/// The largest value of a bucket; `hdrhistogram` says one too few for the last bucket of the range.
+fn upper(hdr: &Hdr<u64>, value: u64) -> u64 {
+    let highest = hdr.highest_equivalent(value);
+    if highest == u64::MAX - 1 { u64::MAX } else { highest }
+}
+
+/// Values as programs have them, and at every edge: small, of each magnitude, powers of two and their neighbours, zero
+/// and the largest.
+fn value() -> impl Strategy<Value = u64> {
+    let power = (0..64u32, -1i64..=1).prop_map(|(bit, by)| (1u64 << bit).wrapping_add_signed(by));
+    let magnitude = (any::<u64>(), 0..64u32).prop_map(|(value, shift)| value >> shift);
+    prop_oneof![4 => magnitude, 2 => power, 1 => Just(0), 1 => Just(u64::MAX), 2 => 0..5_000u64]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn buckets_and_quantiles_are_those_of_hdrhistogram(
+        values in prop::collection::vec(value(), 1..300),
+        more in prop::collection::vec(0.0..=1.0f64, 8),
+        figures in 0..3usize,
+    ) {
+        let (ours, hdr) = both(PRECISIONS[figures], &values);
+        let buckets: Vec<_> = ours.buckets().map(|(low, _, count)| (low, count)).collect();
+        prop_assert_eq!(buckets, counts(&hdr));
+        for (low, high, _) in ours.buckets() {
+            prop_assert_eq!(high, upper(&hdr, low));
+        }
+        let (min, max) = (*values.iter().min().unwrap(), *values.iter().max().unwrap());
+        prop_assert_eq!((ours.min(), ours.max()), (Some(min), Some(max)));
+        prop_assert_eq!(ours.count(), values.len() as u64);
+        let (count, sum) = (values.len() as f64, values.iter().map(|v| u128::from(*v)).sum::<u128>());
+        // At most 300 values: one generation of so few is exact but at the top of the range at one figure.
+        if figures > 0 || values.iter().filter(|value| **value >= 1 << 60).count() < 16 {
+            prop_assert_eq!(ours.sum(), sum);
+            prop_assert_eq!(ours.mean(), Some(sum as f64 / count));
+        }
+        for q in [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0].into_iter().chain(more) {
+            // Ours says the exact extremes where the bucket's end lies beyond them. (At zero, hdrhistogram gives the
+            // lower end of the first bucket, ours the upper end as everywhere.)
+            let theirs = upper(&hdr, hdr.value_at_quantile(q)).clamp(min, max);
+            prop_assert_eq!(ours.quantile(q), Some(theirs), "quantile {}", q);
+        }
+    }
+
+    #[test]
+    fn conversion_keeps_every_count(
+        values in prop::collection::vec(value(), 0..200),
+        figures in 0..3usize,
+    ) {
+        let (ours, hdr) = both(PRECISIONS[figures], &values);
+        prop_assert_eq!(counts(&ours.to_hdr()), counts(&hdr));
+        let back = HistogramSnapshot::from_hdr(&hdr, Unit::Bytes).unwrap();
+        prop_assert_eq!(back.buckets().collect::<Vec<_>>(), ours.buckets().collect::<Vec<_>>());
+        prop_assert_eq!((back.count(), back.unit()), (ours.count(), Unit::Bytes));
+        prop_assert_eq!(back.precision(), ours.precision());
+        // The middle of each bucket, where the exact sum is not known.
+        let middles = ours.buckets().map(|(low, _, n)| u128::from(hdr.median_equivalent(low)) * u128::from(n));
+        prop_assert_eq!(back.sum(), middles.sum::<u128>());
+        let bounds = ours.buckets().map(|b| b.0).min().zip(ours.buckets().map(|b| b.1).max());
+        prop_assert_eq!(back.min().zip(back.max()), bounds);
+    }
+
+    #[test]
+    fn merging_is_recording_all_of_it(
+        left in prop::collection::vec(value(), 0..100),
+        right in prop::collection::vec(value(), 0..100),
+        figures in 1..3usize,
+    ) {
+        let precision = PRECISIONS[figures];
+        let (mut merged, _) = both(precision, &left);
+        let (other, _) = both(precision, &right);
+        merged.merge(&other).unwrap();
+        let (whole, hdr) = both(precision, &[left.clone(), right.clone()].concat());
+        prop_assert_eq!(&merged, &whole);
+        prop_assert_eq!(counts(&merged.to_hdr()), counts(&hdr));
+        let mut backwards = other.clone();
+        backwards.merge(&both(precision, &left).0).unwrap();
+        prop_assert_eq!(&backwards, &merged);
+        // And back: what came after the left was the right.
+        let since = merged.since(&both(precision, &left).0).unwrap();
+        prop_assert_eq!(since.buckets().collect::<Vec<_>>(), other.buckets().collect::<Vec<_>>());
+        prop_assert_eq!((since.count(), since.sum()), (other.count(), other.sum()));
+    }
+}
+
+const BOUNDS: [&[f64]; 4] = [
+    &[0.0, 1.0, 2.0, 3.0, 127.0, 128.0, 255.0, 256.0, 257.0, 1e3, 1e6, 1e9, 1e12, 1e15, 1e18, 1e19],
+    &[1e19, 1.9e19, 1e30, f64::MAX],
+    &[5.0],
+    &[],
+];
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn pages_count_what_lies_below_each_bound(
+        rounds in prop::collection::vec(prop::collection::vec(value(), 0..60), 1..4),
+        figures in 0..3usize,
+        bounds in 0..BOUNDS.len(),
+    ) {
+        let (precision, bounds) = (PRECISIONS[figures], BOUNDS[bounds]);
+        let registry = Registry::new();
+        let metric = registry.metric("values", "Values.").precision(precision);
+        let histogram = metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap();
+        let engine = by_hand(&registry);
+        let hdr = Hdr::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
+        let mut all = Vec::new();
+        for values in rounds {
+            values.iter().for_each(|value| histogram.record(*value));
+            all.extend(values);
+            let samples = page::parse(&page_of(&engine));
+            for bound in bounds {
+                // The bucket that holds the bound counts whole.
+                let highest = upper(&hdr, *bound as u64);
+                let below = all.iter().filter(|value| **value <= highest).count().to_string();
+                let le = bound.to_string();
+                let shown = page::value(&samples, "values_bucket", &[("le", &le)]);
+                prop_assert_eq!(shown, Some(&*below), "le {}", le);
+            }
+            let count = all.len().to_string();
+            prop_assert_eq!(page::value(&samples, "values_count", &[]), Some(&*count));
+        }
+    }
+}
+
+#[test]
+fn histograms_of_different_precision_do_not_mix() {
+    let (mut two, _) = both(Precision::Two, &[1, 2, 3]);
+    let (three, _) = both(Precision::Three, &[1, 2, 3]);
+    let before = two.clone();
+    let error = two.merge(&three).unwrap_err();
+    assert_eq!(error, Error::ShapeMismatch { left: 2, right: 3 });
+    assert!(error.to_string().contains("2 and 3 significant figures"), "{error}");
+    assert_eq!(two, before);
+    assert!(two.since(&three).is_err());
+    let odd = Hdr::<u64>::new_with_bounds(1, u64::MAX, 4).unwrap();
+    let error = HistogramSnapshot::from_hdr(&odd, Unit::None).unwrap_err();
+    assert!(error.to_string().contains("4 significant figures"), "{error}");
+    let coarse = Hdr::<u64>::new_with_bounds(1_000, u64::MAX, 2).unwrap();
+    assert!(HistogramSnapshot::from_hdr(&coarse, Unit::None).is_err());
+}
+
+#[test]
+fn quantiles_that_are_none() {
+    let (empty, _) = both(Precision::Two, &[]);
+    assert_eq!(
+        (empty.quantile(0.5), empty.min(), empty.max(), empty.mean()),
+        (None, None, None, None)
+    );
+    let (one, _) = both(Precision::Two, &[70]);
+    assert_eq!(one.quantile(f64::NAN), None);
+    assert_eq!([-1.0, 0.0, 0.5, 1.0, 7.0].map(|q| one.quantile(q)), [Some(70); 5]);
+    assert_eq!(one.quantile_duration(0.5), Some(Duration::from_nanos(70)));
+}
+
+/// A weight that was computed wrong is the program's error, but neither the aggregator nor a page may end by it.
+#[test]
+fn weights_that_went_wrong_end_nothing() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let mut encoders: Vec<Box<dyn Encoder>> = vec![
+        Box::new(TextEncoder::new()),
+        Box::new(OpenMetricsEncoder::new()),
+        Box::new(ProtobufEncoder::new()),
+        Box::new(OtlpEncoder::protobuf()),
+        Box::new(OtlpEncoder::json().temporality(Temporality::Delta)),
+        Box::new(InfluxEncoder::new()),
+        Box::new(GraphiteEncoder::new()),
+        Box::new(StatsdEncoder::new()),
+        Box::new(CsvEncoder::new()),
+    ];
+    let metric = |name: &str, peer: &str| registry.metric(name, "Odd.").label("peer", peer);
+    let mut before = engine.refresh();
+    for weight in [1, u64::MAX - 1, 7, u64::MAX / 2, u64::MAX] {
+        for peer in ["a", "b"] {
+            let values = metric("values", peer).histogram().unwrap();
+            for value in [0, 1, 2, 1_000, 1 << 40, u64::MAX] {
+                values.record_n(value, weight);
+            }
+            metric("count_total", peer).counter().unwrap().add(weight);
+            metric("balance", peer).up_down_counter().unwrap().add(i64::MAX);
+        }
+        let now = engine.refresh();
+        let values = now.histogram("values").unwrap();
+        assert!(values.count() > 0 && values.quantile(0.5).is_some());
+        assert_eq!((values.min(), values.max()), (Some(0), Some(u64::MAX)));
+        now.counter("count_total").unwrap();
+        now.up_down_counter("balance").unwrap();
+        now.since(&before).counter("count_total").unwrap();
+        now.since(&before).histogram("values").unwrap();
+        for encoder in &mut encoders {
+            assert!(!encoder.to_vec(&now).is_empty());
+        }
+        let text = TextEncoder::new().to_vec(&now);
+        page::parse(std::str::from_utf8(&text).unwrap());
+        before = now;
+    }
+}
+
+fn sampler(n: u32) -> Sampler {
+    Sampler::one_in(NonZeroU32::new(n).unwrap())
+}
+
+#[test]
+fn one_in_n_is_drawn_with_weight_n() {
+    const EVENTS: usize = 1 << 20;
+    let mut eighth = sampler(8);
+    let drawn = (0..EVENTS).filter_map(|_| eighth.draw()).inspect(|w| assert_eq!(w.get(), 8));
+    // Gaps are 8 ± 4.3 on average, so the count is 131,072 within about 200.
+    let drawn = drawn.count();
+    assert!(drawn.abs_diff(EVENTS / 8) < 2_000, "{drawn}");
+    let mut every = sampler(1);
+    assert!((0..100).all(|_| every.draw().is_some()));
+    let mut most = sampler(u32::MAX);
+    let weight = (0..).find_map(|_| most.draw()).unwrap();
+    assert_eq!(weight.get(), tachometer::limits::MAX_SAMPLE_EVERY);
+}
+
+#[test]
+fn a_short_life_is_sampled_as_a_long_one() {
+    // Three events each: of 60,000 samplers' 180,000 events an eighth is 22,500, within about 150.
+    let drawn: usize = (0..60_000)
+        .map(|_| {
+            let mut sampler = sampler(8);
+            (0..3).filter(|_| sampler.draw().is_some()).count()
+        })
+        .sum();
+    assert!(drawn.abs_diff(22_500) < 1_500, "{drawn}");
+}

@@ -1,0 +1,160 @@
+//! What tachometer has to say goes to the host's logger, once; and that may do what it likes: count, take a snapshot, wait, panic.
+#![cfg(all(feature = "log", feature = "tracing"))]
+
+use std::fmt::{Debug, Write as _};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
+use tachometer::{Counter, Engine, group};
+use tracing::field::{Field, Visit};
+use tracing::span::{Attributes, Id, Record};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+static ENGINE: OnceLock<Engine> = OnceLock::new();
+static LINES: Counter = Counter::new("lines_total", "Lines that were logged.");
+static REFUSED: Counter = Counter::new("refused total", "A name with a space.");
+
+/// Both of the host's ways to log: writes one line at a time, as loggers do, and counts and looks at metrics meanwhile.
+struct Logger(Mutex<Sender<(String, String)>>);
+
+impl Logger {
+    fn new() -> (Logger, Receiver<(String, String)>) {
+        let (send, lines) = channel();
+        (Logger(Mutex::new(send)), lines)
+    }
+
+    fn write(&self, from: String, line: String) {
+        let lines = self.0.lock().unwrap();
+        LINES.inc();
+        if let Some(engine) = ENGINE.get() {
+            assert!(engine.refresh().counter("lines_total").unwrap() > 0);
+        }
+        lines.send((from, line)).unwrap();
+    }
+}
+
+impl log::Log for Logger {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+    fn log(&self, record: &log::Record<'_>) {
+        self.write(
+            format!("log {} {}", record.target(), record.level()),
+            record.args().to_string(),
+        );
+    }
+    fn flush(&self) {}
+}
+
+struct Message(String);
+
+impl Visit for Message {
+    fn record_debug(&mut self, _: &Field, value: &dyn Debug) {
+        write!(self.0, "{value:?}").unwrap();
+    }
+}
+
+impl tracing::Subscriber for Logger {
+    fn enabled(&self, _: &tracing::Metadata<'_>) -> bool {
+        true
+    }
+    fn event(&self, event: &tracing::Event<'_>) {
+        let (mut message, of) = (Message(String::new()), event.metadata());
+        event.record(&mut message);
+        self.write(format!("tracing {} {}", of.target(), of.level()), message.0);
+    }
+    fn new_span(&self, _: &Attributes<'_>) -> Id {
+        Id::from_u64(1)
+    }
+    fn record(&self, _: &Id, _: &Record<'_>) {}
+    fn record_follows_from(&self, _: &Id, _: &Id) {}
+    fn enter(&self, _: &Id) {}
+    fn exit(&self, _: &Id) {}
+}
+
+/// Runs `body` in a process of its own, which tells nothing on standard error.
+fn alone(body: impl FnOnce()) {
+    if let Some(said) = test_support::process::stderr_of(body) {
+        assert!(!said.contains("tachometer: "), "{said}");
+    }
+}
+
+/// A metric is refused in the middle of a group, then a thread holds snapshots up for a while: `from` tells of both.
+fn check(from: &str, lines: &Receiver<(String, String)>) {
+    let next = |level: &str, has: &str| {
+        let (place, line) = lines.recv_timeout(PATIENCE).unwrap();
+        assert!(
+            place == format!("{from} tachometer {level}") && line.contains(has),
+            "{place} {line}"
+        );
+    };
+    let interval = Duration::from_millis(20);
+    let engine = Engine::builder().interval(interval).cut_timeout(Duration::from_millis(1));
+    ENGINE.set(engine.start().unwrap()).unwrap();
+    let open = group();
+    open.add(&REFUSED, 1);
+    // Two threads tell these, at about the same time.
+    let mut both = [lines.recv_timeout(PATIENCE).unwrap(), lines.recv_timeout(PATIENCE).unwrap()];
+    both.sort();
+    let [(error, refused), (warning, held_up)] = both;
+    assert_eq!(error, format!("{from} tachometer ERROR"));
+    assert!(refused.starts_with("the metric \"refused total\" is refused: "), "{refused}");
+    assert_eq!(warning, format!("{from} tachometer WARN"));
+    assert!(held_up.starts_with("snapshots are incomplete, as threads stay"), "{held_up}");
+    drop(open);
+    next("INFO", "no thread holds snapshots up any more");
+}
+
+#[test]
+fn the_logger_of_the_log_crate_has_them() {
+    alone(|| {
+        let (logger, lines) = Logger::new();
+        log::set_logger(Box::leak(Box::new(logger))).unwrap();
+        log::set_max_level(log::LevelFilter::Info);
+        check("log", &lines);
+    });
+}
+
+#[test]
+fn a_subscriber_of_tracing_comes_first() {
+    alone(|| {
+        let (logger, none) = Logger::new();
+        log::set_logger(Box::leak(Box::new(logger))).unwrap();
+        log::set_max_level(log::LevelFilter::Info);
+        let (subscriber, lines) = Logger::new();
+        tracing::subscriber::set_global_default(subscriber).unwrap();
+        check("tracing", &lines);
+        ENGINE.get().unwrap().stop();
+        assert!(none.try_recv().is_err(), "each line is told once");
+    });
+}
+
+#[test]
+fn the_end_waits_for_a_slow_logger_and_a_panic_there_stays_there() {
+    struct Slow(Mutex<Sender<String>>);
+    impl log::Log for Slow {
+        fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+            true
+        }
+        fn log(&self, record: &log::Record<'_>) {
+            std::thread::sleep(Duration::from_millis(20));
+            let line = record.args().to_string();
+            self.0.lock().unwrap().send(line.clone()).unwrap();
+            assert!(!line.contains("first total"), "a logger may panic");
+        }
+        fn flush(&self) {}
+    }
+    alone(|| {
+        let (send, lines) = channel();
+        log::set_logger(Box::leak(Box::new(Slow(Mutex::new(send))))).unwrap();
+        log::set_max_level(log::LevelFilter::Info);
+        let engine = Engine::builder().start().unwrap();
+        static FIRST: Counter = Counter::new("first total", "A space.");
+        FIRST.inc();
+        assert!(lines.recv_timeout(PATIENCE).unwrap().contains("first total"));
+        REFUSED.inc();
+        engine.stop();
+        assert!(lines.try_recv().unwrap().contains("refused total"));
+    });
+}

@@ -1,0 +1,31 @@
+//! Integration tests of `tachometer-engine`.
+
+mod allocations;
+mod bad_input;
+mod barrier;
+mod clock;
+mod declare;
+mod exemplars;
+mod expiry;
+mod fork;
+mod frugal;
+mod full_arena;
+mod handles;
+mod histograms;
+mod host_log;
+mod kinds;
+mod lifecycle;
+mod limits;
+mod long_run;
+mod manual;
+mod many;
+mod membership;
+mod outside;
+mod refused;
+mod registry_settings;
+mod stragglers;
+
+use test_support::counting::Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;

@@ -1,0 +1,142 @@
+//! More series than a cut reads each time: all of them are right all the same, whoever records, cuts and looks meanwhile.
+
+use std::sync::mpsc;
+use std::time::Duration;
+use tachometer::{Counter, Engine, Family, Gauge, Registry, Snapshot, UpDownCounter, group};
+use test_support::by_hand;
+use test_support::own_process;
+
+/// A third of them is behind those that each cut reads.
+const SERIES: usize = 24_000;
+
+/// Numbers as random as it takes, the same ones in each run.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, limit: usize) -> usize {
+        self.0 =
+            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.0 >> 33) as usize % limit
+    }
+}
+
+/// The values of `name`, in the order of their label `at`.
+fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
+    let all = snapshot.columns();
+    let family = all.layout.families.iter().find(|family| family.definition.name == name).unwrap();
+    let series = family.series.iter().map(|series| {
+        let at: usize = series.labels[0].1.parse().unwrap();
+        (at, all.scalars[series.value])
+    });
+    let mut series: Vec<_> = series.collect();
+    series.sort_unstable();
+    series.into_iter().map(|(_, value)| value).collect()
+}
+
+#[test]
+fn each_of_many_series_is_right_in_each_snapshot() {
+    own_process(|| {
+        let (registry, other) = (Registry::new(), Registry::new());
+        let metric = |at: usize| registry.metric("many_total", "Many.").label("at", at.to_string());
+        let counters: Vec<Counter> = (0..SERIES).map(|at| metric(at).counter().unwrap()).collect();
+        let (engine, other) = (by_hand(&registry), by_hand(&other));
+        let mut expected = vec![0; SERIES];
+        let (mut random, mut held) = (Random(7), Vec::new());
+        for round in 0..48 {
+            // Two threads one after the other, then none for so long that they count as idle.
+            let changes = [1, 100, 0, 3_000, 0, 0, SERIES, 0, 0, 0, 0, 10][round % 12];
+            for half in 0..2 {
+                let changed: Vec<usize> =
+                    (0..changes.div_ceil(2)).map(|_| random.below(SERIES)).collect();
+                changed.iter().for_each(|at| expected[*at] += half + 1);
+                let record = || changed.iter().for_each(|at| counters[*at].add(half + 1));
+                match round % 5 {
+                    0 => record(),
+                    _ => std::thread::scope(|scope| drop(scope.spawn(record).join())),
+                }
+            }
+            // More cuts than anybody remembers the changes of.
+            (0..random.below(12)).for_each(|_| drop(other.refresh()));
+            let now = engine.refresh();
+            assert!(now.is_complete());
+            assert!(values(&now, "many_total") == expected, "round {round}");
+            // Snapshots that somebody keeps are not made into new ones.
+            held.push((now, expected.clone()));
+            held.truncate(random.below(4));
+            for (then, expected) in &held {
+                assert!(values(then, "many_total") == *expected, "kept until round {round}");
+            }
+        }
+    });
+}
+
+#[test]
+fn what_an_incomplete_cut_missed_of_many_series_is_in_the_next() {
+    own_process(|| {
+        let registry = Registry::new();
+        let metric = |at: usize| registry.metric("level", "Many.").label("at", at.to_string());
+        let levels: Vec<UpDownCounter> =
+            (0..SERIES).map(|at| metric(at).up_down_counter().unwrap()).collect();
+        let limit = Duration::from_millis(1);
+        let engine = Engine::builder().registry(&registry).own_metrics(false).cut_timeout(limit);
+        let engine = engine.interval(Duration::from_secs(3_600)).start().unwrap();
+        let (go, gone) = mpsc::sync_channel::<usize>(0);
+        let (did, done) = mpsc::sync_channel(0);
+        std::thread::scope(|scope| {
+            let levels = &levels;
+            scope.spawn(move || {
+                for at in gone {
+                    let open = group();
+                    open.add_signed(&levels[at], 5);
+                    did.send(()).unwrap();
+                    std::thread::sleep(Duration::from_millis(5));
+                    open.add_signed(&levels[SERIES - 1 - at], -5);
+                    drop(open);
+                    did.send(()).unwrap();
+                }
+            });
+            let mut expected = vec![0; SERIES];
+            for round in 0..20 {
+                let at = round * 590;
+                go.send(at).unwrap();
+                done.recv().unwrap();
+                (0..round % 4).for_each(|_| drop(engine.refresh()));
+                done.recv().unwrap();
+                (expected[at], expected[SERIES - 1 - at]) = (5, 5_u64.wrapping_neg());
+                let now = engine.refresh();
+                assert!(now.is_complete());
+                assert!(values(&now, "level") == expected, "round {round}");
+            }
+            drop(go);
+        });
+    });
+}
+
+#[test]
+fn series_that_come_late_expire_and_begin_anew() {
+    own_process(|| {
+        let registry = Registry::new();
+        let first: Vec<Gauge> = (0..SERIES)
+            .map(|at| {
+                registry.metric("first", "Early.").label("at", at.to_string()).gauge().unwrap()
+            })
+            .collect();
+        let late: Family<Counter, 1> =
+            registry.metric("late_total", "Late.").family(["at"]).unwrap();
+        let engine = by_hand(&registry);
+        for (round, gauge) in first.iter().enumerate().take(6) {
+            let member = late.member(["7"]);
+            gauge.set(round as f64);
+            for nth in 1..=5 {
+                member.add(2);
+                late.at(["7"]).inc();
+                assert_eq!(values(&engine.refresh(), "late_total"), [3 * nth], "round {round}");
+            }
+            drop(member);
+            (0..4).for_each(|_| drop(engine.refresh()));
+            let now = engine.refresh();
+            assert!(now.columns().layout.families.iter().all(|f| f.definition.name == "first"));
+            assert_eq!(f64::from_bits(values(&now, "first")[round]), round as f64);
+        }
+    });
+}

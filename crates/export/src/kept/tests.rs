@@ -1,0 +1,64 @@
+use super::*;
+use std::time::Duration;
+use tachometer_engine::{Engine, ManualClock, Registry};
+
+#[test]
+fn what_stands_still_is_encoded_twice_and_then_kept() {
+    let registry = Registry::new();
+    let wait = registry.histogram("wait", "Waited.").unwrap();
+    registry.histogram("still", "Nothing.").unwrap();
+    let clock = ManualClock::at(Duration::from_secs(9));
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
+    let engine = engine.start().unwrap();
+    let (mut kept, mut encoded) = (Kept::default(), Vec::new());
+    kept.begin(2);
+    // By name: still, wait.
+    let mut page = |record: bool, trace: u8| {
+        match (record, trace) {
+            (false, _) => {}
+            (true, 0) => wait.record(5),
+            (true, trace) => wait.record_with_exemplar(5, [trace; 16], [1; 8]),
+        }
+        let now = engine.refresh();
+        let mut out = vec![7];
+        encoded.clear();
+        for at in 0..2 {
+            kept.append(&now, at, &mut out, |out| {
+                encoded.push(at);
+                out.extend([at as u8, now.columns().histograms[at].count() as u8]);
+            });
+        }
+        (out, encoded.clone())
+    };
+    assert_eq!(page(true, 0), (vec![7, 0, 0, 1, 1], vec![0, 1]));
+    assert_eq!(page(true, 0), (vec![7, 0, 0, 1, 2], vec![0, 1]));
+    assert_eq!(page(true, 0), (vec![7, 0, 0, 1, 3], vec![1]));
+    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 3], vec![1]));
+    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 3], vec![]));
+    assert_eq!(page(true, 3), (vec![7, 0, 0, 1, 4], vec![1]));
+    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 4], vec![1]));
+    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 4], vec![]));
+}
+
+#[test]
+fn what_is_too_much_is_encoded_each_time() {
+    let registry = Registry::new();
+    registry.histogram("still", "Nothing.").unwrap();
+    let clock = ManualClock::at(Duration::from_secs(9));
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
+    let now = engine.start().unwrap().refresh();
+    for (len, encoded) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
+        let mut kept = Kept::default();
+        kept.begin(1);
+        let mut times = 0;
+        for _ in 0..5 {
+            let mut out = Vec::new();
+            kept.append(&now, 0, &mut out, |out| {
+                times += 1;
+                out.resize(len, 1);
+            });
+            assert_eq!(out.len(), len);
+        }
+        assert_eq!(times, encoded);
+    }
+}

@@ -1,0 +1,24 @@
+//! Integration tests of `tachometer-export`.
+
+mod csv;
+mod encoding_allocations;
+mod exemplars_sent;
+mod filtered;
+mod graphite;
+mod influx;
+mod json;
+mod openmetrics;
+mod openmetrics_scrape;
+mod otlp;
+mod otlp_allocations;
+mod otlp_ended;
+mod otlp_rotel;
+mod prometheus;
+mod protobuf;
+mod remote_write;
+mod statsd;
+
+use test_support::counting::Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;

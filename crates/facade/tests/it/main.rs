@@ -1,0 +1,17 @@
+//! Integration tests of `tachometer-facade`.
+
+mod allocations;
+mod metrics;
+mod metrics_idle;
+mod openraft;
+mod opentelemetry;
+mod process;
+mod tokio;
+mod tower;
+mod trace;
+mod tracing;
+
+use test_support::counting::Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;

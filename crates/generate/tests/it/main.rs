@@ -1,0 +1,7 @@
+//! What is made of declarations for Grafana and Prometheus, held against their own judges: Grafana's published types, `promtool`, and
+//! a Prometheus that scrapes this machine's values.
+
+mod host;
+mod promtool;
+mod scenarios;
+mod types;

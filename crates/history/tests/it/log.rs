@@ -1,0 +1,14 @@
+//! The history on disk: restarts, kills, damage, disks that are full, and directories that it must not take.
+
+#![cfg(target_os = "linux")]
+
+mod changed;
+mod clock;
+mod damage;
+mod disk;
+mod kill;
+mod looking;
+mod opening;
+mod refused;
+mod restart;
+mod stand;

@@ -1,0 +1,92 @@
+//! A program's next version registers its metrics with another type, unit or precision: queries and windows reach over that.
+
+use crate::log::stand::{Folder, START, seconds};
+use tachometer::query::{Answer, Query, Sample, Settings};
+use tachometer::{Engine, History, ManualClock, Precision, Registry, Unit};
+use test_support::by_hand_with;
+
+/// Twenty generations from a second on, in each of which everything counts one more.
+fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + second)));
+    let engine = by_hand_with(&registry, &clock);
+    let history = History::builder().directory(folder.log()).start(&engine).unwrap();
+    let (precision, unit, value) = match is_next {
+        false => (Precision::Two, Unit::Seconds, 2),
+        true => (Precision::Three, Unit::Nanoseconds, 2_000_000_000),
+    };
+    let gauge = (!is_next).then(|| registry.gauge("kind", "K.").unwrap());
+    let counter = is_next.then(|| registry.counter("kind", "K.").unwrap());
+    let text = if is_next { "Another text." } else { "A text." };
+    let help = registry.counter("help_total", text).unwrap();
+    let precise = registry.metric("precise", "P.").precision(precision).histogram().unwrap();
+    let united = registry.metric("united_seconds", "U.").unit(unit).histogram().unwrap();
+    let same = registry.histogram("same", "S.").unwrap();
+    let turned = is_next.then(|| registry.histogram("turned", "T.").unwrap());
+    let number = (!is_next).then(|| registry.gauge("turned", "T.").unwrap());
+    for at in 1..=20 {
+        gauge.iter().chain(&number).for_each(|one| one.set(f64::from(at)));
+        counter.iter().for_each(|one| one.inc());
+        turned.iter().for_each(|one| one.record(7));
+        help.inc();
+        precise.record(1_000);
+        same.record(1_000);
+        united.record(value);
+        clock.advance(seconds(1));
+        engine.refresh();
+    }
+    (history, engine)
+}
+
+#[test]
+fn what_a_metric_was_before_does_not_hide_what_it_is() {
+    let folder = Folder::new();
+    drop(version(&folder, 0, false));
+    let (history, _engine) = version(&folder, 60, true);
+    let ask = |query: &str, second: u64| {
+        let at = (START + second) as i64 * 1_000;
+        let answer = Query::parse(query).unwrap().instant(&history, at, &Settings::default());
+        match answer.unwrap_or_else(|error| panic!("{query}: {error}")) {
+            Answer::Vector(found) if found.len() == 1 => match &found[0].value {
+                Sample::Float(value) => *value,
+                Sample::Histogram(_) => panic!("{query} is a histogram"),
+            },
+            other => panic!("{query}: {other:?}"),
+        }
+    };
+    // Samples of seconds 1 to 20, and 61 to 80; the first of the second version is a reset.
+    for (query, second, expected) in [
+        ("kind", 80, 20.0),
+        ("kind", 30, 20.0),
+        ("count_over_time(kind[2m])", 80, 40.0),
+        ("max_over_time(kind[2m])", 80, 20.0),
+        ("resets(kind[2m])", 80, 1.0),
+        ("count_over_time(turned[2m])", 80, 40.0),
+        ("histogram_count(turned)", 80, 20.0),
+        ("count_over_time(precise[2m])", 80, 40.0),
+        ("histogram_count(precise)", 80, 20.0),
+        ("histogram_sum(united_seconds)", 30, 40.0),
+        ("histogram_sum(united_seconds)", 80, 40.0),
+    ] {
+        assert_eq!(ask(query, second), expected, "{query} at {second}");
+    }
+    // Of 39 more in 79 seconds, half a second is added at each end, as in Prometheus.
+    let all = ask("increase(help_total[2m])", 80);
+    assert!((39.0..41.0).contains(&all), "{all}");
+    assert_eq!(ask("increase(kind[2m])", 80), all);
+    let all = ask("histogram_count(increase(same[2m]))", 80);
+    assert!((39.0..41.0).contains(&all), "{all}");
+    for changed in ["precise", "united_seconds"] {
+        assert_eq!(ask(&format!("histogram_count(increase({changed}[2m]))"), 80), all, "{changed}");
+    }
+    let p90 = ask("histogram_quantile(0.9, rate(precise[2m]))", 80);
+    assert!((990.0..=1_010.0).contains(&p90), "{p90}");
+
+    let window = |name: &str| history.window(name, &[], seconds(120)).unwrap();
+    assert_eq!(window("kind").increase(), Ok(20), "as long as it has been a counter");
+    assert_eq!(window("help_total").increase(), Ok(40));
+    assert_eq!(window("precise").count(), Ok(40));
+    assert_eq!(window("precise").sum(), Ok(40_000));
+    assert_eq!(window("united_seconds").sum(), Ok(40 * 2_000_000_000));
+    let median = window("united_seconds").quantile(0.2).unwrap().unwrap();
+    assert!(median.abs_diff(2_000_000_000) < 20_000_000, "{median} ns");
+}

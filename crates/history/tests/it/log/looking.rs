@@ -1,0 +1,86 @@
+//! A directory that is looked at: the process that writes there lives, is dead, or panics, and notices nothing.
+
+use crate::log::stand::{Folder, Life, builder, flush, seconds, segments};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tachometer::query::{Query, Settings};
+use tachometer::{Engine, Error, History, Registry};
+
+fn open(directory: &Path) -> History {
+    History::builder().directory(directory).open().unwrap()
+}
+
+fn work(history: &History) -> u64 {
+    history.window("work_total", &[], seconds(3600)).unwrap().increase().unwrap()
+}
+
+#[test]
+fn what_a_living_process_has_is_seen_and_left_alone() {
+    let (folder, mut life) = (Folder::new(), Life::begin(0));
+    let history = History::builder().directory(folder.log()).start(&life.engine).unwrap();
+    (0..300).for_each(|_| life.step());
+    flush(&history);
+    let before = segments(&folder.log());
+    let seen = open(&folder.log());
+    assert_eq!(segments(&folder.log()), before);
+    let end = |of: &History| of.kept().map(|kept| kept.1);
+    assert_eq!((work(&seen), end(&seen)), (work(&history), end(&history)));
+    assert_eq!((seen.series(), seen.damage().len()), (history.series(), 0));
+    // The same as the process itself answers, at its last generation.
+    let now = history.kept().unwrap().1.as_millis() as i64;
+    for text in ["level", "rate(work_total[1m])", "histogram_quantile(0.5, increase(size[200s]))"] {
+        let query = Query::parse(text).unwrap();
+        let ask = |of: &History| query.instant(of, now, &Settings::default()).unwrap();
+        assert_eq!(format!("{:?}", ask(&seen)), format!("{:?}", ask(&history)), "{text}");
+    }
+    // It goes on, and what was opened stands still.
+    life.step();
+    flush(&history);
+    assert_eq!(work(&seen) + 301, work(&history));
+    assert_eq!(work(&open(&folder.log())), work(&history));
+}
+
+#[test]
+fn a_record_that_was_cut_off_by_a_kill_is_no_damage() {
+    let (folder, mut life) = (Folder::new(), Life::begin(0));
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    (0..18).for_each(|_| life.step());
+    drop(history);
+    // Of each tier the last row.
+    let cut = |(path, bytes): (PathBuf, Vec<u8>)| (path, bytes[..bytes.len() - 3].to_vec());
+    let torn: Vec<_> = segments(&folder.log()).into_iter().map(cut).collect();
+    torn.iter().for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+    let seen = open(&folder.log());
+    assert_eq!((work(&seen), seen.damage().len()), ((1..18).sum(), 0));
+    assert_eq!(segments(&folder.log()), torn, "they are left as they are");
+}
+
+#[test]
+fn a_directory_without_a_history_is_refused() {
+    let folder = Folder::new();
+    let refusal = |path: &Path| match History::builder().directory(path).open() {
+        Err(error) => error.to_string(),
+        Ok(_) => panic!("{} was opened", path.display()),
+    };
+    assert!(refusal(&folder.0).contains("no history is there"));
+    assert!(refusal(&folder.log()).contains("read the history in"), "{}", refusal(&folder.log()));
+    assert!(!folder.log().exists());
+    assert!(matches!(History::builder().open(), Err(Error::InvalidSetting { .. })));
+}
+
+#[test]
+fn a_panic_writes_what_was_recorded_since_the_last_generation() {
+    let (folder, registry) = (Folder::new(), Registry::new());
+    let jobs = registry.counter("work_total", "Work.").unwrap();
+    // Its next generation would come in an hour.
+    let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3600));
+    let engine = engine.start().unwrap();
+    let _history = History::builder().directory(folder.log()).start(&engine).unwrap();
+    engine.refresh();
+    let worker = std::thread::spawn(move || {
+        jobs.add(7);
+        panic!("this panic is part of the test");
+    });
+    assert!(worker.join().is_err());
+    assert_eq!(work(&open(&folder.log())), 7);
+}

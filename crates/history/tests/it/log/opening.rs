@@ -1,0 +1,193 @@
+//! What a host sees while the past of its history is still being read, or cannot be.
+
+use crate::log::stand::{Folder, Life, START, builder, points, seconds, segments};
+use std::time::{Duration, Instant};
+use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
+use tachometer::{Counter, History};
+use test_support::disks::with_disks;
+use test_support::loopback::{PATIENCE, wait_until};
+
+/// Long enough to read for the first generations to come meanwhile.
+fn large(folder: &Folder) -> usize {
+    let life = Life::begin(0);
+    let metric =
+        |at: usize| life.engine.registry().metric("many_total", "M.").label("at", at.to_string());
+    let many: Vec<Counter> = (0..500).map(|at| metric(at).counter().unwrap()).collect();
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    for _ in 0..3_000 {
+        many.iter().zip(1..).for_each(|(one, by)| one.add(by));
+        life.clock.advance(seconds(1));
+        life.engine.refresh();
+    }
+    history.sync(PATIENCE).unwrap();
+    segments(&folder.log()).len()
+}
+
+/// A host whose history begins to read what is there.
+fn reading(folder: &Folder) -> (Life, History) {
+    large(folder);
+    let life = Life::begin(4_000);
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    (life, history)
+}
+
+#[test]
+fn the_host_goes_on_at_once_and_the_past_appears_behind_it() {
+    let folder = Folder::new();
+    large(&folder);
+    let mut life = Life::begin(4_000);
+    let began = Instant::now();
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    let started = began.elapsed();
+    life.step();
+    let first = began.elapsed();
+    history.loaded(PATIENCE).unwrap();
+    let loaded = began.elapsed();
+    assert!(started < loaded / 2 && first < loaded / 2, "{started:?}, {first:?} of {loaded:?}");
+    life.steps(9);
+    assert_eq!(history.kept(), Some((seconds(START + 4), seconds(START + 4_010))));
+    let work = history.window("work_total", &[], seconds(5_000)).unwrap();
+    assert_eq!(work.increase(), Ok(55));
+    let many = history.window("many_total", &[("at", "7")], seconds(5_000)).unwrap();
+    assert_eq!(many.increase(), Ok(3_000 * 8));
+    let seen = |history: &History| {
+        let all = points(history, "level").into_iter().map(|point| point.0);
+        all.filter(|second| *second > 3_000).collect::<Vec<_>>()
+    };
+    assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
+    history.sync(PATIENCE).unwrap();
+    // On the disk, too, and in this order.
+    drop((history, life));
+    let life = Life::begin(5_000);
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    assert!(history.damage().is_empty(), "{:?}", history.damage());
+    assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
+}
+
+#[test]
+fn what_came_while_it_was_read_is_written_though_the_history_ends() {
+    let folder = Folder::new();
+    let (mut life, history) = reading(&folder);
+    life.steps(5);
+    drop((history, life));
+    let life = Life::begin(5_000);
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    let known = points(&history, "level").into_iter().filter(|point| point.0 > 3_000);
+    assert_eq!(known.count(), 5);
+}
+
+#[test]
+fn what_rules_recorded_while_it_was_read_is_kept() {
+    let folder = Folder::new();
+    let (mut life, history) = reading(&folder);
+    life.step();
+    let labels = Labels::new([(METRIC_NAME, "kept")]);
+    history.record(&[(labels, 0, Sample::Float(7.0))]);
+    life.steps(2);
+    history.loaded(PATIENCE).unwrap();
+    life.step();
+    // From the generation after that of which it was recorded.
+    let kept = points(&history, "kept");
+    assert_eq!(kept, [(4_002, 7.0), (4_003, 7.0), (4_004, 7.0)]);
+}
+
+#[test]
+fn who_does_not_wait_has_what_is_there_and_knows() {
+    let folder = Folder::new();
+    let (mut life, history) = reading(&folder);
+    life.step();
+    let all = || {
+        let named = [Matcher::new("at", tachometer::query::MatchOp::Equal, "7").unwrap()];
+        history.select(&named, 0, i64::MAX).unwrap().len()
+    };
+    let (early, left_out) = tachometer::query::inside::hurried(all);
+    // The machine may have been quicker.
+    assert_eq!(early, usize::from(!left_out));
+    assert_eq!(all(), 1);
+    assert_eq!(tachometer::query::inside::hurried(all), (1, false));
+}
+
+#[test]
+fn a_copy_without_its_lock_opens_and_has_one_owner() {
+    let folder = Folder::new();
+    let mut life = Life::begin(0);
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    life.steps(20);
+    history.sync(PATIENCE).unwrap();
+    let copy = folder.0.join("copy");
+    std::fs::create_dir(&copy).unwrap();
+    for (path, bytes) in segments(&folder.log()) {
+        std::fs::write(copy.join(path.file_name().unwrap()), bytes).unwrap();
+    }
+    let other = Life::begin(100);
+    let opened = builder(&copy).start(&other.engine).unwrap();
+    assert_eq!(points(&opened, "level"), points(&history, "level"));
+    let third = Life::begin(100);
+    let refused = builder(&copy).start(&third.engine).unwrap_err().to_string();
+    assert!(refused.contains("keeps its history there"), "{refused}");
+}
+
+/// What an operator is told, once.
+const SAID: &str = "the history goes on in memory, and on the disk as soon";
+
+#[test]
+#[ignore = "needs permission to create user namespaces"]
+fn a_full_disk_at_the_start_is_written_to_once_it_has_room() {
+    let said = with_disks(|mount| {
+        let folder = Folder::new();
+        mount(&["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "none", folder.0.to_str().unwrap()]);
+        let filler = |at: usize| folder.0.join(at.to_string());
+        let fillers = (0..).find(|at| std::fs::write(filler(*at), "").is_err()).unwrap();
+        let mut life = Life::begin(0);
+        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        life.steps(10);
+        assert_eq!(points(&history, "work_total").len(), 10);
+        let error = history.sync(PATIENCE).unwrap_err().to_string();
+        assert!(error.contains("make room"), "{error}");
+        assert!(history.persistence().unwrap().dropped_rows >= 10);
+        (0..fillers).for_each(|at| std::fs::remove_file(filler(at)).unwrap());
+        history.sync(PATIENCE).unwrap();
+        life.steps(10);
+        history.sync(PATIENCE).unwrap();
+        assert_eq!(history.persistence().unwrap().failing, None);
+        drop((history, life));
+        let life = Life::begin(100);
+        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        let known: Vec<_> = points(&history, "level").into_iter().map(|point| point.0).collect();
+        assert_eq!(known, (11..=20).collect::<Vec<_>>());
+    });
+    assert!(said.is_none_or(|said| said.matches(SAID).count() == 1));
+}
+
+#[test]
+#[ignore = "needs permission to create user namespaces"]
+fn a_disk_that_can_only_be_read_is_read_and_written_to_later() {
+    let said = with_disks(|mount| {
+        let folder = Folder::new();
+        let disk = folder.0.to_str().unwrap();
+        mount(&["-t", "tmpfs", "-o", "size=1m", "none", disk]);
+        let mut life = Life::begin(0);
+        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        life.steps(10);
+        drop((history, life));
+        mount(&["-o", "remount,ro", disk]);
+        let mut life = Life::begin(100);
+        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        life.steps(10);
+        assert_eq!(points(&history, "work_total").len(), 20);
+        let _ = history.sync(PATIENCE);
+        assert!(history.persistence().unwrap().failing.is_some());
+        // Where there is no directory yet, none can be made.
+        let mut second = Life::begin(100);
+        let elsewhere = builder(&folder.0.join("other")).start(&second.engine).unwrap();
+        second.step();
+        assert_eq!(points(&elsewhere, "work_total").len(), 1);
+        mount(&["-o", "remount,rw", disk]);
+        wait_until("the disk is written to", || {
+            life.step();
+            second.step();
+            [&history, &elsewhere].iter().all(|one| one.sync(Duration::from_secs(1)).is_ok())
+        });
+    });
+    assert!(said.is_none_or(|said| said.matches(SAID).count() == 1));
+}

@@ -1,0 +1,131 @@
+//! A history of an engine with its own thread, while threads record and others read: nothing is lost, and what was
+//! recorded as one group is in one window.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use tachometer::{Counter, Engine, Gauge, History, Registry};
+
+/// Ends the threads, also when something is not as it should be.
+struct Over<'a>(&'a AtomicBool);
+
+impl Drop for Over<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn windows_agree_while_threads_record() {
+    let registry = Registry::new();
+    let started = registry.counter("started_total", "Started.").unwrap();
+    let ended = registry.counter("ended_total", "Ended.").unwrap();
+    let sizes = registry.histogram("size", "Size.").unwrap();
+    let metric =
+        registry.metric("coming_total", "Come and go.").expire_after(Duration::from_millis(5));
+    let coming = metric.family::<Counter, 1>(["key"]).unwrap();
+    let levels: Vec<Gauge> = (0..50)
+        .map(|at| registry.metric("level", "Level.").label("at", at.to_string()).gauge().unwrap())
+        .collect();
+    let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
+    // A thread that the system puts aside within a group is waited for: a cut without it would not be whole.
+    let builder = builder.cut_timeout(Duration::from_secs(20));
+    let engine = builder.own_metrics(true).start().unwrap();
+    let millis = Duration::from_millis;
+    let builder =
+        History::builder().tier(millis(1), millis(400)).tier(millis(20), Duration::from_secs(600));
+    let history = builder.start(&engine).unwrap();
+    // What was recorded after this generation is in the windows.
+    engine.refresh();
+    let (stop, hour) = (AtomicBool::new(false), Duration::from_secs(3600));
+    let recorded: u64 = std::thread::scope(|scope| {
+        let over = Over(&stop);
+        let record = |thread: u64| {
+            let (stop, started, ended, sizes, coming) = (&stop, &started, &ended, &sizes, &coming);
+            scope.spawn(move || {
+                let mut many = 0u64;
+                while !stop.load(Ordering::Relaxed) {
+                    let group = tachometer::group();
+                    group.add(started, 1);
+                    group.record(sizes, many % 1_000);
+                    group.add(ended, 1);
+                    drop(group);
+                    many += 1;
+                    if many.is_multiple_of(5_000) {
+                        coming.at([&(many / 5_000 % 7 + 7 * thread).to_string()]).inc();
+                        std::thread::sleep(Duration::from_millis(1));
+                    }
+                }
+                many
+            })
+        };
+        let threads: Vec<_> = (0..2).map(record).collect();
+        let deadline = Instant::now() + test_support::stress_time();
+        let mut round = 0;
+        while Instant::now() < deadline {
+            levels.iter().for_each(|level| level.set(f64::from(round)));
+            let window = history
+                .window("size", &[], Duration::from_millis(50 * (round as u64 % 20)))
+                .unwrap();
+            let histogram = window.histogram().unwrap();
+            let (low, high) = window.bounds();
+            let between = |name| history.between(name, &[], low, high).unwrap().increase().unwrap();
+            // The finer rows may have left meanwhile; then the bounds differ.
+            let again = history.between("started_total", &[], low, high).unwrap();
+            if again.bounds() == (low, high) && history.kept().is_some_and(|kept| low >= kept.0) {
+                let ended = between("ended_total");
+                let begun = again.increase().unwrap();
+                let check = history.between("ended_total", &[], low, high).unwrap();
+                if check.bounds() == (low, high) {
+                    assert_eq!((begun, ended), (histogram.count(), histogram.count()), "{round}");
+                }
+            }
+            round += 1;
+        }
+        drop(over);
+        threads.into_iter().map(|thread| thread.join().unwrap()).sum()
+    });
+    let last = engine.stop();
+    let complete = last.counter("tachometer_incomplete_cuts_total").unwrap() == 0;
+    let total = |name| history.window(name, &[], hour).unwrap().increase().unwrap();
+    // The last snapshot has all, and history has that.
+    assert_eq!(last.counter("started_total"), Ok(recorded), "complete: {complete}");
+    assert_eq!((total("started_total"), total("ended_total")), (recorded, recorded));
+    assert_eq!(
+        history.window("size", &[], hour).unwrap().count().unwrap(),
+        recorded,
+        "complete: {complete}"
+    );
+    assert_eq!(last.counter("tachometer_callback_panics_total"), Ok(0));
+}
+
+#[test]
+fn all_that_is_recorded_after_the_beginning_counts() {
+    let millis = Duration::from_millis;
+    for (rows, stall) in [0, 7, 19].into_iter().flat_map(|rows| [401, 1_000].map(|s| (rows, s))) {
+        let registry = Registry::new();
+        let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let work = registry.counter("work_total", "Work.").unwrap();
+        let sizes = registry.histogram("size", "Size.").unwrap();
+        // Of some the engine has a snapshot already.
+        if rows > 0 {
+            engine.refresh();
+            clock.advance(millis(rows));
+        }
+        let builder = History::builder().tier(millis(1), millis(400));
+        let history = builder.tier(millis(20), Duration::from_secs(600)).start(&engine).unwrap();
+        engine.refresh();
+        let step = |by: u64| {
+            work.add(by);
+            sizes.record_n(1, by);
+            clock.advance(millis(by));
+            engine.refresh();
+        };
+        (0..500 + rows).for_each(|_| step(1));
+        step(stall);
+        let hour = Duration::from_secs(3600);
+        let total = history.window("work_total", &[], hour).unwrap().increase().unwrap();
+        let count = history.window("size", &[], hour).unwrap().count().unwrap();
+        assert_eq!((total, count), (500 + rows + stall, 500 + rows + stall), "{rows} {stall}");
+    }
+}

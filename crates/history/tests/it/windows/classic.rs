@@ -1,0 +1,75 @@
+//! The parts of a histogram by the names that a page has for them.
+
+use std::time::Duration;
+use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _};
+use tachometer::{Buckets, Histogram, History, ManualClock, Registry, Unit};
+use test_support::{by_hand_with, page, page_of};
+
+const START: u64 = 1_700_000_000;
+
+/// The only number that a query has at a time.
+fn number(history: &History, query: &str, seconds: u64) -> Option<f64> {
+    let answer = Query::parse(query).unwrap().instant(
+        history,
+        (seconds * 1_000) as i64,
+        &Settings::default(),
+    );
+    let Answer::Vector(found) = answer.unwrap() else { panic!("{query} has no vector") };
+    assert!(found.len() < 2, "{query}: {found:?}");
+    found.first().map(|sample| sample.value.as_float().unwrap())
+}
+
+#[test]
+fn the_parts_of_a_histogram_are_those_of_its_page() {
+    let registry = Registry::new();
+    let waits = registry.metric("wait_seconds", "Waits.").unit(Unit::Nanoseconds);
+    let waits = waits.family::<Histogram, 1>(["peer"]).unwrap();
+    let sizes = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.0, 5.0, 4096.0]));
+    let sizes = sizes.histogram().unwrap();
+    let clock = ManualClock::at(Duration::from_secs(START));
+    let engine = by_hand_with(&registry, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    for second in 1..=60u64 {
+        clock.advance(Duration::from_secs(1));
+        waits.at(["a"]).record(second * 1_000_000);
+        waits.at(["b"]).record(1_000);
+        (0..second).for_each(|n| sizes.record(n * n * n));
+        let samples = page::parse(&page_of(&engine));
+        if second % 20 > 0 {
+            continue;
+        }
+        assert!(samples.len() > 50);
+        for ((name, labels), value) in samples {
+            let labels: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
+            let query = format!("{name}{{{}}}", labels.join(","));
+            let found = number(&history, &query, START + second);
+            assert_eq!(found, Some(value.parse().unwrap()), "{query} after {second} s");
+        }
+    }
+    let now = START + 60;
+    let ask = |query: &str| number(&history, query, now);
+    // A second before the window is where it counts from.
+    let mean = ask(
+        "sum(rate(wait_seconds_sum{peer='a'}[10s])) / sum(rate(wait_seconds_count{peer='a'}[10s]))",
+    );
+    assert!((mean.unwrap() - 0.0555).abs() < 0.001, "{mean:?}");
+    let p90 =
+        ask("histogram_quantile(0.9, sum by (le) (rate(wait_seconds_bucket{peer='a'}[30s])))");
+    assert!((0.05..0.1).contains(&p90.unwrap()), "{p90:?}: the bucket up to 0.1 s");
+    assert_eq!(ask("sum(size_bucket{le='+Inf'}) - sum(size_count)"), Some(0.0));
+    assert_eq!(ask("count({__name__='size_bucket', le!='+Inf'})"), Some(3.0));
+    assert_eq!(ask("absent(nothing_bucket)"), Some(1.0));
+    // As in a Prometheus, a query finds a histogram in one form.
+    let both = "sum(increase(size[10s])) or sum by (le) (increase(size_bucket[10s]))";
+    let answer =
+        Query::parse(both).unwrap().instant(&history, now as i64 * 1_000, &Settings::default());
+    let Answer::Vector(found) = answer.unwrap() else { panic!("{both} has no vector") };
+    assert!(found.len() == 1 && found[0].value.as_float().is_none(), "{found:?}");
+    // Who asks for everything gets histograms as what they are.
+    let all = history.select(
+        &[Matcher::new("__name__", MatchOp::Regex, ".*size.*").unwrap()],
+        0,
+        i64::MAX,
+    );
+    assert_eq!(all.unwrap().len(), 1);
+}

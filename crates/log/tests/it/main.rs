@@ -1,0 +1,4 @@
+//! Integration tests of `tachometer-log`.
+
+mod owner;
+mod records;

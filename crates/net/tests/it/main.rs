@@ -1,0 +1,3 @@
+//! Integration tests of `tachometer-net`.
+
+mod url;

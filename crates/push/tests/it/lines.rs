@@ -1,0 +1,225 @@
+//! Pushing lines: what InfluxDB is asked, and a StatsD receiver, written here, that is not found, or not there. Real servers are in
+//! `receivers`.
+
+use std::collections::BTreeMap;
+use std::io::Read as _;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer::{Counter, Family, Pusher, Target, Unit};
+use test_support::push::fake;
+use test_support::push::fake::{Fake, free_address, say, wait_until};
+use test_support::push::steps::{Steps, delivered, eager};
+
+#[test]
+fn requests_to_influxdb_are_as_documented() {
+    let steps = Steps::new();
+    let server = Fake::answering("127.0.0.1:0", |_, stream| {
+        say(stream, "HTTP/1.1 204 No Content\r\n\r\n");
+    });
+    let url = format!("http://{}/p/?u=a", server.address);
+    let v2 = Target::influx_v2(&url, "my org", "b/c").token("hunter2");
+    let v2 = v2.grouping("instance", "");
+    let v1 = Target::influx(&url, "db").gzip(false).basic_auth("u", "hunter2");
+    let v1 = v1.grouping("instance", "n1");
+    let pusher = Pusher::builder(&steps.engine).target("v2", eager(v2)).start().unwrap();
+    steps.work();
+    assert!(pusher.stop().is_complete());
+    let second = Pusher::builder(&steps.engine).target("v1", eager(v1)).start().unwrap();
+    steps.work();
+    assert!(second.stop().is_complete());
+    let requests = server.requests();
+    assert_eq!(requests.len(), 2);
+    let first = "POST /p/api/v2/write?u=a&org=my%20org&bucket=b%2Fc&precision=ns HTTP/1.1\r\n";
+    assert!(requests[0].head.starts_with(first), "{}", requests[0].head);
+    assert_eq!(requests[0].header("Authorization"), Some("Token hunter2"));
+    assert_eq!(requests[0].header("Content-Encoding"), Some("gzip"));
+    let mut page = String::new();
+    flate2::read::GzDecoder::new(&requests[0].bytes[..]).read_to_string(&mut page).unwrap();
+    let line = |tags: &str, at: u64| {
+        format!(
+            "raft_commits_total{tags} value={at}i {}000000\n",
+            steps.samples(at)[at as usize - 1].1
+        )
+    };
+    assert!(page.contains(&line("", 1)), "{page}");
+    let first = "POST /p/write?u=a&db=db&precision=ns HTTP/1.1\r\n";
+    assert!(requests[1].head.starts_with(first), "{}", requests[1].head);
+    assert_eq!(requests[1].header("Content-Encoding"), None);
+    assert!(requests[1].body.contains(&line(",instance=n1", 2)), "{}", requests[1].body);
+}
+
+/// What any StatsD server has (`crates/export/tests/statsd.rs` has their differences): the sum of each counter by name and tags, how often
+/// values came of each histogram; and the longest datagram.
+#[derive(Debug, Default)]
+struct Sums {
+    counters: BTreeMap<String, u64>,
+    values: BTreeMap<String, u64>,
+    longest: usize,
+}
+
+impl Sums {
+    fn take(&mut self, datagram: &[u8]) {
+        self.longest = self.longest.max(datagram.len());
+        let text = std::str::from_utf8(datagram).unwrap();
+        assert!(text.ends_with('\n'), "whole lines: {text:?}");
+        for line in text.lines() {
+            let (name, rest) = line.split_once(':').unwrap();
+            let parts: Vec<&str> = rest.split('|').collect();
+            let tags = parts.iter().find(|part| part.starts_with('#')).unwrap_or(&"");
+            let rate = parts.iter().find_map(|part| part.strip_prefix('@'));
+            let times = rate.map_or(1.0, |rate| 1.0 / rate.parse::<f64>().unwrap()) as u64;
+            let key = format!("{name}{tags}");
+            match parts[1] {
+                "c" => *self.counters.entry(key).or_default() += parts[0].parse::<u64>().unwrap(),
+                "h" | "ms" => *self.values.entry(key).or_default() += times,
+                other => assert_eq!(other, "g", "{line}"),
+            }
+        }
+    }
+
+    /// Takes what comes until it is enough.
+    fn until(&mut self, socket: &UdpSocket, enough: impl Fn(&Sums) -> bool) {
+        socket.set_read_timeout(Some(fake::PATIENCE)).unwrap();
+        let mut datagram = [0; 65_536];
+        while !enough(self) {
+            let len = socket.recv(&mut datagram).expect("a datagram in time");
+            self.take(&datagram[..len]);
+        }
+    }
+
+    /// Takes what is there already.
+    fn rest(&mut self, socket: &UdpSocket) {
+        socket.set_nonblocking(true).unwrap();
+        let mut datagram = [0; 65_536];
+        while let Ok(len) = socket.recv(&mut datagram) {
+            self.take(&datagram[..len]);
+        }
+        socket.set_nonblocking(false).unwrap();
+    }
+}
+
+#[test]
+fn what_cannot_be_sent_to_statsd_is_in_the_next_datagrams() {
+    for plain in [false, true] {
+        let steps = Steps::new();
+        let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
+        let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
+        let count = || (0..200).for_each(|path| requests.at([&path.to_string()]).inc());
+        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let (address, known) = (socket.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
+        let found = known.clone();
+        let find = move |_: &str, _| match found.load(Ordering::SeqCst) {
+            true => Ok(vec![address]),
+            false => Err(std::io::Error::other("no such host")),
+        };
+        let mut target = eager(Target::statsd("statsd.test:8125")).datagram_bytes(600);
+        if plain {
+            target = target.plain();
+        }
+        let pusher = Pusher::builder(&steps.engine).target("t", target).resolver(find).start();
+        let pusher = pusher.unwrap();
+        steps.step(&pusher);
+        let failed = || pusher.status()[0].last_error.clone();
+        wait_until("a look-up", || failed().is_some_and(|why| why.contains("no such host")));
+        for _ in 0..10 {
+            count();
+            steps.work();
+            steps.engine.refresh();
+        }
+        known.store(true, Ordering::SeqCst);
+        let mut sums = Sums::default();
+        // The deltas of that time come, however many they are.
+        sums.until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&11));
+        for _ in 0..10 {
+            count();
+            steps.work();
+            steps.engine.refresh();
+            sums.rest(&socket);
+        }
+        count();
+        steps.work();
+        assert!(pusher.stop().is_complete());
+        sums.until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&22));
+        sums.rest(&socket);
+        assert_eq!(sums.counters.len(), 201);
+        let name = |path: u64| match plain {
+            true => format!("requests_total.path.{path}"),
+            false => format!("requests_total#path:{path}"),
+        };
+        (0..200).for_each(|path| assert_eq!(sums.counters[&name(path)], 21, "{path}"));
+        assert_eq!(sums.values["raft_commit_latency_seconds"], 22);
+        assert!(sums.longest <= 600, "{}", sums.longest);
+    }
+}
+
+#[test]
+fn datagrams_that_the_system_took_are_not_sent_again() {
+    let steps = Steps::new();
+    let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
+    let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
+    let count = || (0..400).for_each(|path| requests.at([&path.to_string()]).inc());
+    count();
+    // Nobody is there: the system takes a datagram, and refuses the next one.
+    let address: SocketAddr = free_address();
+    let pusher = steps.push(eager(Target::statsd(address.to_string()).datagram_bytes(600)));
+    steps.work();
+    steps.engine.refresh();
+    let refused = || pusher.status()[0].last_error.clone();
+    wait_until("a refused datagram", || refused().is_some_and(|why| why.contains("refused")));
+    let socket = UdpSocket::bind(address).unwrap();
+    delivered(&pusher);
+    assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
+    count();
+    steps.work();
+    assert!(pusher.stop().is_complete());
+    let mut sums = Sums::default();
+    let last = "requests_total#path:99";
+    sums.until(&socket, |sums| sums.counters.get(last).is_some_and(|&sum| sum == 2));
+    sums.rest(&socket);
+    let sums: Vec<u64> =
+        (0..400).map(|path| sums.counters[&format!("requests_total#path:{path}")]).collect();
+    // What went while nobody listened is lost; nothing else is, and nothing came twice.
+    assert!(sums.iter().all(|sum| matches!(sum, 1 | 2)), "{sums:?}");
+    let lost = sums.iter().filter(|sum| **sum == 1).count();
+    assert!((1..400).contains(&lost), "{lost}");
+}
+
+#[test]
+fn telegraf_is_sent_counted_time_in_whole_seconds() {
+    let steps = Steps::new();
+    let busy = steps.registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
+    busy.counter().unwrap().add(2_600_000_000);
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let pusher = steps.push(Target::telegraf(socket.local_addr().unwrap().to_string()));
+    steps.work();
+    assert!(pusher.stop().is_complete());
+    let mut sums = Sums::default();
+    sums.until(&socket, |sums| sums.counters.contains_key("raft_commits_total"));
+    sums.rest(&socket);
+    assert_eq!(sums.counters["busy_seconds_total"], 2);
+}
+
+#[test]
+fn a_receiver_on_one_thread_gets_all_of_many_lines() {
+    let steps = Steps::new();
+    let many = steps.registry.metric("many_total", "Many.").limit(6_000);
+    let many: Family<Counter, 1> = many.family(["key"]).unwrap();
+    (0..5_000).for_each(|key| many.at([&key.to_string()]).inc());
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let pusher = steps.push(Target::statsd(socket.local_addr().unwrap().to_string()));
+    let reading = std::thread::spawn(move || {
+        let (mut sums, mut datagram) = (Sums::default(), [0; 65_536]);
+        socket.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+        while let Ok(len) = socket.recv(&mut datagram) {
+            sums.take(&datagram[..len]);
+            // As long as statsd takes for some forty lines.
+            std::thread::sleep(Duration::from_micros(300));
+        }
+        sums.counters.len()
+    });
+    steps.work();
+    assert!(pusher.stop().is_complete());
+    assert_eq!(reading.join().unwrap(), 5_001);
+}

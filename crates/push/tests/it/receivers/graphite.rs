@@ -1,0 +1,38 @@
+//! Graphite's carbon, by plaintext with tags.
+
+use std::path::PathBuf;
+use std::time::Duration;
+use tachometer::Target;
+use test_support::push::carbon::{self, Carbon};
+use test_support::push::load::{Load, SNAPSHOTS, Samples};
+
+#[test]
+#[ignore = "needs Graphite"]
+fn graphite_has_exactly_what_was_recorded() {
+    let carbon = Carbon::as_it_comes("receivers-graphite");
+    // It has one number of a series a minute, the last that came.
+    let load = Load::every(Duration::from_secs(60));
+    let stored = |file: PathBuf| -> Samples {
+        let samples = carbon.stored(file, load.steps.began.as_secs());
+        samples.into_iter().map(|(value, time)| (value, time * 1_000)).collect()
+    };
+    let histogram = "raft_commit_latency_seconds";
+    let part = |part: &str| PathBuf::from(format!("{histogram}/{part}.wsp"));
+    let samples = |name: &str, peer: &str| -> Samples {
+        stored(match name.strip_prefix(histogram) {
+            Some(suffix) => part(&suffix[1..]),
+            None if peer.is_empty() => format!("{name}.wsp").into(),
+            None => carbon::tagged(&format!("{name};peer={peer}")),
+        })
+    };
+    let target = Target::graphite(carbon.address.to_string());
+    let _server = load.arrives(target, || carbon.start(), samples);
+    for (quantile, wanted) in [("p50", 0.05), ("p90", 0.09), ("p99", 0.099), ("max", 0.1)] {
+        let is_near = |found: &(f64, u64)| (found.0 - wanted).abs() <= 0.01 * wanted;
+        // Each is a file of its own, written in its turn.
+        test_support::push::fake::wait_until(quantile, || {
+            let found = stored(part(quantile));
+            found.len() as u64 == SNAPSHOTS && found.iter().all(is_near)
+        });
+    }
+}

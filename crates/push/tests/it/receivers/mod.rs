@@ -1,0 +1,51 @@
+//! Real receivers, set up as they come, that are stopped for a while and started again: each has exactly what was recorded.
+
+mod graphite;
+mod influxdb;
+mod otlp;
+mod prometheus;
+mod pushgateway;
+mod victoria_metrics;
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use test_support::push::real::get;
+use test_support::servers;
+
+/// A folder for a receiver's data; goes with the value, unless the test fails.
+struct Folder(PathBuf);
+
+impl Folder {
+    fn new(name: &str) -> Folder {
+        let name = format!("receivers-{name}-{}", std::process::id());
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        let _ = std::fs::remove_dir_all(&folder);
+        std::fs::create_dir_all(&folder).unwrap();
+        Folder(folder)
+    }
+
+    /// The path of what is called `name` in it.
+    fn at(&self, name: &str) -> String {
+        self.0.join(name).display().to_string()
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            let _ = std::fs::remove_dir_all(&self.0);
+        }
+    }
+}
+
+/// What a receiver answers to `query`, a parameter of `path`.
+fn ask(address: SocketAddr, path: &str, query: &str) -> serde_json::Value {
+    serde_json::from_str(&get(address, &format!("{path}={}", servers::encoded(query)))).unwrap()
+}
+
+/// The value of a PromQL query at a time, in ms; `None` where there is none.
+fn promql(address: SocketAddr, query: &str, at: u64) -> Option<f64> {
+    let path = format!("/api/v1/query?time={}&query", at as f64 / 1000.0);
+    let answer = ask(address, &path, query);
+    answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
+}

@@ -1,0 +1,191 @@
+//! A collector, `rotel`, by OTLP. It prints what it decodes.
+
+use super::Folder;
+use std::net::SocketAddr;
+use tachometer::{Target, Temporality};
+use test_support::loopback::{free_addresses, wait, wait_until};
+use test_support::otlp::rotel;
+use test_support::push::load::{self, Load, PEERS, SNAPSHOTS, Samples};
+use test_support::push::real::Real;
+use test_support::push::steps::{delivered, eager};
+
+const HISTOGRAM: &str = "raft_commit_latency_seconds";
+
+#[test]
+#[ignore = "needs rotel"]
+fn a_collector_has_exactly_what_it_was_sent_by_http() {
+    a_collector_has_it("http", |collector| Target::otlp(format!("http://{}", collector.http)));
+}
+
+#[test]
+#[ignore = "needs rotel"]
+fn a_collector_has_exactly_what_it_was_sent_by_grpc() {
+    a_collector_has_it("grpc", |collector| Target::otlp_grpc(format!("http://{}", collector.grpc)));
+}
+
+fn a_collector_has_it(way: &str, target: impl Fn(&Collector) -> Target) {
+    let collector = Collector::new(way);
+    let load = Load::new();
+    let _running = load.arrives(
+        target(&collector),
+        || collector.start(),
+        |name, peer| {
+            let part = name.strip_prefix(HISTOGRAM);
+            let points = collector.points(if part.is_some() { HISTOGRAM } else { name }, peer);
+            let value = |point: &Point| match part {
+                Some("_count") => point.number("Count"),
+                Some(_) => point.number("Sum"),
+                None => point.number("Value"),
+            };
+            // The end of a series has no value.
+            points
+                .iter()
+                .filter_map(|point| Some((value(point)?, point.time()?)))
+                .collect::<Samples>()
+        },
+    );
+    let points = collector.points(HISTOGRAM, "");
+    median_is_right(&points[SNAPSHOTS as usize - 1..]);
+}
+
+#[test]
+#[ignore = "needs rotel"]
+fn a_collector_has_exactly_what_its_deltas_add_up_to() {
+    let collector = Collector::new("deltas");
+    let running = collector.start();
+    let load = Load::new();
+    let target = Target::otlp(format!("http://{}", collector.http));
+    let pusher = load.steps.push(eager(target.temporality(Temporality::Delta).gzip(true)));
+    load.step(&pusher, 1..=10);
+    delivered(&pusher);
+    drop(running);
+    load.step(&pusher, 11..=11);
+    wait_until("a failure", || pusher.status()[0].last_error.is_some());
+    // One request waits; what follows, of peers that go meanwhile as well, is in the next one.
+    for at in 12..=20 {
+        load.record(at);
+        load.steps.work();
+        load.steps.engine.refresh();
+    }
+    assert_eq!(pusher.status()[0].waiting, 1);
+    let _running = collector.start();
+    delivered(&pusher);
+    load.step(&pusher, 21..=SNAPSHOTS - 1);
+    load.record(SNAPSHOTS);
+    load.steps.work();
+    let flush = pusher.stop();
+    assert!(flush.is_complete(), "{flush:?}");
+
+    let sum = |name: &str, peer: &str, key: &str| -> f64 {
+        collector.points(name, peer).iter().filter_map(|point| point.number(key)).sum()
+    };
+    let is = |name: &str, peer: &str, key: &str, wanted: f64| {
+        wait(|| match sum(name, peer, key) {
+            found if load::is_near(found, wanted) => Ok(()),
+            found => Err(format!("{key} of {name} {peer} is {found}, not {wanted}")),
+        });
+    };
+    is("raft_commits_total", "", "Value", SNAPSHOTS as f64);
+    is(HISTOGRAM, "", "Count", (100 * SNAPSHOTS) as f64);
+    is(HISTOGRAM, "", "Sum", load::sum(SNAPSHOTS));
+    for peer in 0..PEERS {
+        let came = (1..=SNAPSHOTS).filter(|at| at % PEERS == peer).sum::<u64>();
+        is("peers_total", &peer.to_string(), "Value", came as f64);
+    }
+    median_is_right(&collector.points(HISTOGRAM, ""));
+    // A gauge has no deltas.
+    let last = collector.points("raft_balance", "").last().and_then(|point| point.number("Value"));
+    assert_eq!(last, Some(load::balance(SNAPSHOTS)));
+}
+
+/// The bucket in which half of all values are reached has 50 ms in it, or begins there.
+fn median_is_right(points: &[Point]) {
+    let buckets = points.iter().flat_map(|point| &point.buckets);
+    let all: u64 = buckets.clone().map(|bucket| bucket.2).sum();
+    let below: u64 = buckets.clone().filter(|bucket| bucket.1 < 0.05).map(|bucket| bucket.2).sum();
+    let upto: u64 = buckets.filter(|bucket| bucket.0 <= 0.0505).map(|bucket| bucket.2).sum();
+    assert!(all > 0 && below <= all / 2 && all / 2 <= upto, "{below}, {upto} of {all}");
+}
+
+/// One that writes behind what one before it wrote.
+struct Collector {
+    folder: Folder,
+    http: SocketAddr,
+    grpc: SocketAddr,
+}
+
+/// A point as it is printed: keys and values, and buckets by their bounds.
+struct Point {
+    fields: Vec<(String, String)>,
+    buckets: Vec<(f64, f64, u64)>,
+}
+
+impl Collector {
+    fn new(way: &str) -> Collector {
+        let addresses = free_addresses(2);
+        let folder = Folder::new(&format!("rotel-{way}"));
+        Collector { folder, http: addresses[0], grpc: addresses[1] }
+    }
+
+    fn start(&self) -> Real {
+        let command = format!(
+            "exec '{}' start --exporter blackhole --debug-log metrics \
+             --debug-log-verbosity detailed --otlp-http-endpoint {} --otlp-grpc-endpoint {} \
+             --pid-file '{}' --log-file '{}' >> '{}' 2>/dev/null",
+            rotel::program().display(),
+            self.http,
+            self.grpc,
+            self.folder.at("pid"),
+            self.folder.at("log"),
+            self.folder.at("out")
+        );
+        Real::start("sh", &["-c", &command], self.http, "")
+    }
+
+    /// The points of a series that it has printed whole, in order.
+    fn points(&self, name: &str, peer: &str) -> Vec<Point> {
+        let text = std::fs::read_to_string(self.folder.at("out")).unwrap();
+        let is_called = |metric: &&str| {
+            metric
+                .lines()
+                .any(|line| line.trim_start_matches("     -> ") == format!("Name: {name}"))
+        };
+        let metrics = text.split("\nMetric #").skip(1).filter(is_called);
+        let points =
+            metrics.flat_map(|metric| metric.split("DataPoints #").skip(1)).map(Point::read);
+        let attribute = format!("Str({peer})");
+        points.filter(|point| peer.is_empty() || point.text("peer") == Some(&attribute)).collect()
+    }
+}
+
+impl Point {
+    fn read(text: &str) -> Point {
+        let (mut fields, mut buckets) = (Vec::new(), Vec::new());
+        for line in text.lines() {
+            if let Some(bucket) = line.strip_prefix("Bucket ") {
+                // `(low, high], Count: n`; the last line may not be whole yet.
+                buckets.extend(bucket.split_once(", Count: ").and_then(|(bounds, count)| {
+                    let (low, high) = bounds.get(1..bounds.len() - 1)?.split_once(", ")?;
+                    Some((low.parse().ok()?, high.parse().ok()?, count.parse().ok()?))
+                }));
+            } else if let Some((key, value)) = line.trim_start_matches("     -> ").split_once(": ")
+            {
+                fields.push((key.to_owned(), value.to_owned()));
+            }
+        }
+        Point { fields, buckets }
+    }
+
+    fn text(&self, key: &str) -> Option<&str> {
+        self.fields.iter().find(|field| field.0 == key).map(|field| &*field.1)
+    }
+
+    fn number(&self, key: &str) -> Option<f64> {
+        self.text(key)?.parse().ok()
+    }
+
+    /// In ms.
+    fn time(&self) -> Option<u64> {
+        Some(self.text("Timestamp")?.parse::<u64>().ok()? / 1_000_000)
+    }
+}

@@ -1,0 +1,77 @@
+//! Prometheus, by remote write.
+
+use super::{Folder, ask, promql};
+use tachometer::{RemoteWriteVersion, Target};
+use test_support::push::fake::free_address;
+use test_support::push::load::{Load, SNAPSHOTS, Samples};
+use test_support::push::real::Real;
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn prometheus_has_exactly_what_was_recorded_and_native_histograms() {
+    prometheus_has_it(&["--enable-feature=native-histograms"]);
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn prometheus_as_it_comes_takes_no_native_histograms_and_gets_classic_ones() {
+    prometheus_has_it(&[]);
+}
+
+fn prometheus_has_it(features: &[&str]) {
+    let folder = Folder::new(&format!("prometheus-{}", features.len()));
+    let address = free_address();
+    std::fs::write(folder.at("prometheus.yml"), "global: {}\n").unwrap();
+    let arguments = [
+        format!("--config.file={}", folder.at("prometheus.yml")),
+        format!("--storage.tsdb.path={}", folder.at("data")),
+        format!("--web.listen-address={address}"),
+        "--web.enable-remote-write-receiver".to_owned(),
+    ];
+    let arguments = arguments.iter().map(String::as_str).chain(features.iter().copied());
+    let arguments: Vec<&str> = arguments.collect();
+    let start = || Real::start("prometheus", &arguments, address, "/-/ready");
+    // Those as well that had waited as native histograms are classic ones then.
+    let is_native = !features.is_empty();
+    let histogram = "raft_commit_latency_seconds";
+    let samples = |name: &str, peer: &str| -> Samples {
+        let part = name.strip_prefix(histogram).filter(|_| is_native);
+        let query = match (part, peer) {
+            (Some(_), _) => format!("{histogram}[1h]"),
+            (None, "") => format!("{name}[1h]"),
+            _ => format!("{name}{{peer=\"{peer}\"}}[1h]"),
+        };
+        let answer = ask(address, "/api/v1/query?query", &query);
+        let series = answer["data"]["result"].as_array().unwrap();
+        assert!(series.len() <= 1, "{answer}");
+        let Some(series) = series.first() else { return Samples::new() };
+        let pairs = &series[if part.is_some() { "histograms" } else { "values" }];
+        let pair = |pair: &serde_json::Value| {
+            let value = match part {
+                Some(part) => &pair[1][&part[1..]],
+                None => &pair[1],
+            };
+            let time = (pair[0].as_f64().unwrap() * 1000.0).round();
+            (value.as_str().unwrap().parse().unwrap(), time as u64)
+        };
+        pairs.as_array().into_iter().flatten().map(pair).collect()
+    };
+    let load = Load::new();
+    // This version takes 2.0 for an empty request of 1.0: it gets the same as 1.0.
+    let target = Target::remote_write(format!("http://{address}/api/v1/write"));
+    let _server = load.arrives(target.version(RemoteWriteVersion::V2), start, samples);
+
+    let last = load.steps.time(SNAPSHOTS);
+    // A native bucket's bounds are at most 1.1 apart, a classic one's 2.5.
+    let (of, within) =
+        if is_native { (histogram.to_owned(), 1.1) } else { (format!("{histogram}_bucket"), 2.5) };
+    for (quantile, wanted) in [(0.5, 0.05), (0.99, 0.099)] {
+        let found = promql(address, &format!("histogram_quantile({quantile},{of})"), last).unwrap();
+        assert!((wanted / within..wanted * within).contains(&found), "{quantile}: {found}");
+    }
+    // All ended with the pusher.
+    let count = if is_native { histogram.to_owned() } else { format!("{histogram}_count") };
+    for name in ["raft_commits_total", "raft_balance", &count] {
+        assert_eq!(promql(address, name, last + 1_000), None, "{name}");
+    }
+}

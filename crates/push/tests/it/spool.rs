@@ -1,0 +1,226 @@
+//! What waits for a server: how much of it, in which order, and over a restart of the process.
+
+use crate::node::{Huge, Node, OK, SOON, eager, quick, start};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer::push::{Payload, Protocol};
+use tachometer::{Pusher, Snapshot, Target};
+use tachometer_push::outside;
+use test_support::push::fake::{Fake, free_address, say, wait_until};
+
+#[test]
+fn what_waited_for_a_server_arrives_once_and_in_order() {
+    let node = Node::new();
+    let address = free_address();
+    let pusher = start(&node, eager(format!("http://{address}/push")));
+    (1..=30).for_each(|_| node.step(&pusher));
+    wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
+    assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("connection"));
+    assert_eq!(pusher.status()[0].waiting, 30);
+    let server = Fake::good(&address.to_string());
+    wait_until("all payloads", || pusher.status()[0].sent == 30);
+    assert_eq!(server.values("n_total"), (1..=30).collect::<Vec<_>>());
+    // Down, and up again.
+    drop(server);
+    (1..=10).for_each(|_| node.step(&pusher));
+    let server = Fake::good(&address.to_string());
+    wait_until("all payloads", || pusher.status()[0].sent == 40);
+    assert_eq!(server.values("n_total"), (31..=40).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_full_spool_drops_the_oldest_and_counts_them() {
+    let node = Node::new();
+    let address = free_address();
+    let pusher = start(&node, eager(format!("http://{address}/push")).spool(5, 1 << 20));
+    (1..=20).for_each(|_| node.step(&pusher));
+    let status = pusher.status().remove(0);
+    assert_eq!(status.waiting as u64 + status.dropped, 20);
+    assert!((14..=15).contains(&status.dropped), "{status:?}");
+    let server = Fake::good(&address.to_string());
+    wait_until("what is left", || pusher.status()[0].waiting == 0);
+    let values = server.values("n_total");
+    assert!(values.ends_with(&[17, 18, 19, 20]) && values.is_sorted_by(|a, b| a < b), "{values:?}");
+    assert_eq!(values.len() as u64, 20 - status.dropped);
+    assert_eq!(node.dropped("t", "full"), status.dropped);
+}
+
+#[test]
+fn what_is_being_sent_is_not_dropped() {
+    let (node, goes_on) = (Node::new(), Arc::new(AtomicBool::new(false)));
+    let waits_for = goes_on.clone();
+    let server = Fake::answering("127.0.0.1:0", move |_, stream| {
+        wait_until("leave to answer", || waits_for.load(Ordering::SeqCst));
+        say(stream, OK);
+    });
+    let pusher = start(&node, eager(server.url()).spool(2, 1 << 20));
+    node.step(&pusher);
+    server.wait_for(1);
+    (2..=5).for_each(|_| node.step(&pusher));
+    assert_eq!((pusher.status()[0].waiting, pusher.status()[0].dropped), (3, 2));
+    goes_on.store(true, Ordering::SeqCst);
+    wait_until("the others", || pusher.status()[0].waiting == 0);
+    assert_eq!(server.values("n_total"), [1, 4, 5]);
+}
+
+#[test]
+fn a_payload_larger_than_the_spool_is_dropped() {
+    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let pusher = start(&node, quick(Target::http_with(server.url(), Huge)).spool(5, 1 << 20));
+    node.step(&pusher);
+    assert_eq!((node.dropped("t", "too_large"), pusher.status()[0].waiting), (1, 0));
+}
+
+struct Folder(std::path::PathBuf);
+
+impl Folder {
+    fn new(name: &str) -> Folder {
+        let name = format!("push-{name}-{}", std::process::id());
+        let path = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        std::fs::create_dir_all(&path).unwrap();
+        Folder(path)
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+#[test]
+fn a_spool_in_a_file_survives_a_restart_even_with_a_torn_end() {
+    let folder = Folder::new("restart");
+    let file = folder.0.join("spool");
+    let address = free_address();
+    let target = || eager(format!("http://{address}/push")).spool_file(&file);
+    let node = Node::new();
+    // Three are delivered, five wait.
+    let server = Fake::good(&address.to_string());
+    let pusher = Pusher::builder(&node.engine).target("t", target()).flush_within(SOON);
+    let pusher = pusher.start().unwrap();
+    (1..=3).for_each(|_| node.step(&pusher));
+    wait_until("three payloads", || pusher.status()[0].sent == 3);
+    assert_eq!(server.values("n_total"), [1, 2, 3]);
+    drop(server);
+    (4..=8).for_each(|_| node.step(&pusher));
+    let second = Node::new();
+    let other = Pusher::builder(&second.engine).target("t", target()).start().unwrap();
+    let in_use = other.status()[0].spool_error.clone().unwrap();
+    assert!(in_use.contains(&format!("process {} writes it", std::process::id())), "{in_use}");
+    assert_eq!(other.status()[0].waiting, 0);
+    drop(other);
+    let flush = pusher.stop();
+    // The last snapshot is one more.
+    assert_eq!((flush.targets[0].waiting, flush.targets[0].dropped), (6, 0));
+
+    // The end of the process tore the last record.
+    let bytes = std::fs::read(&file).unwrap();
+    std::fs::write(&file, &bytes[..bytes.len() - 3]).unwrap();
+
+    let server = Fake::good(&address.to_string());
+    let next = Node::new();
+    next.count.add(100);
+    let pusher = start(&next, target());
+    wait_until("what waited", || pusher.status()[0].sent == 5);
+    assert_eq!(next.dropped("t", "damaged"), 1);
+    wait_until("the next snapshots", || server.requests().len() > 5);
+    let values = server.values("n_total");
+    assert_eq!(values[..6], [4, 5, 6, 7, 8, 100]);
+    assert!(pusher.stop().is_complete());
+
+    // Nothing that was acknowledged comes back.
+    drop(server);
+    let server = Fake::good(&address.to_string());
+    let pusher = start(&next, target().every(Duration::from_secs(3600)));
+    assert_eq!(pusher.status()[0].waiting, 0);
+    pusher.stop();
+    assert_eq!(server.values("n_total"), [100]);
+}
+
+#[test]
+fn a_file_that_cannot_be_a_spool_is_an_error_and_is_left_alone() {
+    let folder = Folder::new("foreign");
+    let node = Node::new();
+    let start = |file: std::path::PathBuf| {
+        let target = eager("http://127.0.0.1:1/").spool_file(file);
+        Pusher::builder(&node.engine).target("t", target).start().unwrap_err().to_string()
+    };
+    let file = folder.0.join("diary");
+    std::fs::write(&file, "Dear diary, today …").unwrap();
+    assert!(start(file.clone()).contains("not a spool"));
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "Dear diary, today …");
+}
+
+/// Files of other versions are read, and theirs read ours.
+#[test]
+fn the_format_is_what_it_was() {
+    let file = b"tachometer-spl 1\
+        \x22\x00\x00\x00\xff\x81\xef\xb0\x01\x07\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00a=1\
+        \x01\x00\x00\x00\x01\x00\x00\x00A\x01\x00\x00\x00bn 1\n\
+        \x09\x00\x00\x00\xaf5\x90\x0e\x02\x06\x00\x00\x00\x00\x00\x00\x00";
+    let mut payload = Payload::default();
+    payload.body = b"n 1\n".to_vec();
+    payload.headers = vec![("A".to_owned(), "b".to_owned())];
+    payload.query = "a=1".to_owned();
+    assert_eq!(outside::spool_file(&[(7, payload.clone())], &[6]), file);
+    assert_eq!(outside::spool(file), Some((vec![(7, payload)], file.len())));
+}
+
+/// 50,000 bytes in each generation.
+#[derive(Debug)]
+struct Large;
+
+impl Protocol for Large {
+    fn prepare(&mut self, _: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
+        payloads.push(Payload::new(vec![b'x'; 50_000], "text/plain"));
+    }
+}
+
+#[test]
+fn a_file_stays_small_however_much_goes_through_it() {
+    let (node, folder) = (Node::new(), Folder::new("small"));
+    let file = folder.0.join("spool");
+    let target = Target::http_with(format!("http://{}/", free_address()), Large);
+    let pusher = start(&node, quick(target).spool(4, 1 << 20).spool_file(&file));
+    let most = 5 * 50_000 * 2 + tachometer::limits::PUSH_SPOOL_SLACK_BYTES + 100_000;
+    for _ in 0..100 {
+        node.step(&pusher);
+        assert!(std::fs::metadata(&file).unwrap().len() < most);
+    }
+}
+
+/// No folder, none of its files, and a disk that is full.
+#[test]
+fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
+    let (node, folder) = (Node::new(), Folder::new("disk"));
+    let (away, address) = (folder.0.join("mount"), free_address());
+    let file = away.join("spool");
+    let target = || eager(format!("http://{address}/")).spool_file(&file);
+    let pusher = start(&node, target());
+    let trouble = || pusher.status()[0].spool_error.clone();
+    assert!(trouble().unwrap().contains("make its folder first"));
+    (1..=3).for_each(|_| node.step(&pusher));
+    // Each has looked for the folder, and none will find it half made.
+    wait_until("three that wait", || pusher.status()[0].waiting == 3);
+    assert!(node.failures("t", "spool") >= 3);
+    // The disk comes back with what an earlier process had left.
+    std::fs::create_dir(&away).unwrap();
+    let left = Payload::new(b"n_total 77\n".to_vec(), "text/plain");
+    std::fs::write(&file, outside::spool_file(&[(9, left)], &[])).unwrap();
+    node.step(&pusher);
+    wait_until("the file", || trouble().is_none());
+    // Killed, for all that a copy knows.
+    let copy = folder.0.join("copy");
+    std::fs::copy(&file, &copy).unwrap();
+    drop(pusher);
+    let server = Fake::good(&address.to_string());
+    let next = Node::new();
+    let pusher = start(&next, target().spool_file(&copy));
+    wait_until("what waited", || pusher.status()[0].waiting == 0);
+    let mut values = server.values("n_total");
+    values.truncate(5);
+    values.sort_unstable();
+    assert_eq!(values, [1, 2, 3, 4, 77]);
+}

@@ -1,0 +1,75 @@
+//! Queries with a mistake: each error says where it is.
+
+use tachometer::query::{Language, Query};
+use test_support::own_process;
+
+/// Stands in `misspelt.promql` before the place that the error has to name.
+const MARK: char = '¦';
+
+#[test]
+fn every_error_says_where() {
+    let queries = include_str!("misspelt.promql");
+    let (mut wrong, mut count) = (Vec::new(), 0);
+    for line in queries.lines() {
+        let column = line.chars().position(|letter| letter == MARK).expect(line) + 1;
+        let query: String = line.chars().filter(|letter| *letter != MARK).collect();
+        count += 1;
+        match Query::parse(&query) {
+            Ok(_) => wrong.push(format!("{query}: no error")),
+            Err(error) => {
+                let error = error.to_string();
+                if !error.starts_with(&format!("invalid query: 1:{column}: parse error: ")) {
+                    wrong.push(format!("{line}: {error}"));
+                }
+            }
+        }
+    }
+    assert!(count >= 100, "{count}");
+    assert!(wrong.is_empty(), "{} of {count}:\n{}", wrong.len(), wrong.join("\n"));
+}
+
+/// Names that are nearly those of functions, keywords and metrics lead to them.
+#[test]
+fn errors_say_what_was_probably_meant() {
+    for (query, meant) in [
+        ("summ(x)", "did you mean sum?"),
+        ("histogram_quantil(0.9, x)", "did you mean histogram_quantile?"),
+        ("sum(x) bye (y)", "did you mean by?"),
+        ("x + on(a) grop_left y", "did you mean group_left?"),
+        ("ofset(x)", "there is no function ofset()"),
+    ] {
+        let error = Query::parse(query).unwrap_err().to_string();
+        assert!(error.contains(meant), "{query}: {error}");
+    }
+}
+
+/// The manual has every function, and none that is not there.
+#[test]
+fn the_manual_has_all_functions() {
+    own_process(|| {
+        Language { experimental: true, ..Language::default() }.apply();
+        let manual = include_str!("../../../../docs/promql.md");
+        let (table, _) = manual.split_once("| aggregations").expect("functions, then the rest");
+        let words = table.split('`').skip(1).step_by(2);
+        let is_name = |word: &&str| {
+            word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+        };
+        let names: Vec<_> = words.filter(is_name).filter(|name| *name != "le").collect();
+        assert!(names.len() > 80, "{}", names.len());
+        for name in &names {
+            let error = Query::parse(&format!("{name}(1, 2, 3, 4, 5, 6, 7)")).map(|_| ());
+            let error = error.map_or_else(|error| error.to_string(), |()| String::new());
+            assert!(!error.contains("there is no function"), "{name}: {error}");
+        }
+        // What nearly is a name is answered with it, so none is missing from the manual if each answer is in it.
+        for letter in 'a'..='z' {
+            for name in names.iter().map(|name| format!("{name}{letter}")) {
+                let Err(error) = Query::parse(&format!("{name}(x)")) else { continue };
+                let error = error.to_string();
+                let Some((_, meant)) = error.split_once("did you mean ") else { continue };
+                let meant = meant.trim_end_matches('?');
+                assert!(manual.contains(&format!("`{meant}`")), "{meant}");
+            }
+        }
+    });
+}

@@ -1,0 +1,302 @@
+//! Questions whose answers Prometheus 3 gives, in the notation of its own tests: those in `questions/`, and on request any others.
+
+use crate::compare::near;
+use crate::notation::{LOOKBACK, Note, Question, Step, Times, at, read};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tachometer::query::{
+    Answer, Distribution, Labels, Language, METRIC_NAME, Query, QueryError, Sample, Settings, noted,
+};
+use test_support::own_process;
+use test_support::promql::memory::{Memory, Stored};
+
+type Points = BTreeMap<i64, Sample>;
+
+/// Adds what a load has to the series of those before.
+fn load(
+    memory: &mut BTreeMap<Labels, Points>,
+    every_ms: i64,
+    series: &[(Labels, Vec<Option<Sample>>)],
+) {
+    for (labels, values) in series {
+        let points = memory.entry(labels.clone()).or_default();
+        let there = values
+            .iter()
+            .enumerate()
+            .filter_map(|(index, value)| Some((at(every_ms, index), value.clone()?)));
+        points.extend(there);
+    }
+}
+
+/// The count of a bucket up to a bound, at each time.
+type Bucket<'a> = (f64, &'a Vec<Option<Sample>>);
+
+/// The native histograms, with the same bounds, of classic ones.
+fn native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Option<Sample>>)> {
+    let mut all: BTreeMap<Labels, Vec<Bucket<'_>>> = BTreeMap::new();
+    for (labels, values) in series {
+        let Some(name) = labels.metric().and_then(|name| name.strip_suffix("_bucket")) else {
+            continue;
+        };
+        let Some(Ok(bound)) = labels.get("le").map(str::parse::<f64>) else { continue };
+        let others = labels.iter().filter(|(key, _)| !["le", METRIC_NAME].contains(key));
+        let labels = Labels::new(others.chain([(METRIC_NAME, name)]));
+        all.entry(labels).or_default().push((bound, values));
+    }
+    let sum = |labels: &Labels, index: usize| {
+        let name = format!("{}_sum", labels.metric().unwrap_or_default());
+        let named =
+            labels.iter().filter(|(key, _)| *key != METRIC_NAME).chain([(METRIC_NAME, &*name)]);
+        let named = Labels::new(named);
+        let found = series.iter().find(|(labels, _)| *labels == named)?;
+        found.1.get(index)?.as_ref()?.as_float()
+    };
+    let made = all.into_iter().map(|(labels, mut buckets)| {
+        buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
+        buckets.dedup_by_key(|(bound, _)| *bound);
+        let bounds: Vec<f64> =
+            buckets.iter().map(|(bound, _)| *bound).filter(|bound| bound.is_finite()).collect();
+        let longest = buckets.iter().map(|(_, values)| values.len()).max().unwrap_or(0);
+        let values = (0..longest).map(|index| {
+            let below = buckets.iter().map(|(_, values)| values.get(index)?.as_ref()?.as_float());
+            let below: Vec<f64> = below.collect::<Option<_>>()?;
+            let counts = below.iter().scan(0.0, |before, now| {
+                let count = now - *before;
+                *before = *now;
+                Some(count)
+            });
+            let (total, counts): (f64, Vec<f64>) = (*below.last()?, counts.collect());
+            let sum = sum(&labels, index).unwrap_or(0.0);
+            let made = Distribution::custom(total, sum, bounds.clone(), counts);
+            Some(Sample::Histogram(made.into()))
+        });
+        let values = values.collect();
+        (labels, values)
+    });
+    made.collect()
+}
+
+fn stored(series: &BTreeMap<Labels, Points>) -> Memory {
+    let all = series.iter().map(|(labels, points)| {
+        let mut stored = Stored { labels: labels.clone(), ..Stored::default() };
+        for (time, value) in points {
+            match value {
+                Sample::Float(value) => stored.floats.push((*time, *value)),
+                Sample::Histogram(value) => stored.histograms.push((*time, value.clone())),
+            }
+        }
+        Arc::new(stored)
+    });
+    Memory(all.collect())
+}
+
+fn close(a: f64, b: f64) -> bool {
+    near(a, b) || (a - b).abs() <= 1e-6 * a.abs().max(b.abs())
+}
+
+/// What counts of two histograms: as Prometheus compares them, empty buckets left out.
+fn same(a: &Sample, b: &Sample) -> bool {
+    match (a, b) {
+        (Sample::Float(a), Sample::Float(b)) => close(*a, *b),
+        (Sample::Histogram(a), Sample::Histogram(b)) => {
+            let alike = a.buckets().len() == b.buckets().len();
+            let buckets = a.buckets().iter().zip(b.buckets());
+            alike
+                && close(a.count(), b.count())
+                && close(a.sum(), b.sum())
+                && buckets.into_iter().all(|(a, b)| {
+                    close(a.lower, b.lower) && close(a.upper, b.upper) && close(a.count, b.count)
+                })
+        }
+        _ => false,
+    }
+}
+
+fn asked(question: &Question, memory: &Memory, settings: &Settings) -> Result<Answer, QueryError> {
+    let query = Query::parse(&question.text)?;
+    match question.times {
+        Times::At(time) => query.instant(memory, time, settings),
+        Times::Range(from, to, step) => query.range(memory, (from, to), step, settings),
+    }
+}
+
+/// The answer as series with points, in its order.
+fn series(answer: Answer) -> Vec<(Labels, Points)> {
+    match answer {
+        Answer::Vector(samples) => {
+            samples.into_iter().map(|one| (one.labels, [(one.time_ms, one.value)].into())).collect()
+        }
+        Answer::Matrix(ranges) => {
+            let range = |range: tachometer::query::SampleRange| {
+                let floats = range.floats.into_iter().map(|(at, value)| (at, Sample::Float(value)));
+                let histograms = range.histograms.into_iter();
+                let histograms = histograms.map(|(at, value)| (at, Sample::Histogram(value)));
+                (range.labels, floats.chain(histograms).collect())
+            };
+            ranges.into_iter().map(range).collect()
+        }
+        Answer::Scalar { time_ms, value } => {
+            vec![(Labels::empty(), [(time_ms, Sample::Float(value))].into())]
+        }
+        Answer::Text { .. } => Vec::new(),
+    }
+}
+
+fn check(question: &Question, memory: &Memory) -> Result<(), String> {
+    let settings = Settings { lookback: LOOKBACK, ..Settings::default() };
+    let (answer, notes) = noted(|| asked(question, memory, &settings));
+    let answer = match answer {
+        Err(_) if question.fails => return Ok(()),
+        Err(error) => return Err(error.to_string()),
+        Ok(answer) if question.fails => return Err(format!("no error, but {answer:?}")),
+        Ok(answer) => answer,
+    };
+    for (note, text) in &question.notes {
+        let of = |all: &[String]| -> Vec<String> {
+            let theirs = all.iter().filter(|one| one.starts_with("PromQL "));
+            theirs
+                .map(|one| one.rsplit_once(" (").map_or(one.clone(), |(one, _)| one.to_owned()))
+                .collect()
+        };
+        let (all, wanted) = match note {
+            Note::Warning => (of(&notes.warnings), true),
+            Note::NoWarning => (of(&notes.warnings), false),
+            Note::Info => (of(&notes.infos), true),
+            Note::NoInfo => (of(&notes.infos), false),
+        };
+        let text =
+            text.as_ref().map(|text| text.rsplit_once(" (1:").map_or(&**text, |(text, _)| text));
+        let found = text.map_or(!all.is_empty(), |text| all.iter().any(|one| one == text));
+        if found != wanted {
+            return Err(format!("{note:?} {text:?}, not {all:?}"));
+        }
+    }
+    if let Some(text) = &question.text_value {
+        return match answer {
+            Answer::Text { value, .. } if value == *text => Ok(()),
+            other => Err(format!("{text:?}, not {other:?}")),
+        };
+    }
+    let answer = series(answer);
+    let steps =
+        |(from, to, step)| (0..).map(move |n| from + n * step).take_while(move |at| *at <= to);
+    let times: Vec<i64> = match (question.range, question.times) {
+        (None, Times::At(time)) => vec![time],
+        (Some(range), _) => steps(range).collect(),
+        (None, Times::Range(from, to, step)) => steps((from, to, step)).collect(),
+    };
+    let expected: Vec<(Labels, Points)> = match question.number {
+        Some(number) => {
+            let points = times.iter().map(|time| (*time, Sample::Float(number))).collect();
+            vec![(Labels::empty(), points)]
+        }
+        None => {
+            let points = |values: &Vec<Option<Sample>>| {
+                let there = times.iter().zip(values);
+                there.filter_map(|(time, value)| Some((*time, value.clone()?))).collect()
+            };
+            question
+                .series
+                .iter()
+                .map(|(labels, values)| (labels.clone(), points(values)))
+                .collect()
+        }
+    };
+    let differs = || {
+        let text = |all: &[(Labels, Points)]| {
+            let all = all.iter().map(|(labels, points)| {
+                let points = points.values().map(|value| match value {
+                    Sample::Float(value) => value.to_string(),
+                    Sample::Histogram(value) => value.to_string(),
+                });
+                format!("{labels} {}", points.collect::<Vec<_>>().join(" "))
+            });
+            all.collect::<Vec<_>>().join("; ")
+        };
+        Err(format!("expected {}\n          found {}", text(&expected), text(&answer)))
+    };
+    if answer.len() != expected.len() {
+        return differs();
+    }
+    for (index, (labels, points)) in expected.iter().enumerate() {
+        let found = match question.is_ordered {
+            true => Some(&answer[index]).filter(|(other, _)| other == labels),
+            false => answer.iter().find(|(other, _)| other == labels),
+        };
+        let Some((_, found)) = found else { return differs() };
+        let alike = found.len() == points.len()
+            && found.iter().zip(points).all(|((a, one), (b, other))| a == b && same(one, other));
+        if !alike {
+            return differs();
+        }
+    }
+    Ok(())
+}
+
+/// How many questions there are in a file, and what is wrong with the answers to some.
+fn ask(text: &str) -> (usize, Vec<String>) {
+    let (mut series, mut memory, mut count, mut wrong) =
+        (BTreeMap::new(), Memory::default(), 0, Vec::new());
+    for step in read(text) {
+        match step {
+            Step::Clear => series.clear(),
+            Step::Load { every_ms, series: more, with_native } => {
+                load(&mut series, every_ms, &more);
+                if with_native {
+                    load(&mut series, every_ms, &native(&more));
+                }
+            }
+            Step::Ask(question) => {
+                count += 1;
+                if let Err(why) = check(&question, &memory) {
+                    let times = question.times;
+                    wrong.push(format!(
+                        "{}: {} {times:?}\n      {why}",
+                        question.line, question.text
+                    ));
+                }
+                continue;
+            }
+        }
+        memory = stored(&series);
+    }
+    (count, wrong)
+}
+
+#[test]
+fn questions_are_answered_as_by_prometheus_3() {
+    own_process(|| {
+        Language { experimental: true, ..Language::default() }.apply();
+        let own = [
+            ("values", include_str!("questions/values.test")),
+            ("histograms", include_str!("questions/histograms.test")),
+            ("language", include_str!("questions/language.test")),
+        ];
+        for (name, text) in own {
+            let (count, wrong) = ask(text);
+            assert!(count > 20, "{name} has {count} questions");
+            assert!(wrong.is_empty(), "{name}, {} of {count}:\n{}", wrong.len(), wrong.join("\n"));
+        }
+    });
+}
+
+/// Asks those of all files in the folder `TACHOMETER_PROMQL_QUESTIONS`, and tells what differs.
+#[test]
+fn others_questions_are_answered() {
+    own_process(|| {
+        let Ok(folder) = std::env::var("TACHOMETER_PROMQL_QUESTIONS") else { return };
+        Language { experimental: true, ..Language::default() }.apply();
+        let mut files: Vec<_> =
+            std::fs::read_dir(folder).unwrap().map(|one| one.unwrap().path()).collect();
+        files.retain(|path| path.extension().is_some_and(|end| end == "test"));
+        files.sort();
+        let (mut all, mut right) = (0, 0);
+        for path in files {
+            let (count, wrong) = ask(&std::fs::read_to_string(&path).unwrap());
+            (all, right) = (all + count, right + count - wrong.len());
+            println!("== {}: {} of {count}", path.display(), count - wrong.len());
+            wrong.iter().for_each(|one| println!("  {one:.900}"));
+        }
+        println!("== all: {right} of {all}");
+    });
+}

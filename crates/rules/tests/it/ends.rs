@@ -1,0 +1,189 @@
+//! A firing alert resolves only when its condition was seen to be false: not at a limit, not where data are missing, not since
+//! the process began anew.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer::limits::MAX_RULE_ALERTS;
+use tachometer::query::Settings;
+use tachometer::rules::AlertState::{self, Firing, Pending, Resolved};
+use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
+use tachometer::{Engine, History, Registry};
+use test_support::loopback::wait_until;
+use test_support::promql::memory::Memory;
+use test_support::{by_hand_with_own_metrics, page_of};
+
+fn rules(text: &str) -> Rules {
+    Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
+}
+
+/// How many alerts came to each of these states.
+fn came(evaluation: &Evaluation) -> [usize; 3] {
+    [Pending, Firing, Resolved]
+        .map(|state| evaluation.transitions.iter().filter(|change| change.to == state).count())
+}
+
+/// Gauges `down` of as many members, of which the first `well` are 0.
+fn members(count: usize, well: usize) -> Memory {
+    (0..count).fold(Memory::default(), |memory, i| {
+        let value = f64::from(i >= well);
+        memory.with(&[("__name__", "down"), ("i", &i.to_string())], &[(0, value)])
+    })
+}
+
+#[test]
+fn one_alert_too_many_ends_no_other() {
+    let mut rules = rules("groups: [{name: g, rules: [{alert: Down, expr: down == 1}]}]");
+    let most = MAX_RULE_ALERTS;
+    assert_eq!(came(&rules.evaluate(0, &members(most, 0))), [most, most, 0]);
+    let more = rules.evaluate(1_000, &members(most + 2, 0));
+    assert_eq!((came(&more), more.failures), ([0; 3], 1));
+    assert_eq!(rules.count(Firing), most);
+    let status = |rules: &Rules| rules.status().next().unwrap().2[0].clone();
+    let error = status(&rules).last_error.unwrap();
+    assert!(error.contains("limit of 10000 with 10002 alerts"), "{error}");
+    // Who is well again makes room.
+    let freed = rules.evaluate(2_000, &members(most + 2, 1));
+    assert_eq!((came(&freed), freed.failures), ([1, 1, 1], 1));
+    assert_eq!(came(&rules.evaluate(3_000, &members(most + 2, 2))), [1, 1, 1]);
+    assert_eq!((status(&rules).last_error, status(&rules).failures), (None, 2));
+}
+
+#[test]
+fn alerts_that_change_all_the_time_are_not_all_remembered() {
+    let churn = "groups: [{name: g, rules: [{alert: A, expr: down, labels: {at: '{{ query \"time()\" | first | value }}'}}]}]";
+    let (mut rules, members) = (rules(churn), members(4_000, 0));
+    (0..5).for_each(|second| drop(rules.evaluate(second * 1_000, &members)));
+    assert_eq!(rules.count(Firing), 4_000);
+    // The last two rounds, whole.
+    assert_eq!(rules.count(Resolved), 8_000);
+}
+
+#[test]
+fn what_a_limit_leaves_out_is_on_the_page() {
+    let registry = Registry::new();
+    let levels = registry.metric("level", "Level.").family::<tachometer::Gauge, 1>(["i"]).unwrap();
+    let engine = by_hand_with_own_metrics(&registry);
+    let history = History::builder().start(&engine).unwrap();
+    let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";
+    let file = RuleFile::parse("rules.yml", text).unwrap();
+    let _manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
+    ["a", "b", "c", "d", "e"].into_iter().for_each(|i| levels.at([i]).set(9.0));
+    engine.refresh();
+    let page = page_of(&engine);
+    assert!(page.contains("\ntachometer_rule_left_out_alerts 3\n"), "{page}");
+    assert!(page.contains("\ntachometer_rule_alerts{alertstate=\"firing\"} 2\n"), "{page}");
+}
+
+#[test]
+fn while_what_it_reads_cannot_be_recorded_it_fires() {
+    let text = "
+groups:
+- name: slow
+  interval: 10s
+  rules:
+  - {record: sum, expr: a * on () b}
+  - {record: twice, expr: 2 * sum}
+- name: g
+  rules:
+  - {alert: High, expr: twice > 5}
+  - {alert: Other, expr: a > 5}
+";
+    let mut rules = rules(text);
+    let source = |a: f64, is_doubled: bool| {
+        let each = |value| (0..1_000).map(|second| (second * 1_000, value)).collect::<Vec<_>>();
+        let one = |i| [("__name__", "b"), ("i", i)];
+        let source = Memory::default().with(&[("__name__", "a"), ("j", "1")], &each(a));
+        let source = source.with(&one("1"), &each(1.0));
+        if is_doubled { source.with(&one("2"), &each(1.0)) } else { source }
+    };
+    let firing = |rules: &Rules| {
+        let all = rules.alerts().filter(|(_, _, alert)| alert.state == Firing);
+        all.map(|(_, rule, _)| rule.to_owned()).collect::<Vec<_>>()
+    };
+    let mut run = |seconds: std::ops::Range<i64>, source: &Memory| {
+        seconds.for_each(|second| drop(rules.evaluate(second * 1_000, source)));
+        firing(&rules)
+    };
+    assert_eq!(run(0..20, &source(6.0, false)), ["High", "Other"]);
+    // For longer than the last sample counts.
+    assert_eq!(run(20..400, &source(1.0, true)), ["High"]);
+    assert_eq!(run(400..411, &source(6.0, false)), ["High", "Other"]);
+    assert!(run(411..421, &source(1.0, false)).is_empty());
+}
+
+/// `errors_total` of two members, which both rise by this much each second, from one second on.
+fn errors(from: i64, by: f64) -> Memory {
+    ["a", "b"].into_iter().fold(Memory::default(), |memory, i| {
+        let samples = (from..2_000).map(|s| (s * 1_000, (s - from) as f64 * by));
+        memory.with(&[("__name__", "errors_total"), ("i", i)], &samples.collect::<Vec<_>>())
+    })
+}
+
+#[test]
+fn after_a_restart_it_fires_until_there_is_enough_to_see() {
+    let text = "groups: [{name: g, rules: [{alert: Errors, expr: 'rate(errors_total[2m]) > 5'}, {alert: Some, expr: 'errors_total > 100'}]}]";
+    let mut before = rules(text);
+    (0..300).for_each(|second| drop(before.evaluate(second * 1_000, &errors(0, 9.0))));
+    assert_eq!(before.count(Firing), 4);
+    let state = before.state(300_000);
+    let resolved = |source: &Memory| {
+        let mut after = rules(text);
+        assert_eq!(after.restore(state.clone(), 300_000).alerts, 4);
+        let mut ends = Vec::new();
+        for second in 300..1_000 {
+            for change in after.evaluate(second * 1_000, source).transitions {
+                assert_eq!(change.to, Resolved);
+                ends.push((change.rule, second));
+            }
+        }
+        ends
+    };
+    let ends = |errors, some| {
+        [("Errors", errors), ("Errors", errors), ("Some", some), ("Some", some)]
+            .map(|(rule, second)| (rule.to_owned(), second))
+    };
+    let mut calm = resolved(&errors(300, 0.0));
+    calm.sort();
+    // What is there at once says so at once; a rate of two minutes after one.
+    assert_eq!(calm, ends(360, 300));
+    // What is never there again is over when it has been away for as long as the rule looks back.
+    let mut gone = resolved(&Memory::default());
+    gone.sort();
+    assert_eq!(gone, ends(300 + 120 + 300, 300 + 300));
+}
+
+#[derive(Default)]
+struct Ends(Mutex<Vec<(String, AlertState)>>);
+
+impl RuleObserver for Ends {
+    fn evaluated(&self, _: i64, evaluation: &Evaluation, _: &Rules) {
+        let changes = evaluation.transitions.iter().map(|one| (one.rule.clone(), one.to));
+        self.0.lock().unwrap().extend(changes);
+    }
+}
+
+#[test]
+fn when_the_engine_is_gone_nothing_resolves() {
+    let registry = Registry::new();
+    registry.gauge("level", "A level.").unwrap().set(9.0);
+    let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(20));
+    let engine = engine.start().unwrap();
+    let history = History::builder().start(&engine).unwrap();
+    let text = "groups: [{name: g, interval: 20ms, rules: [{alert: High, expr: level > 5}, {alert: Gone, expr: absent(level)}]}]";
+    let query = Settings { lookback: Duration::from_millis(200), ..Settings::default() };
+    let ends = Arc::new(Ends::default());
+    let manager = RuleManager::builder()
+        .file(RuleFile::parse("rules.yml", text).unwrap())
+        .settings(RuleSettings { query, ..RuleSettings::default() })
+        .observer(ends.clone());
+    let manager = manager.start(&engine, &history).unwrap();
+    let has_fired = |rule: &str| ends.0.lock().unwrap().contains(&(rule.to_owned(), Firing));
+    wait_until("the alert", || has_fired("High"));
+    engine.stop();
+    wait_until("the one that says that data are missing", || has_fired("Gone"));
+    let both = |rules: &Rules| rules.count(Firing) == 2;
+    let evaluations = || manager.read(|rules| rules.status().next().unwrap().2[0].evaluations);
+    let before = evaluations();
+    wait_until("more evaluations", || evaluations() > before + 3);
+    assert!(manager.read(both), "{:?}", ends.0.lock().unwrap());
+}

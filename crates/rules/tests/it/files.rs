@@ -1,0 +1,309 @@
+//! Rule files that are taken, and such that are refused: `promtool check rules` thinks so, too, but for what only Prometheus 3 takes.
+
+use crate::oracle;
+use tachometer::rules::{Rule, RuleFile};
+
+const GOOD: &[&str] = &[
+    "",
+    "groups: [{name: g, rules: [{alert: A, expr: up, keep_firing_for: 5m}]}]",
+    "groups:",
+    "groups: []",
+    "# nothing\n",
+    "groups: [{name: g}]",
+    "groups: [{name: g, rules: }]",
+    "groups: [{name: g, interval: 5s, limit: 10, rules: [{record: a:b, expr: up}]}]",
+    "groups: [{name: g, rules: [{alert: 'any name, really', expr: up == 0, for: 1h30m}]}]",
+    "groups: [{name: g, rules: [{alert: A, expr: up, for: 0, labels: {severity: 1, on: true, x: null}}]}]",
+    "groups: [{name: g, rules: [{alert: A, expr: '1'}, {alert: A, expr: '1', labels: {a: b}}]}]",
+    "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: |\n      up\n        == 0\n    annotations:\n      text: >-\n        {{ $labels.x }} is\n        down\n",
+    "groups:\n- name: g\n  rules:\n  - &rule\n    record: a\n    expr: up\n  - *rule\n",
+    "groups: [{name: g, rules: [{record: a, expr: up, labels: {l: '{{ not a template'}}]}]",
+    "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ range $i, $v := query \"up\" }}{{ $v.Value }}{{ end }}'}}]}]",
+    "groups: [{name: a, rules: []}, {name: b, rules: []}]",
+    "{\"groups\": [{\"name\": \"g\", \"rules\": [{\"record\": \"a\", \"expr\": \"up\"}]}]}",
+    "groups: [{name: g, limit: -1, interval: 0s, rules: [{record: a, expr: 1}]}]",
+    "groups: [{name: a, limit: 3.0}, {name: b, limit: 1e2}, {name: c, limit: +3}]",
+    // A byte-order mark, another way to end lines, and what stands around the document.
+    "\u{feff}groups:\r\n- name: g\r\n  rules:\r\n  - {record: a, expr: up}\r\n",
+    "%YAML 1.1\n---\ngroups: [{name: g, rules: [{record: a, expr: up}]}]\n...\n",
+    "groups:\n- name: g\n  rules:\n  - {record: \"a:b\", expr: up}\n---\n",
+    "groups: []\n---\ngroups: [{name: g, rules: [{alert: A, expr: up}]}]",
+    // Tabs between values, but not where the indentation counts.
+    "groups:\n- name: g\n  rules:\n  - record:\t\"a:b\"\n    expr: up\t# x\n",
+    "{\n\t\"groups\": [\n\t\t{\n\t\t\t\"name\": \"g\"\n\t\t}\n\t]\n}\n",
+    "groups:\n- name: g\n  rules:\n  - record: \"a:b\"\n    expr: \"up\n     \t+ 1\"\n",
+    "groups:\n- name: g\n  rules:\n  - record: \"a:b\"\n    expr: |\n      up\n      \t+ 1\n",
+    // Anchors and merge keys.
+    "groups:\n- name: g\n  rules:\n  - {alert: A, expr: up == 0, labels: &team {severity: page}}\n  - alert: B\n    expr: up == 1\n    labels:\n      <<: *team\n      zone: b\n",
+    "groups: [{name: g, rules: [&r {alert: A, expr: up, for: 5m}, {<<: *r, alert: B}, {alert: C, <<: {<<: *r}}]}]",
+    "groups: [{name: g, rules: [{alert: &a A, expr: up, labels: {*a : b}, annotations: {x: *a}}]}]",
+];
+
+/// Taken by Prometheus 3, refused by the versions before.
+const NEWER: &[&str] = &[
+    "groups: [{name: g, labels: {team: storage}, query_offset: 30s, rules: [{record: a, expr: up}]}]",
+    "groups: [{name: g, labels: {service.name: '{{ $labels.job }}'}, query_offset: 0, rules: [{alert: A, expr: up}]}]",
+    "groups: [{name: g, rules: [{record: a-b, expr: up}, {record: 1a, expr: up}, {record: größe, expr: up}]}]",
+    "groups: [{name: g, rules: [{alert: A, expr: up, labels: {k8s.pod-name: x, 'a b': c, é: d}, annotations: {a b: c}}]}]",
+];
+
+/// Each with a part of the error that says where or what.
+const BAD: &[(&str, &str)] = &[
+    (
+        "groups: [{name: g, rules: [{record: a, expr: up, keep_firing_for: 5m}]}]",
+        "keep_firing_for is for alerts",
+    ),
+    ("groups: {", "no YAML"),
+    ("groups: 5", "rules.yml:1: groups is a scalar, a list was expected"),
+    ("group: []", "unknown key \"group\" in the file"),
+    ("groups: []\ngroups: []", "rules.yml:2: the key \"groups\" is already set in line 1"),
+    ("groups: [{rules: []}]", "a group needs a name"),
+    ("groups: [{name: g}, {name: g}]", "group \"g\", there is a group of this name already"),
+    ("groups: [{name: g, intervall: 5s}]", "unknown key \"intervall\" in a group"),
+    ("groups: [{name: g, interval: 5}]", "interval: \"5\" is no duration"),
+    ("groups: [{name: g, limit: many}]", "limit: a whole number"),
+    (
+        "groups:\n- name: g\n  rules:\n  - expr: up",
+        "rules.yml:4: group \"g\", rule 1, \"\": one of record and alert",
+    ),
+    (
+        "groups: [{name: g, rules: [{record: a, alert: b, expr: up}]}]",
+        "only one of record and alert",
+    ),
+    ("groups: [{name: g, rules: [{record: a}]}]", "rule 1, \"a\": expr must be set"),
+    (
+        "groups:\n- name: g\n  rules:\n  - record: a\n    expr: up\n  - alert: B\n    expr: sum(\n",
+        "rules.yml:7: group \"g\", rule 2, \"B\": expr: ",
+    ),
+    (
+        "groups: [{name: g, rules: [{record: 'a{b=\"c\"}', expr: up}]}]",
+        "is no metric name: one without braces was expected",
+    ),
+    ("groups: [{name: g, rules: [{record: a, expr: up, for: 5m}]}]", "for is for alerts"),
+    (
+        "groups: [{name: g, rules: [{record: a, expr: up, annotations: {a: b}}]}]",
+        "annotations is for alerts",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, for: 5 minutes}]}]",
+        "for: \"5 minutes\" is no duration",
+    ),
+    ("groups: [{name: g, rules: [{alert: A, expr: up, for: 1m1h}]}]", "is no duration"),
+    ("groups: [{name: g, rules: [{alert: A, expr: up, for: 300y}]}]", "at most 292 years"),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, fro: 5m}]}]",
+        "unknown key \"fro\" in a rule",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, labels: {'': c}}]}]",
+        "\"\" is no name of labels",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, labels: {__name__: c}}]}]",
+        "\"__name__\" is no name of labels",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, labels: {<<: x}}]}]",
+        "<< is a scalar, a mapping or a list of mappings was expected",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, labels: {<<: {a: b}, <<: {c: d}}}]}]",
+        "the key \"<<\" is already set in line 1",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, <<: {a: b}}]}]",
+        "unknown key \"a\" in a rule",
+    ),
+    ("groups:\n-\tname: g\n\trules:\n", "no YAML"),
+    ("groups: [{name: g, query_offset: -5s}]", "query_offset: \"-5s\" is no duration"),
+    ("groups: [{name: g, labels: {__name__: a}}]", "\"__name__\" is no name of labels"),
+    ("groups: [{name: g}]\n---\ngroups: [{name: g}]\n---\n", "this name already"),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, labels: {a: [b]}}]}]",
+        "label \"a\" is a list",
+    ),
+    ("groups: [{name: g, rules: [{alert: A, expr: up, labels: [a]}]}]", "labels is a list"),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, labels: {a: '{{ nope }}'}}]}]",
+        "function \"nope\" not defined",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ $nope }}'}}]}]",
+        "undefined variable \"$nope\"",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ if true }}'}}]}]",
+        "`{{end}}` is missing",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ if }}x{{ end }}'}}]}]",
+        "missing value for if",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ $value'}}]}]",
+        "unclosed action",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ end }}'}}]}]",
+        "unexpected {{end}}",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ \"x }}'}}]}]",
+        "unterminated quoted string",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ ( 1 }}'}}]}]",
+        "unclosed left parenthesis",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ $value | 5 }}'}}]}]",
+        "a constant cannot take",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ break }}'}}]}]",
+        "break outside of a range",
+    ),
+    (
+        "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ if true }}{{ $x := 1 }}{{ end }}{{ $x }}'}}]}]",
+        "undefined variable \"$x\"",
+    ),
+];
+
+#[test]
+fn good_files_are_accepted_and_bad_ones_refused() {
+    for text in GOOD.iter().chain(NEWER.iter()) {
+        RuleFile::parse("rules.yml", text).unwrap_or_else(|error| panic!("{text}: {error}"));
+    }
+    for (text, said) in BAD {
+        let error = RuleFile::parse("rules.yml", text).expect_err(text).to_string();
+        assert!(error.contains(said), "{text}: {error}");
+        assert!(error.starts_with("rules.yml:"), "{error}");
+    }
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn promtool_accepts_and_refuses_the_same_files() {
+    for text in GOOD {
+        assert_eq!(oracle::check(text), Ok(()), "{text}");
+    }
+    // promtool reads only the first YAML document of a file.
+    let bad = BAD.iter().map(|(text, _)| text).filter(|text| !text.contains("---"));
+    for text in NEWER.iter().chain(bad) {
+        assert!(oracle::check(text).is_err(), "promtool accepts {text}");
+    }
+}
+
+fn labels(rule: &Rule) -> Vec<(&str, &str)> {
+    rule.labels().collect()
+}
+
+#[test]
+fn merged_and_common_labels_are_those_of_the_rule_unless_it_has_its_own() {
+    let text = "
+groups:
+- name: g
+  labels: {team: storage, tier: '1'}
+  rules:
+  - {alert: A, expr: up, labels: &own {severity: page, tier: '2'}}
+  - alert: B
+    expr: up
+    labels:
+      zone: b
+      <<: [*own, {severity: info, more: x}]
+  - {record: 'a:b', expr: up, labels: {team: ''}}
+---
+groups: [{name: h, rules: [{record: c, expr: up}]}]
+";
+    let file = RuleFile::parse("rules.yml", text).unwrap();
+    let [g, h] = file.groups() else { panic!("{file:?}") };
+    assert_eq!(g.labels().collect::<Vec<_>>(), [("team", "storage"), ("tier", "1")]);
+    let rules = g.rules();
+    assert_eq!(labels(&rules[0]), [("severity", "page"), ("team", "storage"), ("tier", "2")]);
+    let of_b =
+        [("more", "x"), ("severity", "page"), ("team", "storage"), ("tier", "2"), ("zone", "b")];
+    assert_eq!(labels(&rules[1]), of_b);
+    assert_eq!(labels(&rules[2]), [("team", ""), ("tier", "1")]);
+    assert_eq!(h.rules()[0].name(), "c");
+}
+
+#[test]
+fn a_mistake_is_told_with_its_place() {
+    let text = "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: up\n    for: soon\n";
+    let error = RuleFile::parse("rules.yml", text).unwrap_err();
+    assert_eq!(error.0[0].line, 6);
+    assert_eq!(
+        error.to_string(),
+        "rules.yml:6: group \"g\", rule 1, \"A\": for: \"soon\" is no duration: write one like 30s, 5m or 1h30m (column 10)"
+    );
+}
+
+#[test]
+fn all_mistakes_are_said_at_once() {
+    let text =
+        "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: sum(\n    for: x\n  - record: b\n";
+    let errors = RuleFile::parse("rules.yml", text).unwrap_err();
+    let lines: Vec<_> = errors.0.iter().map(|error| error.line).collect();
+    assert_eq!(lines, [6, 5, 7], "{errors}");
+}
+
+#[test]
+fn files_are_bounded() {
+    use tachometer::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
+    let refused = |text: &str, said: &str| {
+        let error = RuleFile::parse("rules.yml", text).unwrap_err().to_string();
+        assert!(error.contains(said), "{error:.300}");
+    };
+    refused(&" ".repeat(MAX_RULE_FILE_BYTES + 1), "the file is larger than");
+    refused(&"[".repeat(MAX_RULE_FILE_DEPTH + 1), "nested deeper than");
+    // Nine levels of ten aliases each: a thousand million values.
+    let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
+    for level in 1..=9 {
+        let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
+        text += &format!("a{level}: &a{level} [{aliases}]\n");
+    }
+    refused(&text, &format!("more than {MAX_RULE_FILE_NODES} values"));
+}
+
+#[test]
+fn a_key_of_any_length_is_read_back() {
+    let name = "a".repeat(2_000);
+    let text = format!(
+        "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: up\n    labels:\n      ? {name}\n      : x\n"
+    );
+    let file = RuleFile::parse("f", &text).unwrap();
+    let again = RuleFile::parse("f", &file.to_yaml()).unwrap();
+    assert_eq!(again.groups()[0].rules()[0].labels().collect::<Vec<_>>(), [(&*name, "x")]);
+}
+
+#[test]
+fn everything_of_a_file_is_written() {
+    let text = "groups:
+- name: 'a group'
+  interval: 15s
+  query_offset: 30s
+  limit: 7
+  labels:
+    team: storage
+    tier: '1'
+  rules:
+  - record: job:up:sum
+    expr: 'sum by (job) (up)'
+    labels:
+      env: prod
+  - alert: Down
+    expr: 'job:up:sum < 1'
+    for: 1m30s
+    keep_firing_for: 5m
+    labels:
+      severity: critical
+      tier: '2'
+    annotations:
+      summary: '{{ $labels.job }} isn''t up'
+- name: empty
+  rules: []
+";
+    let file = RuleFile::parse("f", text).unwrap();
+    assert_eq!(file.to_yaml(), text);
+    assert_eq!(RuleFile::parse("f", "").unwrap().to_yaml(), "groups: []\n");
+}

@@ -1,0 +1,178 @@
+//! What rules record stays as long as the history does: through the night, over a restart, for whoever opens its directory.
+
+use crate::manager::place;
+use std::path::Path;
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings, Source};
+use tachometer::rules::{RuleFile, RuleManager};
+use tachometer::{Engine, Gauge, History, ManualClock, Registry};
+use test_support::by_hand_with;
+
+const START: i64 = 1_700_000_000;
+const MINUTE: i64 = 60;
+const HOUR: i64 = 3_600;
+
+const RULES: &str = "
+groups:
+- name: g
+  rules:
+  - {record: level:twice, expr: 2 * level}
+  - {alert: High, expr: level > 5, labels: {severity: page}}
+  - {alert: Higher, expr: level > 8, for: 1m}
+";
+
+/// A process with a generation each five seconds, by seconds since the start of all.
+struct Life {
+    level: Gauge,
+    clock: ManualClock,
+    engine: Engine,
+    history: History,
+    manager: RuleManager,
+    now: i64,
+}
+
+impl Life {
+    fn begin(directory: &Path, now: i64) -> Life {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::from_secs((START + now) as u64));
+        let engine = by_hand_with(&registry, &clock);
+        let history = History::builder().directory(directory).start(&engine).unwrap();
+        let file = RuleFile::parse("rules.yml", RULES).unwrap();
+        let manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
+        let level = registry.gauge("level", "A level.").unwrap();
+        Life { level, clock, engine, history, manager, now }
+    }
+
+    fn go_on(&mut self, level: f64, until: i64) {
+        self.level.set(level);
+        while self.now < until {
+            self.now += 5;
+            self.clock.advance(Duration::from_secs(5));
+            self.engine.refresh();
+        }
+    }
+}
+
+/// Of each alert when it fired in the last day, from and to, in seconds since the start of all.
+fn fired(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
+    let query = Query::parse("max by (alertname) (ALERTS{alertstate='firing'})").unwrap();
+    let (step, end) = (15, (START + now) / 15 * 15);
+    let day = ((end - 24 * HOUR) * 1_000, end * 1_000);
+    let answer = query.range(source, day, step * 1_000, &Settings::default()).unwrap();
+    let Answer::Matrix(all) = answer else { panic!("{answer:?}") };
+    let mut out: Vec<(String, i64, i64)> = Vec::new();
+    for series in all {
+        let name = series.labels.get("alertname").unwrap();
+        for (time, value) in series.floats {
+            assert_eq!(value, 1.0);
+            let at = time / 1_000 - START;
+            match out.last_mut().filter(|last| last.0 == name && last.2 + step == at) {
+                Some(last) => last.2 = at,
+                None => out.push((name.to_owned(), at, at)),
+            }
+        }
+    }
+    out
+}
+
+/// Whether alerts fired at these times, to the history's step and a generation.
+fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
+    let is_near = |(one, other): (&(String, i64, i64), &(&str, i64, i64))| {
+        one.0 == other.0 && (one.1 - other.1).abs() <= 20 && (one.2 - other.2).abs() <= 20
+    };
+    let all = found.len() == expected.len() && found.iter().zip(expected).all(is_near);
+    assert!(all, "{found:?}\n{expected:?}");
+}
+
+#[test]
+fn alerts_of_the_night_are_there_in_the_morning() {
+    let folder = place("night");
+    let mut night = Life::begin(&folder, 0);
+    night.go_on(1.0, HOUR);
+    night.go_on(9.0, HOUR + 20 * MINUTE);
+    night.go_on(1.0, 3 * HOUR);
+    // Shorter than a step of what is kept that long.
+    night.go_on(6.0, 3 * HOUR + 5);
+    night.go_on(1.0, 6 * HOUR);
+    night.go_on(6.0, 6 * HOUR + 10 * MINUTE);
+    let known = [
+        ("High", HOUR, HOUR + 20 * MINUTE),
+        ("High", 3 * HOUR, 3 * HOUR),
+        ("High", 6 * HOUR, 6 * HOUR + 10 * MINUTE),
+        ("Higher", HOUR + MINUTE, HOUR + 20 * MINUTE),
+    ];
+    assert_fired(&fired(&*night.manager.source(), night.now), &known);
+    night.history.flush(Duration::from_secs(60)).unwrap();
+    let opened = History::builder().directory(&folder).open().unwrap();
+    assert_fired(&fired(&opened, night.now), &known);
+    let restarted = night.now + 2 * MINUTE;
+    drop((opened, night));
+
+    // It fires when the process ends, and later again.
+    let mut morning = Life::begin(&folder, restarted);
+    morning.go_on(1.0, 8 * HOUR);
+    morning.go_on(7.0, 8 * HOUR + 30);
+    morning.go_on(1.0, 9 * HOUR);
+    let mut expected = known.to_vec();
+    expected[2].2 = restarted;
+    expected.insert(3, ("High", 8 * HOUR, 8 * HOUR + 30));
+    assert_fired(&fired(&*morning.manager.source(), morning.now), &expected);
+    // What a recording rule records as well.
+    let query = Query::parse("max_over_time(level:twice[9h])").unwrap();
+    let at = (START + morning.now) * 1_000;
+    let answer = query.instant(&*morning.manager.source(), at, &Settings::default()).unwrap();
+    let Answer::Vector(twice) = answer else { panic!("{answer:?}") };
+    assert_eq!(twice[0].value.as_float(), Some(18.0));
+}
+
+#[test]
+fn rules_without_alerts_add_nothing_to_the_history() {
+    let folder = place("none");
+    let mut life = Life::begin(&folder, 0);
+    let rules = (0..100).map(|at| format!("{{alert: A{at}, expr: level > 5}}"));
+    let text = format!("groups: [{{name: g, rules: [{}]}}]", rules.collect::<Vec<_>>().join(", "));
+    life.manager.replace([RuleFile::parse("rules.yml", &text).unwrap()]);
+    life.go_on(1.0, HOUR);
+    assert_eq!(life.history.series(), 1, "the level");
+    life.go_on(6.0, HOUR + 10);
+    assert_eq!(life.history.series(), 201);
+}
+
+/// What the history has of a series now.
+fn now(life: &Life, series: &str) -> Option<f64> {
+    let at = (START + life.now) * 1_000;
+    let answer = Query::parse(series).unwrap().instant(&life.history, at, &Settings::default());
+    let Answer::Vector(samples) = answer.unwrap() else { panic!("{series} is no vector") };
+    assert!(samples.len() < 2, "{samples:?}");
+    samples.first()?.value.as_float()
+}
+
+#[test]
+fn what_the_program_has_itself_stays_as_it_is() {
+    let mut life = Life::begin(&place("own"), 0);
+    life.go_on(3.0, 10);
+    let rules = "groups: [{name: g, rules: [{record: level, expr: vector(7)}, {record: other, expr: vector(6)}]}]";
+    life.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    life.go_on(3.0, MINUTE);
+    assert_eq!((now(&life, "level"), now(&life, "other")), (Some(3.0), Some(6.0)));
+    // The program begins to record what a rule recorded until then.
+    let registry = life.engine.registry().clone();
+    let other = registry.gauge("other", "Another level.").unwrap();
+    other.set(1.0);
+    life.go_on(3.0, 2 * MINUTE);
+    assert_eq!(now(&life, "other"), Some(1.0));
+    assert_eq!(life.history.series(), 3, "with that of the rules before");
+}
+
+#[test]
+fn what_is_no_longer_recorded_ends_as_a_query_would_have_it() {
+    let mut life = Life::begin(&place("ends"), 0);
+    life.go_on(6.0, MINUTE);
+    let alert = "ALERTS{alertname='High'}";
+    assert_eq!(now(&life, alert), Some(1.0));
+    life.manager.stop();
+    life.go_on(6.0, 5 * MINUTE);
+    assert_eq!(now(&life, alert), Some(1.0));
+    life.go_on(6.0, 7 * MINUTE);
+    assert_eq!(now(&life, alert), None);
+}

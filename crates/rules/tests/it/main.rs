@@ -1,0 +1,20 @@
+//! Rule files: what is taken and refused, what templates say and what alerts do, each held against a real `promtool`.
+
+mod alert_config;
+mod causes;
+mod culprits;
+mod ends;
+mod engine;
+mod faults;
+mod files;
+mod kept;
+mod lab;
+mod life;
+mod live;
+mod manager;
+mod missing;
+mod oracle;
+mod raft;
+mod raft_faults;
+mod recipes;
+mod templates;

@@ -1,0 +1,99 @@
+//! Rules that read metrics which are not there.
+
+use std::time::Duration;
+use tachometer::rules::{RuleFile, RuleManager, RuleSettings, Rules};
+use tachometer::{Counter, History, ManualClock, Registry};
+use test_support::by_hand_with;
+use test_support::promql::memory::Memory;
+
+fn file(rules: &[(&str, &str)]) -> RuleFile {
+    let rules = rules.iter().map(|(name, expr)| match name.contains(':') {
+        true => serde_json::json!({"record": name, "expr": expr}),
+        false => serde_json::json!({"alert": name, "expr": expr}),
+    });
+    let rules: Vec<_> = rules.collect();
+    let file = serde_json::json!({"groups": [{"name": "g", "rules": rules}]});
+    RuleFile::parse("rules.yml", &file.to_string()).unwrap()
+}
+
+fn notes(rules: &Rules) -> Vec<(&str, &str)> {
+    rules.notes().map(|(_, rule, note)| (rule, note)).collect()
+}
+
+/// Series of these names, each always 1.
+fn memory(names: &[&str]) -> Memory {
+    let ones: Vec<_> = (0..600).map(|second| (second * 1_000, 1.0)).collect();
+    names.iter().fold(Memory::default(), |memory, name| memory.with(&[("__name__", name)], &ones))
+}
+
+#[test]
+fn a_misspelt_metric_is_told_with_the_nearest_one() {
+    let mut rules = Rules::new(
+        [file(&[
+            ("Misspelt", "rate(comits_total[1m]) > 1"),
+            (
+                "Two",
+                "sum(nowhere_at_all) / requests_total > 1 and max_over_time(comits_total[1m:5s]) > 0",
+            ),
+            ("Late", "late_total > 5"),
+            ("There", "commits_total > 5"),
+            // Nothing of these is missed.
+            ("Absent", "absent(nope) and absent_over_time(nope[5m]) and commits_total > 5"),
+            ("Or", "(nope or commits_total) > 5"),
+            ("OrNot", "(commits_total or nope) > 5"),
+            ("Unless", "commits_total > 5 unless nope"),
+            ("Alerts", "ALERTS{alertname=\"X\"} > 5"),
+            ("Any", "{job=\"x\"} > 5"),
+            // Of a rule that has nothing to record, and of one that may have.
+            ("a:b", "rate(nope[1m])"),
+            ("c:d", "commits_total > 5"),
+            ("OfNothing", "a:b > 1"),
+            ("OfSomething", "c:d > 1"),
+        ])],
+        RuleSettings::default(),
+    );
+    let before = memory(&["commits_total", "requests_total"]);
+    let memory = memory(&["commits_total", "requests_total", "late_total"]);
+    (0..10).for_each(|second| drop(rules.evaluate(second * 1_000, &before)));
+    let misspelt = "there is no metric comits_total so far, the nearest is commits_total";
+    let two = format!("there is no metric nowhere_at_all so far; {misspelt}");
+    let late = "there is no metric late_total so far";
+    let found = notes(&rules);
+    let names: Vec<_> = found.iter().map(|(rule, _)| *rule).collect();
+    assert_eq!(names, ["Misspelt", "Two", "Late", "a:b", "OfNothing"], "{found:?}");
+    assert_eq!(found[0].1, misspelt);
+    assert_eq!(found[1].1, two);
+    assert!(found[2].1.starts_with(late), "{found:?}");
+    // It is no failure, and ends when the metric comes.
+    assert!(rules.status().all(|(_, _, all)| all.iter().all(|status| status.failures == 0)));
+    (10..26).for_each(|second| drop(rules.evaluate(second * 1_000, &memory)));
+    assert!(!notes(&rules).iter().any(|(rule, _)| *rule == "Late"));
+    // Of another expression under the same name nothing is known yet.
+    rules.replace([file(&[("There", "comits_total > 5"), ("Misspelt", "commits_total > 5")])]);
+    rules.evaluate(200_000, &memory);
+    assert_eq!(notes(&rules), [("There", misspelt)]);
+}
+
+#[test]
+fn what_is_registered_may_have_its_first_event_yet_to_come() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+    let errors = registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]).unwrap();
+    registry.histogram("wait_seconds", "Waiting.").unwrap();
+    let engine = by_hand_with(&registry, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    let rules = [
+        ("Errors", "rate(errors_total[1m]) > 1"),
+        ("Slow", "histogram_quantile(0.9, rate(wait_seconds_bucket[1m])) > 1"),
+        ("Misspelt", "rate(error_total[1m]) > 1"),
+    ];
+    let manager = RuleManager::builder().file(file(&rules)).start(&engine, &history).unwrap();
+    for _ in 0..3 {
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    }
+    manager.read(|rules| {
+        let nearest = "there is no metric error_total so far, the nearest is errors_total";
+        assert_eq!(notes(rules), [("Misspelt", nearest)]);
+    });
+    drop(errors);
+}

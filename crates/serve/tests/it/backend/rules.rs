@@ -1,0 +1,172 @@
+//! Rules that are evaluated here, over series that a real Prometheus has.
+
+use crate::backend::real::{RECEIVER, fed};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tachometer::Backend;
+use tachometer::query::{Labels, STALE};
+use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
+use test_support::prometheus::server::Prometheus;
+use test_support::promql::data::Sent;
+use test_support::promql::remote::Connection;
+use test_support::push::fake::{Fake, say};
+use test_support::servers;
+
+/// Of a series `thing` that ends: whether it is there, whether it is gone, the same beside what a rule records, and by a
+/// template. `Always` tells when Prometheus evaluated.
+const ENDING: &str = r#"
+groups:
+- name: ending
+  interval: 1s
+  rules:
+  - record: recorded
+    expr: vector(1)
+  - alert: Always
+    expr: vector(1)
+    annotations: {thing: '{{ range query "thing" }}{{ .Labels.name }} is {{ .Value }}{{ else }}gone{{ end }}'}
+  - alert: There
+    expr: thing > 0
+  - alert: Gone
+    expr: absent(thing)
+  - alert: ThereBesideRecorded
+    expr: thing > 0 and on() recorded
+  - alert: Rises
+    expr: rate(thing[10s]) > 0.5
+"#;
+
+fn failures(rules: &Rules) -> u64 {
+    rules.status().flat_map(|(_, _, all)| all).map(|one| one.failures).sum()
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn rules_fire_over_series_of_the_backend() {
+    let prometheus = Prometheus::with(None, &RECEIVER);
+    let steps = fed(prometheus.address(), false);
+    let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
+    let text = "groups:\n- name: g\n  rules:\n  - alert: Busy\n    expr: rate(raft_commits_total[20s]) > 0.5\n";
+    let file = RuleFile::parse("rules.yml", text).unwrap();
+    let mut rules = Rules::new([file], RuleSettings::default());
+    let now = steps.began + Duration::from_secs(40);
+    rules.evaluate(now.as_millis() as i64, &backend);
+    assert_eq!(rules.count(AlertState::Firing), 1);
+    assert_eq!(failures(&rules), 0);
+    drop(prometheus);
+    rules.evaluate(now.as_millis() as i64 + 60_000, &backend);
+    assert_eq!(failures(&rules), 1, "a backend that is gone is a rule that fails");
+}
+
+/// As Thanos, VictoriaMetrics and Prometheus say that something is missing, and what Prometheus says of a query.
+#[test]
+fn what_a_partial_answer_lacks_goes_on_firing() {
+    let result = |series: &str| format!(r#""data":{{"resultType":"vector","result":[{series}]}}"#);
+    let down = result(r#"{"metric":{"job":"a"},"value":[1,"0"]}"#);
+    let none = result("");
+    let answers = [
+        (down.clone(), 0, 1),
+        (format!(r#"{none},"warnings":["receive series from 10.0.0.1: Unavailable"]"#), 1, 1),
+        (format!(r#"{none},"isPartial":true"#), 2, 1),
+        (format!(r#"{down},"isPartial":false,"warnings":null"#), 2, 1),
+        (format!(r#"{none},"warnings":["PromQL warning: a label is missing"]"#), 2, 0),
+    ];
+    let now = Arc::new(Mutex::new(String::new()));
+    let said = now.clone();
+    let fake = Fake::answering("127.0.0.1:0", move |_, stream| {
+        let body = format!(r#"{{"status":"success",{}}}"#, said.lock().unwrap());
+        let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n", body.len());
+        say(stream, &format!("{head}Connection: close\r\n\r\n{body}"));
+    });
+    let backend = Backend::new(format!("http://{}", fake.address)).unwrap();
+    let text = "groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]";
+    let mut rules = Rules::new([RuleFile::parse("a.yml", text).unwrap()], RuleSettings::default());
+    for (second, (answer, failed, firing)) in (1..).zip(answers) {
+        now.lock().unwrap().clone_from(&answer);
+        rules.evaluate(second * 1_000, &backend);
+        assert_eq!(
+            (failures(&rules), rules.count(AlertState::Firing)),
+            (failed, firing),
+            "{answer}"
+        );
+        // Whoever asks himself gets what there is.
+        assert!(backend.instant("up == 0", None).is_ok());
+    }
+}
+
+fn now_ms() -> i64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64
+}
+
+/// When Prometheus had an alert firing, in milliseconds.
+fn fired(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
+    let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}[5m]");
+    let path = format!("/api/v1/query?query={}", servers::encoded(&query));
+    let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+    let answer: Value = serde_json::from_str(&body).unwrap();
+    let series = answer["data"]["result"].as_array().unwrap_or_else(|| panic!("{body}"));
+    let samples = series.iter().flat_map(|one| one["values"].as_array().unwrap());
+    samples.map(|sample| (sample[0].as_f64().unwrap() * 1_000.0).round() as i64).collect()
+}
+
+/// Has `thing` rise for some seconds and end; `None` if Prometheus evaluated between the time of a sample and its arrival, so that
+/// nobody can say what it saw.
+fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
+    let mut connection = Connection::new(prometheus.address());
+    let mut unsure = Vec::new();
+    let mut write = |value: f64| {
+        let labels = Labels::new([("__name__", "thing"), ("name", name)]);
+        let time = now_ms();
+        connection.write(&[Sent { labels, floats: vec![(time, value)], natives: Vec::new() }]);
+        unsure.push((time, now_ms()));
+        time
+    };
+    let began = write(1.0);
+    for value in [2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, STALE] {
+        std::thread::sleep(Duration::from_millis(500));
+        write(value);
+    }
+    // Until it was evaluated some more times.
+    let evaluations = || fired(prometheus, "Always");
+    let enough = evaluations().len() + 4;
+    servers::wait_for("evaluations", || (evaluations().len() >= enough).then_some(()));
+    let ended = now_ms();
+    let is_sure = |time: &i64| !unsure.iter().any(|(from, to)| (*from..=*to).contains(time));
+    evaluations().iter().all(is_sure).then_some((began, ended))
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn a_series_that_ends_resolves_and_fires_when_it_does_in_prometheus() {
+    let prometheus = Prometheus::receiving(ENDING);
+    servers::wait_for("evaluations", || (!fired(&prometheus, "Always").is_empty()).then_some(()));
+    let mut names = ["a", "b", "c", "d", "e"].into_iter();
+    let (began, ended) = names.find_map(|name| rise_and_end(&prometheus, name)).unwrap();
+    let times: Vec<i64> = fired(&prometheus, "Always").range(began..=ended).copied().collect();
+    assert!(times.len() >= 6, "{times:?}");
+
+    // The same rules at the same times, here.
+    let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
+    let file = RuleFile::parse("rules.yml", ENDING).unwrap();
+    let mut rules = Rules::new([file], RuleSettings::default());
+    let alerts = ["There", "Gone", "ThereBesideRecorded", "Rises"];
+    let theirs = alerts.map(|alert| fired(&prometheus, alert));
+    let mut seen = BTreeSet::new();
+    for time in times {
+        rules.evaluate(time, &backend);
+        assert_eq!(failures(&rules), 0, "{:?}", rules.status().collect::<Vec<_>>());
+        let firing: Vec<_> = rules
+            .alerts()
+            .filter(|(_, _, alert)| alert.state == AlertState::Firing)
+            .map(|(_, rule, alert)| (rule, alert))
+            .collect();
+        let ours = alerts.map(|alert| firing.iter().any(|(rule, _)| *rule == alert));
+        assert_eq!(ours, theirs.each_ref().map(|times| times.contains(&time)), "at {time}");
+        let always = firing.iter().find(|(rule, _)| *rule == "Always").unwrap().1;
+        let thing = always.annotations.get("thing").unwrap();
+        assert_eq!(thing == "gone", ours[1], "{thing}");
+        seen.insert(ours);
+    }
+    assert!(seen.contains(&[true, false, true, true]), "{seen:?}");
+    assert!(seen.contains(&[false, true, false, true]), "{seen:?}");
+}

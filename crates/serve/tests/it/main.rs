@@ -1,0 +1,19 @@
+//! Integration tests of `tachometer-serve`.
+
+mod abuse;
+mod access;
+mod api;
+mod api_limits;
+mod axum;
+mod backend;
+mod budget;
+mod content;
+mod grafana;
+mod health;
+mod http;
+mod memory;
+mod page;
+mod process;
+mod rules;
+mod tls;
+mod windows;

@@ -1,0 +1,4 @@
+//! Integration tests of `tacho-clusters`.
+
+mod shutdown;
+mod storage;

@@ -1,0 +1,137 @@
+//! What somebody sees who comes in the morning: the alerts of the night from when to when, and where the process was restarted with
+//! another version.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use serde_json::Value;
+use tachometer::query::Settings;
+use tachometer::rules::{RuleFile, RuleManager};
+use tachometer::{Engine, Gauge, History, Listener, ManualClock, Registry};
+
+use crate::browser::driver::Browser;
+use crate::browser::past::Over;
+use crate::browser::{pixels, take_picture, wait_for_state};
+
+const RULES: &str = "groups: [{name: g, rules: [{alert: QueueLong, expr: queue > 5, labels: {severity: critical}}, \
+                     {alert: QueueVeryLong, expr: queue > 50}]}]";
+const PANEL: &str = "[data-metric=ALERTS]";
+const STEP: u64 = 15;
+const MINUTE: u64 = 60;
+const HOUR: u64 = 60 * MINUTE;
+
+/// A service of one version, with a queue.
+struct Service {
+    queue: Gauge,
+    clock: ManualClock,
+    engine: Engine,
+    history: History,
+    manager: RuleManager,
+}
+
+impl Service {
+    fn start(directory: &Path, version: &str, now: u64) -> Service {
+        let registry = Registry::new();
+        let queue = registry.gauge("queue", "Orders that wait.").expect("its own registry");
+        let info = registry.info("orders_build_info", "What runs.", [("version", version)]);
+        info.expect("its own registry");
+        let clock = ManualClock::at(Duration::from_secs(now));
+        let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
+        let engine = engine.start().expect("an engine");
+        let history = History::builder().directory(directory).start(&engine).expect("a directory");
+        let rules = RuleFile::parse("rules.yml", RULES).expect("rules");
+        let manager = RuleManager::builder().file(rules).start(&engine, &history);
+        Service { queue, clock, engine, history, manager: manager.expect("a manager") }
+    }
+
+    /// A generation `seconds` later.
+    fn step(&self, seconds: u64) {
+        self.clock.advance(Duration::from_secs(seconds));
+        self.engine.refresh();
+    }
+
+    fn go_on(&self, queue: f64, seconds: u64) {
+        self.queue.set(queue);
+        (0..seconds / STEP).for_each(|_| self.step(STEP));
+    }
+}
+
+/// What the panel tells: seconds since 1970, and the words behind the time, the latest first.
+fn told(browser: &Browser) -> Vec<(u64, String)> {
+    let script = format!(
+        "return [...document.querySelectorAll('{PANEL} .events li')].map((one) => \
+         [Math.round(Number(one.dataset.time)), one.lastChild.textContent.trim()])"
+    );
+    let all = browser.run(&script);
+    let one = |one: &Value| Some((one[0].as_u64()?, one[1].as_str()?.to_owned()));
+    all.as_array().expect("a list").iter().filter_map(one).collect()
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_night_is_there_in_the_morning() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    let began = (now - 20 * HOUR) / STEP * STEP;
+    let old = Service::start(folder.path(), "1.4.1", began);
+    old.go_on(1.0, 2 * HOUR);
+    old.go_on(60.0, 20 * MINUTE);
+    old.go_on(1.0, 5 * HOUR);
+    old.go_on(7.0, STEP);
+    old.go_on(1.0, 5 * HOUR);
+    let ended = began + 12 * HOUR + 20 * MINUTE + STEP;
+    old.history.flush(Duration::from_secs(60)).expect("a disk");
+    drop(old);
+    let new = Service::start(folder.path(), "1.4.2", ended + MINUTE);
+    new.go_on(1.0, now - ended - MINUTE);
+
+    let settings = Settings { clock: Arc::new(new.clock.clone()), ..Settings::default() };
+    let builder = Listener::builder().query(new.manager.source(), settings).rules(&new.manager);
+    let listener = builder.bind(&new.engine, "127.0.0.1:0").expect("a port");
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_over.load(Ordering::Relaxed) {
+                std::thread::sleep(Duration::from_secs(1));
+                new.step(1);
+            }
+        });
+        let over = Over(&is_over);
+        let browser = Browser::start(1440, 900);
+        let page = format!("http://{}/", listener.local_addr());
+        browser.go(&format!("{page}#range=86400"));
+        wait_for_state(&browser, "live");
+        let expected = [
+            (ended + MINUTE, "process started · orders version 1.4.1 → 1.4.2"),
+            (began + 7 * HOUR + 20 * MINUTE, "QueueLong fired"),
+            (began + 2 * HOUR, "QueueVeryLong fired"),
+            (began + 2 * HOUR, "QueueLong fired"),
+        ];
+        let all = browser.wait("the night", |browser| {
+            Some(told(browser)).filter(|all| all.len() == expected.len())
+        });
+        for (time, words) in expected {
+            let is_it =
+                |one: &&(u64, String)| one.0.abs_diff(time) <= 60 && one.1.starts_with(words);
+            assert!(all.iter().any(|one| is_it(&one)), "{time} {words}: {all:?}");
+        }
+        let is_long =
+            |one: &&(u64, String)| one.1.contains(", 19 min") || one.1.contains(", 20 min");
+        assert_eq!(all.iter().filter(is_long).count(), 2, "{all:?}");
+        assert!(pixels(&browser, PANEL, "bad") > 100 && pixels(&browser, PANEL, "mark") > 20);
+        take_picture(&browser, "happened-24h.png");
+        // A link to the time around the restart, when nothing fired.
+        browser.go("about:blank");
+        browser.go(&format!("{page}#from={}&to={}", ended - HOUR, ended + HOUR));
+        wait_for_state(&browser, "live");
+        let all =
+            browser.wait("the restart", |browser| Some(told(browser)).filter(|all| all.len() == 1));
+        assert!(all[0].1.starts_with("process started"), "{all:?}");
+        assert!(all[0].0.abs_diff(ended + MINUTE) <= 30, "{all:?}");
+        assert_eq!(browser.run("return document.getElementById('asof').hidden"), false);
+        take_picture(&browser, "happened-restart.png");
+        drop(over);
+    });
+}

@@ -1,0 +1,140 @@
+//! The page of a process that has run for a day: each range shows what there was, though its history has coarser rows of what is long ago.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tachometer::query::Settings;
+use tachometer::{Counter, Engine, Histogram, History, Listener, ManualClock, Registry, Unit};
+
+use crate::browser::driver::Browser;
+use crate::browser::{pixels, take_picture, wait_for_state};
+
+tachometer::bundle! {
+    /// What a store records.
+    pub struct StoreMetrics("store_", "Store") {
+        "Writes":
+        /// Writes that were done.
+        pub writes: Counter = "writes_total" => asks("How much is written?"), titled("Writes"), headline();
+        /// How long a write took.
+        pub wait: Histogram = "write_duration_seconds", unit(Unit::Nanoseconds)
+            => asks("How long does a write take?"), titled("Write latency"), headline();
+    }
+}
+
+const DAY: u64 = 86_400;
+
+/// Writes for a while, as many at each time.
+fn write(store: &StoreMetrics, seconds: u64) {
+    store.writes.add(10 * seconds);
+    (0..10 * seconds).for_each(|at| store.wait.record(1_000_000 + at % 7 * 500_000));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn every_range_has_its_panels() {
+    let registry = Registry::new();
+    let store = StoreMetrics::register(&registry).expect("its own registry");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    // From the last second of a step of the history on, so that its rows are evenly apart.
+    let clock = ManualClock::at(Duration::from_secs((now - DAY - 3_600) / 15 * 15 - 1));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("an engine");
+    let history = History::builder().start(&engine).expect("default settings");
+    let steps = std::iter::repeat_n(15, (DAY + 2_400) as usize / 15);
+    let step = |seconds| {
+        write(&store, seconds);
+        clock.advance(Duration::from_secs(seconds));
+        engine.refresh();
+    };
+    steps.chain(std::iter::repeat_n(1, 1_200)).for_each(step);
+    let settings = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
+    let builder = Listener::builder().query(Arc::new(history), settings);
+    let listener = builder.bind(&engine, "127.0.0.1:0").expect("a port");
+
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        // It goes on, or the page would say that it stands still.
+        scope.spawn(|| {
+            while !is_over.load(Ordering::Relaxed) {
+                std::thread::sleep(Duration::from_secs(1));
+                step(1);
+            }
+        });
+        let over = Over(&is_over);
+        let browser = Browser::start(1440, 900);
+        browser.go(&format!("http://{}/", listener.local_addr()));
+        wait_for_state(&browser, "live");
+        for (range, name) in
+            [(300, "5m"), (900, "15m"), (3_600, "1h"), (21_600, "6h"), (DAY, "24h")]
+        {
+            browser.run(&format!("document.querySelector('[data-range=\"{range}\"]').click()"));
+            for (panel, colour, least) in [
+                ("store_writes_total", "series-0", 300),
+                ("store_write_duration_seconds", "p50", 300),
+            ] {
+                let panel = format!("[data-metric={panel}]");
+                browser.wait(&format!("{panel} of {name}"), |browser| {
+                    let is_loaded = browser.count("[aria-busy=true]") == 0;
+                    let is_drawn = browser.count(&format!("{panel}:not(.none) canvas")) == 1;
+                    (is_loaded && is_drawn && pixels(browser, &panel, colour) > least).then_some(())
+                });
+            }
+            take_picture(&browser, &format!("past-{name}.png"));
+        }
+        drop(over);
+    });
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_past_is_never_live_and_links_of_alerts_lead_to_their_query() {
+    let registry = Registry::new();
+    let store = StoreMetrics::register(&registry).expect("its own registry");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
+    // Ten seconds ago.
+    let clock = ManualClock::at(now - Duration::from_secs(70));
+    let engine = Engine::builder().registry(&registry).label("service", "orders").manual(&clock);
+    let engine = engine.start().expect("an engine");
+    let history = History::builder().start(&engine).expect("default settings");
+    for _ in 0..60 {
+        write(&store, 1);
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    }
+    let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
+    let builder = Listener::builder().query(Arc::new(history), settings);
+    let listener = builder.bind(&engine, "127.0.0.1:0").expect("a port");
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        // As `tacho open` has it: the page hears that nothing changed.
+        scope.spawn(|| {
+            while !is_over.load(Ordering::Relaxed) {
+                std::thread::sleep(Duration::from_millis(500));
+                engine.refresh();
+            }
+        });
+        let _over = Over(&is_over);
+        let browser = Browser::start(1440, 900);
+        let link = "graph?g0.expr=rate%28store_writes_total%5B30s%5D%29+%3E+0.02&g0.tab=1";
+        browser.go(&format!("http://{}/{link}", listener.local_addr()));
+        wait_for_state(&browser, "past");
+        let state = browser.text("#state").expect("a state");
+        let age = browser.text("#age").expect("an age");
+        assert!(state.starts_with("as of ") && age.ends_with(" ago"), "{state}, {age}");
+        assert_eq!(browser.text("#name").as_deref(), Some("orders"));
+        assert_eq!(browser.run("return document.title"), "orders");
+        let asked = browser.run("return document.querySelector('#query').value");
+        assert_eq!(asked, "rate(store_writes_total[30s]) > 0.02");
+        browser.wait("its answer", |browser| (browser.count("#answer canvas") == 1).then_some(()));
+        take_picture(&browser, "past-link.png");
+    });
+}
+
+/// Ends the thread, whatever happens.
+pub struct Over<'a>(pub &'a AtomicBool);
+
+impl Drop for Over<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,103 @@
+//! What the tests of a cluster share.
+
+pub mod command;
+pub mod page;
+pub mod running;
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tacho::listen::Listen;
+use tacho::load::Load;
+use tacho::monitor::Monitor;
+use tacho::oversight::Shipped;
+use tacho::raft::cluster::Cluster;
+use tacho::raft::config::{ClusterConfig, LogKind, NODES};
+use tacho::raft::probe::SnapshotTrigger;
+use tacho::raft::state_machine::State;
+use tacho::raft::types::NodeId;
+use tachometer::config::{Config, Span};
+
+/// How long anything that a test waits for may take.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Starts a cluster.
+pub async fn cluster(log: LogKind) -> Cluster {
+    cluster_with(ClusterConfig::new(log)).await
+}
+
+pub async fn cluster_with(config: ClusterConfig) -> Cluster {
+    Cluster::start(config).await.expect("the cluster starts")
+}
+
+/// Waits until `condition` is true.
+pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let met = tokio::time::timeout(LIMIT, async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    });
+    met.await.unwrap_or_else(|_| panic!("waited in vain until {what}"));
+}
+
+/// What measures a cluster, and where that is served. No page is of an incomplete cut, in which series may contradict each other.
+pub fn served(rules: Shipped) -> (Monitor, SocketAddr) {
+    let mut config = Config::default();
+    // On a machine that does much else, a thread may be kept waiting inside a record for longer than the usual limit.
+    config.engine.cut_timeout = Span(LIMIT);
+    let listen = Listen::At("127.0.0.1:0".to_owned());
+    let monitor = Monitor::configured(&config, Some(listen), None, rules).expect("it is served");
+    let address = monitor.address().expect("there is a page");
+    (monitor, address)
+}
+
+/// A cluster under load, one of whose followers needs a snapshot.
+pub struct LeftBehind {
+    pub leader: NodeId,
+    pub follower: NodeId,
+    pub load: Load,
+}
+
+/// Takes a snapshot, and cuts a follower off from its peers until the leader has purged what it lacks. `meanwhile` is called now and
+/// again until then.
+pub async fn leave_behind(
+    cluster: &Cluster,
+    clients: usize,
+    mut meanwhile: impl FnMut(),
+) -> LeftBehind {
+    let leader = cluster.leader().expect("there is a leader");
+    let follower = leader % NODES + 1;
+    cluster.take_snapshot(leader, SnapshotTrigger::Manual).await.expect("the node runs");
+    cluster.set_isolated(follower, true);
+    let load = Load::start(cluster, clients);
+    until("the leader has purged what the follower lacks", async || {
+        meanwhile();
+        has_purged(cluster, leader).await
+    })
+    .await;
+    cluster.set_isolated(follower, false);
+    LeftBehind { leader, follower, load }
+}
+
+/// Whether a node has given up entries that followers could have had.
+pub async fn has_purged(cluster: &Cluster, node: NodeId) -> bool {
+    let seen = cluster.metrics(node).await;
+    seen.and_then(|seen| seen.purged).is_some_and(|purged| purged.index > 100)
+}
+
+/// Waits until all nodes have applied the same log, and returns the state that they agree on.
+pub async fn agreed_state(cluster: &Cluster) -> State {
+    let mut agreed = None;
+    until("all nodes agree", async || {
+        let mut states = Vec::new();
+        for id in 1..=NODES {
+            states.extend(cluster.state(id).await);
+        }
+        let is_agreed =
+            states.len() == NODES as usize && states.windows(2).all(|pair| pair[0] == pair[1]);
+        agreed = states.pop().filter(|_| is_agreed);
+        agreed.is_some()
+    })
+    .await;
+    agreed.expect("the wait has ended")
+}

@@ -1,0 +1,168 @@
+//! A fleet that keeps no history: a real Prometheus scrapes the same engines, and whoever asks the fleet is answered from
+//! there.
+
+use std::path::Path;
+use std::process::Command;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use serde_json::Value;
+use tacho::fleet::Fleet;
+use tachometer::generate::Scrape;
+
+use crate::fleet::stand::{Node, args, encoded, get, number, page, wait_for_number, wait_until};
+use test_support::servers::{Server, first_event};
+
+/// How far apart scrapes are, and how long one may take: a busy machine must not make them fail.
+const SCRAPES: Duration = Duration::from_secs(1);
+
+/// A Prometheus that scrapes all of `nodes`; with native histograms, or as text.
+fn prometheus(nodes: &[Node], native: bool) -> Server {
+    let targets = nodes.iter().map(|node| node.listener.local_addr().to_string());
+    let config = Scrape::new(targets).interval(SCRAPES).to_yaml().expect("addresses");
+    let command = |folder: &Path, ports: &[std::net::SocketAddr]| {
+        let file = folder.join("prometheus.yml");
+        std::fs::write(&file, &config).expect("it can be written");
+        let mut command = Command::new("prometheus");
+        command
+            .arg(format!("--config.file={}", file.display()))
+            .arg(format!("--storage.tsdb.path={}", folder.join("data").display()))
+            .arg(format!("--web.listen-address={}", ports[0]));
+        command.args(native.then_some("--enable-feature=native-histograms"));
+        command
+    };
+    Server::start_with("fleet-backend", 1, "/-/ready", command)
+}
+
+/// The dashboard's endpoints.
+fn dashboard_adds_up(fleet: &Fleet, what: &str) {
+    let overview = || get(fleet, "/api/v1/dashboard/overview").1;
+    wait_until(&format!("{what}: totals"), || {
+        let all = overview();
+        all["cluster"]["healthy_nodes"] == 2 && all["cluster"]["total_events"] == 1_234.0
+    });
+    wait_until(&format!("{what}: rates and latencies"), || {
+        let performance = overview()["performance"].clone();
+        let number = |name: &str| performance[name].as_f64().unwrap_or_default();
+        (number("avg_ingestion_latency_ms") / 2.0 - 1.0).abs() < 0.02
+            // Somewhere in its bucket: those of text are wide.
+            && (2.0..=12.0).contains(&number("p95_query_latency_ms"))
+            && number("events_per_second") > 0.0
+    });
+    wait_until(&format!("{what}: entities"), || {
+        let (status, top) = get(fleet, "/api/v1/dashboard/top_entities?limit=5");
+        assert_eq!(status, 200, "{top}");
+        top["entities"][0]["entity"] == "order" && top["entities"][1]["entity"] == "user"
+    });
+    let path = "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m";
+    let (status, series) = get(fleet, path);
+    assert_eq!(status, 200, "{series}");
+    let points = series["points"].as_array().expect("points");
+    assert!(points.iter().any(|point| point["value"] == 1_234.0), "{what}: {series}");
+}
+
+/// What the live page asks for: itself, its panels, ranges, heat maps, a tick.
+fn page_is_answered(fleet: &Fleet, native: bool) {
+    assert!(page(fleet, "/").1.contains("<html"));
+    wait_until("the bundles of the targets", || {
+        let (_, bundles) = get(fleet, "/api/v1/bundles");
+        ["Raft", "Event store", "Fleet"].iter().all(|title| {
+            let all = bundles["data"].as_array().expect("bundles");
+            all.iter().any(|bundle| bundle["title"] == *title)
+        })
+    });
+    let now = fleet_time(fleet);
+    let span = format!("start={}&end={now}&step=5", now - 60.0);
+    let ranges = format!("/api/v1/query_range?query={}&{span}", encoded("count(up)"));
+    let (status, answer) = get(fleet, &ranges);
+    assert_eq!(status, 200, "{answer}");
+    let values = answer["data"]["result"][0]["values"].as_array().expect("values").clone();
+    assert!(values.iter().any(|point| point[1] == "2"), "{answer}");
+    let histogram = match native {
+        true => "increase(allsource_ingestion_duration_seconds[30s])",
+        false => "increase(allsource_ingestion_duration_seconds_bucket[30s])",
+    };
+    let heat = format!("/api/v1/heatmap?query={}&quantile=0.99&{span}", encoded(histogram));
+    let counted = |columns: &Value| {
+        let columns = columns.as_array().expect("columns").iter();
+        columns.filter_map(|column| column["count"].as_f64()).sum::<f64>()
+    };
+    wait_until("a heat map", || {
+        let (status, answer) = get(fleet, &heat);
+        assert_eq!(status, 200, "{answer}");
+        counted(&answer["data"]["columns"]) > 0.0
+    });
+    let (status, names) = get(fleet, "/api/v1/label/__name__/values");
+    assert!(status == 200 && names.to_string().contains("\"scrape_duration_seconds\""), "{names}");
+    // Of each stream of ticks the first: it may be of a time before both were scraped, or before they were scraped twice.
+    let path =
+        format!("/api/v1/live?query={}&heatmap={}", encoded("count(up)"), encoded(histogram));
+    wait_until("a tick with a heat map", || {
+        let event = first_event(fleet.address().expect("it is served"), &path);
+        let tick: Value = serde_json::from_str(&event).expect("JSON");
+        let tick = &tick["data"];
+        tick["values"][0]["result"][0]["value"][1] == "2"
+            && counted(&tick["heatmaps"][0]["columns"]) > 0.0
+    });
+}
+
+fn fleet_time(fleet: &Fleet) -> f64 {
+    number(fleet, "vector(time())").expect("a time")
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn with_a_backend_everything_is_answered_by_prometheus() {
+    let nodes = [Node::start(), Node::start()];
+    for (node, events) in nodes.iter().zip([1_000.0, 234.0]) {
+        node.store.storage_events.set(events);
+    }
+    let servers = [false, true].map(|native| (native, prometheus(&nodes, native)));
+    // Targets without a name are called as Prometheus calls them.
+    let targets: Vec<_> = nodes.iter().map(|node| node.listener.local_addr().to_string()).collect();
+    let fleets = servers.map(|(native, server)| {
+        let mut args = args(&targets);
+        args.backend = Some(format!("http://{}", server.address));
+        (native, server, Fleet::start(&args).expect("it starts"))
+    });
+    for (_, _, fleet) in &fleets {
+        wait_for_number(fleet, "sum(up)", 2.0);
+        wait_for_number(fleet, "sum(allsource_events_ingested_total)", 0.0);
+    }
+    std::thread::scope(|scope| {
+        // Ends with the closure, however that ends.
+        let (_goes_on, ends) = mpsc::channel::<()>();
+        let nodes = &nodes;
+        scope.spawn(move || {
+            while ends.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+                record(nodes);
+            }
+        });
+        fleets.into_iter().for_each(|(native, server, fleet)| answers(native, server, fleet));
+    });
+}
+
+fn record(nodes: &[Node; 2]) {
+    nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
+    nodes[1].store.events_ingested_by_type.at(["user"]).add(1);
+    nodes[0].store.ingestion_duration.record(2_000_000);
+    nodes[1].store.query_duration.at(["entity"]).record(5_000_000);
+    nodes[0].store.events_ingested.add(4);
+}
+
+fn answers(native: bool, server: Server, fleet: Fleet) {
+    let what = if native { "native histograms" } else { "text" };
+    dashboard_adds_up(&fleet, what);
+    page_is_answered(&fleet, native);
+    // Nothing is kept: of the fleet's own series Prometheus knows nothing, and so nobody does.
+    assert_eq!(number(&fleet, "fleet_targets"), None);
+    assert!(page(&fleet, "/metrics").1.contains("\nfleet_targets 2"));
+    // Nor is there an answer without Prometheus; what the fleet knows by itself it still says.
+    drop(server);
+    let (status, answer) = get(&fleet, "/api/v1/query?query=up");
+    assert!(status == 503 && answer["status"] == "error", "{status} {answer}");
+    let (status, answer) = get(&fleet, "/api/v1/dashboard/overview");
+    assert!(status >= 500 && answer["status"] == "error", "{status} {answer}");
+    wait_until("its own health", || page(&fleet, "/health").1.contains("\"status\":\"healthy\""));
+    fleet.stop();
+}

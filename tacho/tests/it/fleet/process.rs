@@ -1,0 +1,155 @@
+//! `tacho fleet` as a process: its command line, and a configuration that changes while it runs.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+
+use crate::fleet::stand::{Node, PATIENCE, Served, get, page, wait_for_number, wait_until};
+
+/// Killed with the value.
+struct Process {
+    child: Child,
+    address: SocketAddr,
+    /// What it says after its address.
+    said: Receiver<String>,
+}
+
+impl Process {
+    fn start(arguments: &[&str]) -> Process {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
+        command.args(["fleet", "--interval", "200ms", "--listen", "127.0.0.1:0"]).args(arguments);
+        let spawned = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+        let mut child = spawned.expect("the command runs");
+        let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
+        let first = lines.next().expect("a line").expect("text");
+        let place = first.split("http://").nth(1).and_then(|rest| rest.split('/').next());
+        let address = place.and_then(|place| place.parse().ok());
+        let address = address.unwrap_or_else(|| panic!("it does not say where it is: {first}"));
+        let (say, said) = mpsc::channel();
+        std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| say.send(line)));
+        Process { child, address, said }
+    }
+
+    /// Waits until it says something with `text` in it.
+    fn wait_for_line(&self, text: &str) {
+        let mut said = Vec::new();
+        while !said.last().is_some_and(|line: &String| line.contains(text)) {
+            let line = self.said.recv_timeout(PATIENCE);
+            said.push(line.unwrap_or_else(|_| panic!("{text:?} is not in {said:?}")));
+        }
+    }
+
+    fn signal(&self, signal: libc::c_int) {
+        test_support::process::signal(&self.child, signal);
+    }
+}
+
+impl Served for Process {
+    fn served(&self) -> SocketAddr {
+        self.address
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+#[test]
+fn a_process_follows_its_configuration_until_it_is_told_to_end() {
+    let (one, two, comes) = (Node::start(), Node::start(), Node::start());
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("fleet.toml");
+    let write = |text: &str| std::fs::write(&file, text).expect("it can be written");
+    let source = |node: &Node, labels: &str| {
+        let address = node.listener.local_addr();
+        format!("[sources.comes]\ntype = \"page\"\nurl = \"http://{address}/metrics\"\n{labels}")
+    };
+    write("");
+    let path = file.to_str().expect("text");
+    let targets = [one.target("one"), two.target("two")];
+    let mut fleet =
+        Process::start(&["--target", &targets[0], "--target", &targets[1], "--config", path]);
+    let series = "count(raft_commit_latency_seconds)";
+    wait_for_number(&fleet, "sum(fleet_target_up)", 2.0);
+    wait_for_number(&fleet, series, 2.0);
+    wait_until("it has the rules of what targets record", || {
+        let rules = get(&fleet, "/api/v1/rules").1.to_string();
+        ["RaftNoLeader", "FleetTargetDown"].iter().all(|name| rules.contains(name))
+    });
+    let rules = get(&fleet, "/api/v1/rules").1.to_string();
+    assert!(!rules.contains("HotStuff"), "rules of what nobody records could only miss it");
+    assert!(page(&fleet, "/").1.contains("<html"), "it serves the live page");
+
+    // One comes, changes, is written wrongly, and goes.
+    write(&source(&comes, ""));
+    fleet.wait_for_line("3 targets");
+    wait_for_number(&fleet, series, 3.0);
+    write(&source(&comes, "labels = { zone = \"b\" }\n"));
+    wait_for_number(&fleet, "count(raft_commit_latency_seconds{zone=\"b\"})", 1.0);
+    wait_for_number(&fleet, series, 3.0);
+    write("[sources.comes\n");
+    fleet.wait_for_line("is not taken over");
+    wait_for_number(&fleet, "fleet_targets", 3.0);
+    write("");
+    fleet.wait_for_line("2 targets");
+    wait_for_number(&fleet, "fleet_targets", 2.0);
+    wait_for_number(&fleet, series, 2.0);
+    wait_for_number(&fleet, "count(fleet_target_up)", 2.0);
+
+    // One of those that were there all the time ends.
+    drop(two);
+    wait_for_number(&fleet, "fleet_target_up{instance=\"two\"}", 0.0);
+    wait_for_number(&fleet, "fleet_target_up{instance=\"one\"}", 1.0);
+    fleet.signal(libc::SIGTERM);
+    let mut status = None;
+    wait_until("it ends", || {
+        status = fleet.child.try_wait().expect("it is ours");
+        status.is_some()
+    });
+    assert!(status.is_some_and(|status| status.success()), "{status:?}");
+}
+
+/// Values as Prometheus stores them, and a line that cannot be read: on the error output, in the series, and as an alert.
+#[test]
+fn what_is_wrong_with_a_page_is_told_and_the_rest_is_read() {
+    let server = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let target = format!("pages={}", server.local_addr().expect("it has one"));
+    std::thread::spawn(move || {
+        for mut stream in server.incoming().map_while(Result::ok) {
+            let _ = stream.read(&mut [0; 4096]);
+            let page = "# TYPE energy_kwh_total counter\nenergy_kwh_total 0.37\nbackup age 5\n";
+            let head = "HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n";
+            let _ = stream.write_all(format!("{head}{page}").as_bytes());
+        }
+    });
+    let fleet = Process::start(&["--target", &target]);
+    fleet.wait_for_line("target pages: line 3: expected a number, found \"age\"");
+    wait_for_number(&fleet, "energy_kwh_total", 0.37);
+    wait_for_number(&fleet, "tachometer_source_problem{problem=~\"line 3: .*\"}", 1.0);
+    wait_until("the alert is there", || {
+        let (_, alerts) = get(&fleet, "/api/v1/alerts");
+        alerts.to_string().contains("pages: line 3: expected a number")
+    });
+}
+
+#[test]
+fn a_wrong_command_line_is_told() {
+    for (line, word) in [
+        ("", "--target"),
+        ("--target a=127.0.0.1:1 --target a=127.0.0.1:2", "\"a\""),
+        ("--target ftp://a", "--target"),
+        ("--target 21499", "127.0.0.1:21499"),
+        ("--target 127.0.0.1:1 --config /nowhere/fleet.toml", "/nowhere/fleet.toml"),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
+        command.args(["fleet", "--listen", "127.0.0.1:0"]).args(line.split_whitespace());
+        let said = command.output().expect("it runs");
+        let text = String::from_utf8_lossy(&said.stderr).into_owned();
+        assert!(!said.status.success() && text.contains(word), "{line}: {text}");
+        assert!(!text.contains("panicked"), "{line}: {text}");
+    }
+}

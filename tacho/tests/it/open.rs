@@ -1,0 +1,237 @@
+//! `tacho open` as somebody on call runs it: a cluster was killed, and its directory says why it was slow.
+
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::common::command::{output, tacho};
+use serde_json::Value;
+use tachometer::health::Health;
+use tachometer::rules::{AlertState, RuleFile, RuleManager};
+use tachometer::{Engine, History, ManualClock, Registry, Snapshot, group};
+
+/// Killed with the value.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn spawned(command: &mut Command) -> Running {
+    Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it runs"))
+}
+
+/// A cluster of which a follower is cut off, killed at once after its leader has missed that for long enough.
+fn killed(folder: &Path) {
+    let directory = folder.join("node");
+    let config = folder.join("tacho.toml");
+    let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
+    std::fs::write(&config, text).expect("a file");
+    let line = "raft --log memory --rate 200 --isolate-follower 40s --listen 127.0.0.1:0 --config";
+    let mut cluster = spawned(tacho(line).arg(&config));
+    let lines = BufReader::new(cluster.0.stderr.take().expect("a pipe")).lines();
+    let mut lines = lines.map(|line| line.expect("text"));
+    assert!(lines.any(|line| line.contains("RaftFollowerSilent")), "the follower is missed");
+    cluster.0.kill().expect("SIGKILL");
+}
+
+/// Opens these, and gives where the page is, and what was said before.
+fn opened(arguments: &[&str]) -> (Running, String, String) {
+    let mut command = tacho("open --listen 127.0.0.1:0");
+    let mut open = spawned(command.args(arguments));
+    let (mut said, began) = (String::new(), Instant::now());
+    for line in BufReader::new(open.0.stderr.take().expect("a pipe")).lines() {
+        let line = line.expect("text");
+        if let Some((_, url)) = line.split_once(": http") {
+            return (open, format!("http{}", url.trim_end_matches('/')), said);
+        }
+        said += &line;
+        assert!(began.elapsed() < Duration::from_secs(60), "{said}");
+    }
+    panic!("it ended: {said}");
+}
+
+fn get(url: &str) -> Value {
+    let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
+    serde_json::from_str(&text.expect("text")).expect("JSON")
+}
+
+fn values(url: &str, query: &str) -> Vec<Value> {
+    let found = get(&format!("{url}/api/v1/query?query={query}"));
+    found["data"]["result"].as_array().expect("a vector").clone()
+}
+
+#[test]
+fn a_killed_cluster_is_seen_as_it_was() {
+    let folder = tempfile::tempdir().expect("a folder");
+    killed(folder.path());
+    let node = folder.path().join("node").display().to_string();
+    let (_open, url, said) = opened(&[&node]);
+    assert!(said.starts_with("node: ") && said.contains(" series, "), "{said}");
+    assert_eq!(values(&url, "raft_current_term").len(), 3);
+    let alerts = get(&format!("{url}/api/v1/alerts"));
+    let alerts = alerts["data"]["alerts"].as_array().expect("a list");
+    let silent = alerts.iter().find(|one| one["labels"]["alertname"] == "RaftFollowerSilent");
+    assert_eq!(silent.expect("it fired when the process died")["state"], "firing");
+    assert_eq!(get(&format!("{url}/api/v1/bundles"))["data"][0]["id"], "raft");
+
+    // As one file, beside the directory, on one time axis.
+    let packed = folder.path().join("node.tar.gz").display().to_string();
+    let (_, out, err) = output(tacho("artifact pack").args([&node, &packed]));
+    assert!(out.contains("tacho open") && err.is_empty(), "{out}{err}");
+    let (_open, url, _) = opened(&[&node, &format!("copy={packed}")]);
+    let both = values(&url, "raft_current_term");
+    let of = |name: &str| both.iter().filter(|one| one["metric"]["instance"] == name).count();
+    assert_eq!((both.len(), of("node"), of("copy")), (6, 3, 3));
+    let one = values(&url, "sum(raft_current_term{instance=~%22c.*%22})");
+    assert_eq!(one.len(), 1);
+}
+
+#[test]
+fn a_thread_that_held_snapshots_up_is_named() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let engine = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(100));
+    let engine = engine.start().expect("an engine");
+    let history = History::builder().directory(folder.path()).start(&engine).expect("a history");
+    let directory = folder.path().display().to_string();
+    let said = |names: bool| {
+        // The process lives; were it dead, its directory would say the same.
+        history.sync(Duration::from_secs(60)).expect("it is written");
+        let (_open, _, said) = opened(&[&directory]);
+        assert_eq!(
+            said.contains("thread \"applier\" was inside a record or a group"),
+            names,
+            "{said}"
+        );
+    };
+    let held = |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
+    let wait = |is_so: &dyn Fn(f64) -> bool| {
+        let found = engine.wait_for(Duration::from_secs(60), |now| is_so(held(now)));
+        found.expect("the engine goes on");
+    };
+    let (end, ended) = std::sync::mpsc::channel::<()>();
+    let applier = std::thread::Builder::new().name("applier".to_owned()).spawn(move || {
+        let _group = group();
+        let _ = ended.recv();
+    });
+    wait(&|seconds| seconds > 0.5);
+    said(true);
+    drop(end);
+    applier.expect("a thread").join().expect("no panic");
+    wait(&|seconds| seconds == 0.0);
+    said(false);
+}
+
+#[test]
+fn what_is_no_history_is_said() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().display().to_string();
+    let (ended, _, err) = output(tacho("open").arg(&path));
+    assert!(!ended.status.success() && err.contains("no history is there"), "{err}");
+    let file = folder.path().join("notes.txt");
+    std::fs::write(&file, "not packed").expect("a file");
+    let (_, _, err) = output(tacho("open").arg(&file));
+    assert!(err.contains("tacho artifact pack"), "{err}");
+    let (_, _, err) = output(tacho("artifact pack").args([&path, &format!("{path}/x.tar.gz")]));
+    assert!(err.contains("has no history"), "{err}");
+}
+
+/// A service with a rule and a bundle of its own, up to the moment at which it died with its alert firing.
+fn died(folder: &Path, seconds: u64) {
+    let registry = Registry::new();
+    let slow = registry.gauge("kv_wait_seconds", "How long clients wait.").expect("a gauge");
+    registry.counter("kv_requests_total", "Requests.").expect("a counter").add(7);
+    let clock = ManualClock::at(Duration::from_secs(BEGAN));
+    let engine = Engine::builder().registry(&registry).label("service", "kv").manual(&clock);
+    let engine = engine.own_metrics(true).start().expect("an engine");
+    let history = History::builder().directory(folder).start(&engine).expect("a history");
+    let health = Health::builder().start(&engine).expect("its health");
+    let rules = RuleManager::builder().file(RuleFile::parse("kv.yml", RULES).expect("a rule"));
+    let rules = rules.observer(Arc::new(health)).start(&engine, &history).expect("its rules");
+    slow.set(1.0);
+    for _ in 0..seconds {
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    }
+    assert_eq!(rules.read(|rules| rules.count(AlertState::Firing)), 1);
+    history.sync(Duration::from_secs(60)).expect("it is written");
+}
+
+const BEGAN: u64 = 1_700_000_000;
+const RULES: &str = "
+groups:
+- name: kv
+  rules:
+  - {alert: KvSlow, expr: kv_wait_seconds > 0.5, for: 3s, labels: {severity: critical, component: kv}}
+";
+
+#[test]
+fn a_service_that_died_in_trouble_is_not_well() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let directory = folder.path().join("kv");
+    died(&directory, 60);
+    let directory = directory.display().to_string();
+    let (_open, url, said) = opened(&[&directory]);
+    assert!(
+        said.contains("alert firing: KvSlow{") && said.contains("own rules are not here: --rules"),
+        "{said}"
+    );
+    let health = || {
+        let mut answer = ureq::get(format!("{url}/health"));
+        answer = answer.config().http_status_as_error(false).build();
+        let text = answer.call().expect("an answer").body_mut().read_to_string().expect("text");
+        serde_json::from_str::<Value>(&text).expect("JSON")
+    };
+    assert_eq!(health()["status"], "critical", "{}", health());
+    let firing = values(&url, "ALERTS{alertname=%22KvSlow%22,recorded=%22true%22}");
+    assert_eq!(firing.len(), 1, "by its name, which is in the history");
+    // Its own metrics have panels that are seen at once.
+    let bundles = get(&format!("{url}/api/v1/bundles"));
+    let own = bundles["data"].as_array().expect("a list").iter().find(|one| one["id"] == "kv");
+    let panels = own.expect("a bundle")["sections"][0]["panels"].clone();
+    assert_eq!((&panels[0]["title"], &panels[0]["headline"]), (&"Requests".into(), &true.into()));
+
+    // Its end is now, for whoever gives no time.
+    let (_, out, err) = output(tacho("query kv_wait_seconds --url").arg(&url));
+    assert!(out.contains(" 1 ") && err.is_empty(), "{out}{err}");
+    let (_, out, _) = output(tacho("top --once").arg(&url));
+    assert!(
+        out.contains(" as of 2023-11-14T22:14:20Z, ") && !out.contains("data 0 s old"),
+        "{out}"
+    );
+
+    // With its rules it is as it was.
+    let file = folder.path().join("kv.yml");
+    std::fs::write(&file, RULES).expect("a file");
+    let (_open, url, said) = opened(&[&directory, "--rules", &file.display().to_string()]);
+    assert!(said.contains("alert firing: KvSlow{") && !said.contains("--rules"), "{said}");
+    let alerts = get(&format!("{url}/api/v1/alerts"));
+    let alerts = alerts["data"]["alerts"].as_array().expect("a list");
+    assert_eq!(alerts.len(), 1, "{alerts:?}");
+    assert_eq!(
+        (&alerts[0]["labels"]["alertname"], &alerts[0]["state"]),
+        (&"KvSlow".into(), &"firing".into())
+    );
+}
+
+#[test]
+fn the_node_that_died_first_is_named() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let nodes = [("n1", 180), ("n2", 60), ("n3", 179)];
+    let of = |(name, seconds): (&str, u64)| {
+        let directory = folder.path().join(name);
+        died(&directory, seconds);
+        directory.display().to_string()
+    };
+    let directories = nodes.map(of);
+    let (_open, url, said) = opened(&directories.each_ref().map(|one| &**one));
+    let first = "DataEnded{instance=\"n2\"}, critical, Its data end first, at 2023-11-14T22:14:20Z";
+    assert!(said.contains(first) && said.matches("DataEnded").count() == 1, "{said}");
+    let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
+    assert_eq!((ended.len(), &ended[0]["metric"]["instance"]), (1, &"n2".into()));
+}

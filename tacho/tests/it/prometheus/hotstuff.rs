@@ -1,0 +1,101 @@
+//! Four HotStuff replicas: one that lies, runs out of space, loses its network, is stopped; and a network that is slow.
+
+use tacho::hotstuff::cluster::Cluster;
+use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS, ReplicaId};
+use tacho::hotstuff::trouble::{HEAVIER, Trouble};
+use tacho::load::Load;
+use tachometer::catalogue::hotstuff2::HotStuffMetrics;
+
+use crate::common::served;
+use crate::prometheus::server::Prometheus;
+use crate::prometheus::{
+    Silent, absence_fires, all_but_silent_fired, fire, panels_return_data, until,
+};
+
+/// The page of four replicas takes a while on a busy machine, and a scrape that takes longer than this ends all series.
+const INTERVAL: &str = "2s";
+
+/// What cannot happen here, and so is not to be seen.
+const SILENT_PANELS: Silent =
+    &[("hotstuff_bandwidth_utilization_ratio", "nobody knows what a network in memory can carry")];
+
+/// Alerts that no fault makes fire.
+const SILENT_ALERTS: Silent = &[
+    ("HotStuffBandwidthFull", "nobody knows what a network in memory can carry"),
+    (
+        "HotStuffSafetyViolation",
+        "it would take more than a third of the votes; one replica of the four lies",
+    ),
+    ("HotStuffStorageErrors", "the store is memory, and does not fail"),
+];
+
+async fn set(cluster: &Cluster, trouble: Trouble, is_on: bool) {
+    trouble.set(cluster, is_on).await.expect("the cluster runs");
+}
+
+/// Waits until `replica` has more than the one with most has now: a second fault beside one that is not over, and nobody agrees.
+async fn caught_up(cluster: &Cluster, replica: ReplicaId) {
+    let most = (1..=REPLICAS).map(|id| height(cluster, id)).max().flatten();
+    until("it has what it missed", async || {
+        let own = height(cluster, replica);
+        if own > most { Ok(()) } else { Err(format!("{own:?} of {most:?}")) }
+    })
+    .await;
+}
+
+fn height(cluster: &Cluster, replica: ReplicaId) -> Option<u64> {
+    cluster.progress(replica).expect("the store can be read").committed_height
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Prometheus"]
+async fn every_panel_has_data_and_every_alert_a_fault() {
+    let (monitor, address) = served(|| Ok(Vec::new()));
+    let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
+    let cluster = Cluster::start(config).await.expect("the cluster starts");
+    let load = Load::start(&cluster, 8);
+    let prometheus = Prometheus::of("hotstuff", INTERVAL, address);
+    let (server, bundles) = (prometheus.address, HotStuffMetrics::declarations());
+
+    set(&cluster, Trouble::Crowd, true).await;
+    set(&cluster, Trouble::Lie, true).await;
+    fire(server, &["HotStuffByzantineBehavior", "HotStuffTransactionsRefused"]).await;
+    set(&cluster, Trouble::Lie, false).await;
+    set(&cluster, Trouble::Isolate, true).await;
+    fire(server, &["HotStuffPartitioned", "HotStuffMessageLoss", "HotStuffStorageFull"]).await;
+    set(&cluster, Trouble::Isolate, false).await;
+    set(&cluster, Trouble::Crowd, false).await;
+    caught_up(&cluster, LIGHTEST).await;
+
+    // Each time, it loses three connections.
+    for _ in 0..2 {
+        cluster.stop(LIGHTEST).await.expect("the replica stops");
+        cluster.restart(LIGHTEST).await.expect("the replica starts");
+        caught_up(&cluster, LIGHTEST).await;
+    }
+    set(&cluster, Trouble::Halt, true).await;
+    fire(
+        server,
+        &[
+            "HotStuffPeerDisconnects",
+            "HotStuffBlockTimeHigh",
+            "HotStuffViewsWasted",
+            "HotStuffViewChangesFrequent",
+            "HotStuffLivenessTimeouts",
+        ],
+    )
+    .await;
+    set(&cluster, Trouble::Halt, false).await;
+    caught_up(&cluster, HEAVIER).await;
+    set(&cluster, Trouble::Slow, true).await;
+    fire(server, &["HotStuffPeerLatencyHigh"]).await;
+    set(&cluster, Trouble::Slow, false).await;
+    panels_return_data(server, &bundles, SILENT_PANELS).await;
+    load.stop().await;
+    cluster.check().await.expect("all replicas run");
+    cluster.shutdown().await.expect("the cluster stops");
+
+    monitor.finish(&[]);
+    absence_fires(server, "HotStuffDataAbsent").await;
+    all_but_silent_fired(server, &bundles, SILENT_ALERTS);
+}

@@ -1,0 +1,70 @@
+//! Three Raft nodes: a follower that is cut off, leaders that die, more clients than they can serve.
+
+use tacho::load::Load;
+use tacho::raft::cluster::Cluster;
+use tacho::raft::config::{ClusterConfig, LogKind, NODES};
+use tacho::raft::kills;
+use tacho::raft::probe::SnapshotTrigger;
+use tacho::timeline::Timeline;
+use tachometer::catalogue::raft::RaftMetrics;
+
+use crate::common;
+use crate::prometheus::server::Prometheus;
+use crate::prometheus::{absence_fires, all_but_silent_fired, fire, panels_return_data};
+
+/// A follower that lacks more than the alert's 10,000 needs a snapshot before long.
+const SNAPSHOT_AFTER: u64 = 12_000;
+
+/// The shortest window of a rule, in a hurry, has two and a half of these.
+const INTERVAL: &str = "1s";
+
+/// More than are served within a quarter of a second.
+const CROWD: usize = 30_000;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Prometheus"]
+async fn every_panel_has_data_and_every_alert_a_fault() {
+    let (monitor, address) = common::served(|| Ok(Vec::new()));
+    let config = ClusterConfig {
+        snapshot_after_entries: SNAPSHOT_AFTER,
+        metrics: Some(monitor.registry().clone()),
+        ..ClusterConfig::new(LogKind::Memory)
+    };
+    let cluster = Cluster::start(config).await.expect("the cluster starts");
+    let prometheus = Prometheus::of("raft", INTERVAL, address);
+    let (server, bundles) = (prometheus.address, [RaftMetrics::declaration()]);
+    let leader = cluster.leader().expect("there is a leader");
+    let follower = leader % NODES + 1;
+    cluster.take_snapshot(leader, SnapshotTrigger::Manual).await.expect("the node runs");
+    let load = Load::start(&cluster, 4);
+
+    cluster.set_isolated(follower, true);
+    let lags = ["RaftFollowerLag", "RaftFollowerLagEntries", "RaftRpcErrors", "RaftNoLeader"];
+    fire(server, &lags).await;
+    common::until("the leader has purged what the follower lacks", async || {
+        common::has_purged(&cluster, leader).await
+    })
+    .await;
+    cluster.set_isolated(follower, false);
+
+    // Who leads goes on to append what nobody else gets.
+    let leader = cluster.leader().expect("there is a leader");
+    cluster.set_isolated(leader, true);
+    fire(server, &["RaftCommitsStalled"]).await;
+    cluster.set_isolated(leader, false);
+    let timeline = Timeline::begin();
+    for _ in 0..4 {
+        kills::kill_leader(&cluster, &timeline).await.expect("another node leads");
+    }
+    fire(server, &["RaftLeaderFlapping"]).await;
+    panels_return_data(server, &bundles, &[]).await;
+    load.stop().await;
+
+    let crowd = Load::start(&cluster, CROWD);
+    fire(server, &["RaftCommitLatencyHigh"]).await;
+    crowd.stop().await;
+    cluster.shutdown().await.expect("the cluster stops");
+    monitor.finish(&[]);
+    absence_fires(server, "RaftDataAbsent").await;
+    all_but_silent_fired(server, &bundles, &[]);
+}

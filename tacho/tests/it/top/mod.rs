@@ -1,0 +1,147 @@
+//! `tacho top` in a real terminal, over a real cluster whose leaders are killed.
+//!
+//! With `TOP_PICTURE=FILE` (an absolute path) the picture of `docs/` is drawn there on the way, of a minute's charts.
+
+mod picture;
+mod terminal;
+
+use crate::common::running::{Cluster, rules};
+use terminal::{ENTER, RIGHT, Terminal, row_with, rows};
+use vt100::Screen;
+
+/// How far apart leaders are killed.
+const KILLS: &str = "9s";
+
+fn top(url: &str) -> Terminal {
+    Terminal::start(env!("CARGO_BIN_EXE_tacho"), &["top", url, "--range", "1m"], (120, 40))
+}
+
+/// The generation that the first row tells.
+fn generation(screen: &Screen) -> Option<u64> {
+    let row = row_with(screen, &["generation "])?;
+    row.split("generation ").nth(1)?.split(' ').next()?.parse().ok()
+}
+
+/// A panel's first line, below its title.
+fn line_of(screen: &Screen, title: &str) -> Option<String> {
+    let rows = rows(screen);
+    let wanted = format!("╭ {title} ");
+    let (at, row) = rows.iter().enumerate().find(|(_, row)| row.contains(&wanted))?;
+    let before = row.split(&wanted).next()?.chars().count();
+    let width = row.chars().skip(before).position(|corner| corner == '╮')? + 1;
+    Some(rows.get(at + 1)?.chars().skip(before).take(width).collect())
+}
+
+/// Draws the screen if a picture is wanted, once a minute of data is there.
+fn take_picture(terminal: &mut Terminal) {
+    let Some(file) = std::env::var_os("TOP_PICTURE") else { return };
+    terminal.wait("nearly a minute of data", |screen| generation(screen).filter(|at| *at > 50));
+    terminal.wait_for_row(&["firing", "ElectionHeld"]);
+    // Not while it is drawn.
+    let (mut last, mut since) = (String::new(), std::time::Instant::now());
+    terminal.wait("a screen that stands still", |screen| {
+        let seen = screen.contents_formatted();
+        if seen != last {
+            (last, since) = (seen, std::time::Instant::now());
+        }
+        (since.elapsed().as_millis() > 300).then_some(())
+    });
+    std::fs::write(file, picture::svg(&terminal.screen())).expect("the picture is written");
+}
+
+#[test]
+fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = Cluster::start("127.0.0.1:0", KILLS, &rules(folder.path()));
+    let address = cluster.address.to_string();
+    let url = format!("http://{address}");
+    let mut terminal = top(&url);
+
+    // Health, components, panels.
+    terminal.wait_for_row(&[&url, "generation"]);
+    terminal.wait_for_row(&["consensus ", "metrics healthy", "network "]);
+    for title in ["Role", "Term", "Entries committed a second"] {
+        terminal.wait_for_row(&[&format!("╭ {title} ─")]);
+    }
+    let role = |screen: &Screen| {
+        let line = line_of(screen, "Role")?;
+        ["leader", "follower"].iter().any(|role| line.contains(role)).then_some(())
+    };
+    terminal.wait("a role", role);
+    assert!(terminal.screen().alternate_screen() && !terminal.is_cooked());
+
+    // Values that move.
+    let first = terminal.wait("a generation", generation);
+    terminal.wait("a later one", |screen| generation(screen).filter(|at| *at > first + 1));
+    let shown = |screen: &Screen| {
+        line_of(screen, "Entries committed a second")
+            .filter(|line| line.contains("/s") && line.contains('▇'))
+    };
+    let before = terminal.wait("commits", shown);
+    terminal.wait("other commits", |screen| shown(screen).filter(|now| *now != before));
+
+    // A leader is killed: the alert of an election comes, and goes.
+    terminal.wait_for_row(&["firing", "warning", "ElectionHeld", "An election was held"]);
+    terminal.wait("its end", |screen| {
+        row_with(screen, &["firing", "ElectionHeld"]).is_none().then_some(())
+    });
+    take_picture(&mut terminal);
+
+    // Another section, and an expression.
+    terminal.press(RIGHT);
+    terminal.wait_for_row(&["╭ Context switches ─"]);
+    terminal.wait_without("╭ Role ─");
+    terminal.press("/");
+    terminal.wait_for_row(&["PromQL: "]);
+    terminal.press("sum(raft_running)");
+    terminal.wait_for_row(&["PromQL: sum(raft_running)"]);
+    terminal.press(ENTER);
+    terminal.wait("an answer", |screen| {
+        line_of(screen, "sum(raft_running)").filter(|line| line.ends_with(" 3│"))
+    });
+    terminal.press(&format!("/{}{ENTER}", "\x7f".repeat(20)));
+    terminal.wait_without("sum(raft_running)");
+
+    // As small as terminals are: one column of panels, and the keys are still told.
+    terminal.resize(80, 24);
+    terminal.wait("a page of 80 columns", |screen| {
+        let rows = rows(screen);
+        let fits = |row: &String| row.starts_with('╭') && row.chars().nth(79) == Some('╮');
+        (rows.len() == 24 && rows.iter().any(fits) && rows[23].contains("q quit")).then_some(())
+    });
+
+    terminal.press(" ");
+    terminal.wait_for_row(&["PAUSED"]);
+    terminal.press(" ");
+    terminal.wait_without("PAUSED");
+
+    // It stands still, goes on, is gone, and comes back as another process.
+    cluster.signal(libc::SIGSTOP);
+    terminal.wait_for_row(&["NO ANSWER for "]);
+    cluster.signal(libc::SIGCONT);
+    terminal.wait_without("NO ANSWER");
+    let before = terminal.wait("a generation", generation);
+    drop(cluster);
+    terminal.wait_for_row(&["GONE"]);
+    terminal.wait_for_row(&["What follows is what it said last."]);
+    let _cluster = Cluster::start(&address, KILLS, &rules(folder.path()));
+    terminal.wait("the new process", |screen| generation(screen).filter(|at| *at < before));
+    terminal.wait_without("GONE");
+
+    terminal.press("q");
+    assert!(terminal.wait_for_end().success());
+    // What it wrote last may still be on its way.
+    terminal.wait("the screen as it was", |screen| (!screen.alternate_screen()).then_some(()));
+    assert!(terminal.is_cooked());
+}
+
+#[test]
+fn nobody_at_the_address_is_told_in_words() {
+    let nobody = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}", nobody.local_addr().expect("its address"));
+    drop(nobody);
+    let mut terminal = top(&url);
+    assert_eq!(terminal.wait_for_end().code(), Some(1));
+    let text = terminal.wait_for_row(&["nobody answers at"]);
+    assert!(text.contains(&url) && !terminal.screen().alternate_screen(), "{text}");
+}

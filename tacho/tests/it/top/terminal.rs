@@ -1,0 +1,152 @@
+//! A pseudo-terminal with a program in it, and its screen as a person sees it.
+
+use std::fs::File;
+use std::io::{Read as _, Write as _};
+use std::num::NonZeroU16;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use rustix::fs::{Mode, OFlags};
+use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
+use vt100::{Parser, Screen};
+
+/// Generous: on an idle machine, all that is waited for comes within some seconds.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+pub const RIGHT: &str = "\x1b[C";
+pub const ENTER: &str = "\r";
+
+/// The program ends with the value.
+pub struct Terminal {
+    child: Child,
+    /// What keys are written to, and the screen is read from.
+    controller: File,
+    parser: Arc<Mutex<Parser>>,
+}
+
+impl Terminal {
+    /// Starts `program` in a terminal of so many columns and rows, as what the terminal sends its signals to.
+    pub fn start(program: &str, arguments: &[&str], (columns, rows): (u16, u16)) -> Terminal {
+        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+        let controller = openpt(flags).expect("a pseudo-terminal");
+        grantpt(&controller).and_then(|()| unlockpt(&controller)).expect("it is ours");
+        tcsetwinsize(&controller, size(columns, rows)).expect("it has a size");
+        let name = ptsname(&controller, Vec::new()).expect("it has a name");
+        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let user = File::from(rustix::fs::open(&*name, flags, Mode::empty()).expect("its side"));
+        let copy = || Stdio::from(user.try_clone().expect("a copy"));
+        // Its own session, with this terminal and none that the test itself may have.
+        let mut command = Command::new(program);
+        let take_terminal = || {
+            rustix::process::setsid()?;
+            Ok(rustix::process::ioctl_tiocsctty(rustix::stdio::stdin())?)
+        };
+        // SAFETY: the closure makes two system calls, and neither allocates nor locks.
+        unsafe { command.pre_exec(take_terminal) };
+        command.args(arguments).env("TERM", "xterm-256color");
+        command.env_remove("NO_COLOR").env_remove("TACHO_TOKEN");
+        let child = command.stdin(copy()).stdout(copy()).stderr(copy()).spawn().expect("it runs");
+        let controller = File::from(controller);
+        let (rows, columns) = (number(rows), number(columns));
+        let parser = Arc::new(Mutex::new(Parser::new(rows, columns, 0)));
+        let (mut output, seen) = (controller.try_clone().expect("a copy"), parser.clone());
+        std::thread::spawn(move || {
+            let mut bytes = [0; 4096];
+            // An error says that nobody has the other side any more.
+            while let Ok(read @ 1..) = output.read(&mut bytes) {
+                seen.lock().expect("no panic").process(&bytes[..read]);
+            }
+        });
+        Terminal { child, controller, parser }
+    }
+
+    fn parser(&self) -> MutexGuard<'_, Parser> {
+        self.parser.lock().expect("no panic")
+    }
+
+    /// Presses keys, as the bytes that a terminal makes of them.
+    pub fn press(&mut self, keys: &str) {
+        self.controller.write_all(keys.as_bytes()).expect("the keys are taken");
+    }
+
+    pub fn resize(&self, columns: u16, rows: u16) {
+        self.parser().screen_mut().set_size(number(rows), number(columns));
+        tcsetwinsize(&self.controller, size(columns, rows)).expect("it has another size");
+    }
+
+    /// Waits until `look` finds something on the screen.
+    pub fn wait<T>(&self, what: &str, mut look: impl FnMut(&Screen) -> Option<T>) -> T {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            if let Some(found) = look(self.parser().screen()) {
+                return found;
+            }
+            let seen = || self.parser().screen().contents();
+            assert!(Instant::now() < deadline, "waited in vain for {what}:\n{}", seen());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    /// Waits until a row of the screen has all of `parts`, and returns it.
+    pub fn wait_for_row(&self, parts: &[&str]) -> String {
+        self.wait(&format!("{parts:?}"), |screen| row_with(screen, parts))
+    }
+
+    /// Waits until no row has `text`.
+    pub fn wait_without(&self, text: &str) {
+        self.wait(&format!("the end of {text:?}"), |screen| {
+            row_with(screen, &[text]).is_none().then_some(())
+        });
+    }
+
+    /// Waits until the program has ended by itself.
+    pub fn wait_for_end(&mut self) -> ExitStatus {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            if let Some(status) = self.child.try_wait().expect("it is ours") {
+                return status;
+            }
+            assert!(Instant::now() < deadline, "the program does not end");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    /// Whether lines are read and echoed, as a shell expects it.
+    pub fn is_cooked(&self) -> bool {
+        let modes = tcgetattr(&self.controller).expect("it is a terminal").local_modes;
+        modes.contains(LocalModes::ICANON | LocalModes::ECHO)
+    }
+
+    /// What is on the screen now.
+    pub fn screen(&self) -> Screen {
+        self.parser().screen().clone()
+    }
+}
+
+impl Drop for Terminal {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// The rows of the screen, each as long as it is.
+pub fn rows(screen: &Screen) -> Vec<String> {
+    screen.rows(0, screen.size().1.get()).collect()
+}
+
+/// The first row that has all of `parts`.
+pub fn row_with(screen: &Screen, parts: &[&str]) -> Option<String> {
+    rows(screen).into_iter().find(|row| parts.iter().all(|part| row.contains(part)))
+}
+
+fn size(columns: u16, rows: u16) -> Winsize {
+    Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 }
+}
+
+fn number(number: u16) -> NonZeroU16 {
+    NonZeroU16::new(number).expect("a terminal has rows and columns")
+}

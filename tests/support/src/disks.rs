@@ -1,0 +1,16 @@
+//! File systems of a test's own, which it can fill or make read-only.
+
+use crate::process::{run_in, this_test};
+use std::process::Command;
+
+/// Runs `body` in new user and mount namespaces, and passes it a function that calls `mount`. Returns what the process wrote to
+/// standard error, or `None` in the child process.
+pub fn with_disks(body: impl FnOnce(&dyn Fn(&[&str]))) -> Option<String> {
+    let mount = |arguments: &[&str]| {
+        let done = Command::new("mount").args(arguments).output().expect("there is `mount`");
+        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    };
+    let (test, mut unshare) = (this_test(), Command::new("unshare"));
+    unshare.arg("-Urm").arg(test.get_program()).args(test.get_args());
+    run_in(unshare, || body(&mount))
+}

@@ -1,0 +1,4 @@
+//! HTTP clients.
+
+pub mod client;
+pub mod tools;

@@ -1,0 +1,45 @@
+//! A real OTLP collector, `rotel` from PyPI: started on loopback, asked by reading what it says that it decoded.
+
+use crate::loopback::wait;
+use crate::servers::Server;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::Command;
+
+/// Returns the path of the collector's executable.
+pub fn program() -> PathBuf {
+    crate::folders::tool("python/rotel/rotel-agent")
+}
+
+/// A running collector; ends with the value.
+pub struct Rotel {
+    server: Server,
+    pub http: SocketAddr,
+    pub grpc: SocketAddr,
+}
+
+impl Rotel {
+    pub fn start() -> Rotel {
+        let server = Server::start("rotel", 2, |folder, ports| {
+            let at = |name: &str| folder.join(name).display().to_string();
+            let mut command = Command::new(program());
+            command
+                .args(["start", "--exporter", "blackhole", "--debug-log", "metrics"])
+                .args(["--debug-log-verbosity", "detailed"])
+                .args(["--otlp-http-endpoint", &ports[0].to_string()])
+                .args(["--otlp-grpc-endpoint", &ports[1].to_string()])
+                .args(["--pid-file", &at("pid"), "--log-file", &at("log")]);
+            command
+        });
+        let (http, grpc) = (server.addresses[0], server.addresses[1]);
+        Rotel { server, http, grpc }
+    }
+
+    /// What it printed, once `enough` says that all is there.
+    pub fn printed(&self, enough: impl Fn(&str) -> bool) -> String {
+        wait(|| match self.server.output() {
+            text if enough(&text) => Ok(text),
+            text => Err(format!("rotel printed only\n{text}")),
+        })
+    }
+}

@@ -1,0 +1,126 @@
+//! Runs a test in a process of its own, for tests that change or measure process-wide state.
+
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// Set in the child process of [`own_process`].
+const VARIABLE: &str = "TACHOMETER_TEST_PROCESS";
+/// A child process that runs longer than this counts as hung.
+const HANG: Duration = Duration::from_secs(240);
+
+/// Returns a command that runs the calling test, and no other, in a new process.
+pub fn this_test() -> Command {
+    // The test harness names each test's thread after the test.
+    let thread = std::thread::current();
+    let mut command = Command::new(std::env::current_exe().expect("a test has a path"));
+    command.arg(thread.name().expect("called on the test's own thread"));
+    command.args(["--exact", "--include-ignored", "--nocapture", "--quiet", "--test-threads=1"]);
+    command
+}
+
+/// Runs `body` in a process that runs no other test.
+///
+/// # Panics
+/// Panics if the process fails or hangs. The message includes its standard error.
+pub fn own_process(body: impl FnOnce()) {
+    stderr_of(body);
+}
+
+/// Like [`own_process`], but returns what the process wrote to standard error. In the child process it returns `None`.
+pub fn stderr_of(body: impl FnOnce()) -> Option<String> {
+    run_in(this_test(), body)
+}
+
+/// Like [`stderr_of`], with a `command` that wraps or extends [`this_test`].
+pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
+    if std::env::var_os(VARIABLE).is_some() {
+        body();
+        return None;
+    }
+    let mut process = command
+        .env(VARIABLE, "1")
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("a second process of this test");
+    let mut errors = process.stderr.take().expect("it is piped");
+    let mut output = process.stdout.take().expect("it is piped");
+    let errors = std::thread::spawn(move || text_of(&mut errors));
+    let output = std::thread::spawn(move || text_of(&mut output));
+    let deadline = Instant::now() + HANG + super::stress_time();
+    let status = loop {
+        if let Some(status) = process.try_wait().expect("our own child") {
+            break Some(status);
+        }
+        if Instant::now() > deadline {
+            process.kill().expect("our own child");
+            process.wait().expect("our own child");
+            break None;
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    };
+    let errors = errors.join().expect("reading does not panic");
+    let output = output.join().expect("reading does not panic");
+    let ran = output.contains("1 passed");
+    match status {
+        Some(status) if status.success() && ran => Some(errors),
+        Some(status) if status.success() => panic!("{command:?} ran no test:\n{output}"),
+        Some(status) => panic!("the test's process ended with {status}:\n{errors}"),
+        None => panic!("the test's process hung:\n{errors}"),
+    }
+}
+
+/// Sends a signal, such as `libc::SIGINT`, to a child process that has not been waited for.
+pub fn signal(child: &Child, signal: libc::c_int) {
+    // SAFETY: `kill` takes no pointers.
+    let result = unsafe { libc::kill(child.id() as libc::pid_t, signal) };
+    assert_eq!(result, 0, "kill: {}", std::io::Error::last_os_error());
+}
+
+fn text_of(from: &mut impl std::io::Read) -> String {
+    let mut bytes = Vec::new();
+    let _ = from.read_to_end(&mut bytes);
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Lets files of the process grow to so many bytes; a write beyond is an error, and no signal.
+#[cfg(target_os = "linux")]
+pub fn limit_files(bytes: libc::rlim_t) {
+    // SAFETY: no handler is installed.
+    unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
+    let mut now = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: a valid place for the answer.
+    assert_eq!(unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &mut now) }, 0);
+    now.rlim_cur = bytes.min(now.rlim_max);
+    // SAFETY: reads the value.
+    assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_FSIZE, &now) }, 0);
+}
+
+/// Memory that the process has resident, in bytes.
+#[cfg(target_os = "linux")]
+pub fn resident_bytes() -> u64 {
+    pages(1)
+}
+
+/// Address space that the process uses, in bytes.
+#[cfg(target_os = "linux")]
+pub fn virtual_bytes() -> u64 {
+    pages(0)
+}
+
+/// One of the numbers of `/proc/self/statm`, in bytes.
+#[cfg(target_os = "linux")]
+fn pages(at: usize) -> u64 {
+    let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux has it");
+    let pages: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
+    // SAFETY: asks for a constant.
+    pages * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
+}
+
+/// Gives the process small arenas, whose slots are soon taken; returns how many counters and gauges there can be.
+pub fn few_slots() -> usize {
+    let bytes = tachometer::ProcessSettings::MIN_ARENA_BYTES + (8 << 20);
+    tachometer::ProcessSettings::new().arena_bytes(bytes).apply().expect("nobody has recorded");
+    1 << 17
+}

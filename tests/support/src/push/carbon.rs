@@ -1,0 +1,103 @@
+//! A real carbon, Graphite's, in a folder of its own.
+
+use crate::loopback::free_addresses;
+use crate::push::real::Real;
+use std::io::Write as _;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// One that is installed, and can be started again and again; its files go with the value.
+pub struct Carbon {
+    folder: PathBuf,
+    /// Where it takes lines.
+    pub address: SocketAddr,
+}
+
+impl Carbon {
+    /// One that keeps a number a second.
+    pub fn new(name: &str) -> Carbon {
+        Carbon::with(name, "[all]\npattern = .*\nretentions = 1s:6h\n")
+    }
+
+    /// One that keeps what it is installed to keep: a number a minute.
+    pub fn as_it_comes(name: &str) -> Carbon {
+        Carbon::with(name, &installed("storage-schemas.conf"))
+    }
+
+    fn with(name: &str, schemas: &str) -> Carbon {
+        let folder = crate::folders::scratch();
+        let folder = folder.join(format!("{name}-{}", std::process::id()));
+        let _ = std::fs::remove_dir_all(&folder);
+        std::fs::create_dir_all(folder.join("whisper")).unwrap();
+        let addresses = free_addresses(3);
+        let at = folder.display();
+        let mut own = format!(
+            "STORAGE_DIR = {at}\nLOCAL_DATA_DIR = {at}/whisper\nCONF_DIR = {at}\nLOG_DIR = {at}\n\
+             PID_DIR = {at}\nUSER =\n"
+        );
+        for (receiver, address) in
+            ["LINE_RECEIVER", "PICKLE_RECEIVER", "CACHE_QUERY"].iter().zip(&addresses)
+        {
+            let (ip, port) = (address.ip(), address.port());
+            own += &format!("{receiver}_INTERFACE = {ip}\n{receiver}_PORT = {port}\n");
+        }
+        // It would tell a Graphite-web at port 80 of each series with tags.
+        own += "ENABLE_TAGS = False\n";
+        let keys: Vec<&str> = own.lines().filter_map(|line| line.split(' ').next()).collect();
+        let config = installed("carbon.conf");
+        let (_, config) = config.split_once("[cache]\n").unwrap();
+        let config = config.lines().take_while(|line| !line.starts_with('['));
+        // All else is as it was installed.
+        let others = config.filter(|line| !keys.contains(&line.split([' ', '=']).next().unwrap()));
+        let others: Vec<&str> = others.collect();
+        let config = format!("[cache]\n{own}{}\n", others.join("\n"));
+        std::fs::write(folder.join("carbon.conf"), config).unwrap();
+        std::fs::write(folder.join("storage-schemas.conf"), schemas).unwrap();
+        Carbon { folder, address: addresses[0] }
+    }
+
+    pub fn start(&self) -> Real {
+        let _ = std::fs::remove_file(self.folder.join("carbon-cache-a.pid"));
+        let config = format!("--config={}", self.folder.join("carbon.conf").display());
+        Real::start("carbon-cache", &[&config, "--nodaemon", "start"], self.address, "")
+    }
+
+    /// Values and times (seconds since 1970) that it has written to a file since `from`.
+    pub fn stored(&self, file: impl AsRef<Path>, from: u64) -> Vec<(f64, u64)> {
+        let file = self.folder.join("whisper").join(file);
+        let mut fetch = Command::new("whisper-fetch");
+        let output = fetch.arg(format!("--from={from}")).arg(file).output().unwrap();
+        let page = String::from_utf8(output.stdout).unwrap();
+        let sample = |line: &str| {
+            let (time, value) = line.split_once('\t')?;
+            // `None`, where there is no sample.
+            Some((value.trim().parse().ok()?, time.parse().ok()?))
+        };
+        page.lines().filter_map(sample).collect()
+    }
+}
+
+/// The file of a series with tags, `name;tag=value`: it goes by the hash of that.
+pub fn tagged(series: &str) -> PathBuf {
+    let mut process = Command::new("sha256sum");
+    process.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut process = process.spawn().unwrap();
+    process.stdin.take().unwrap().write_all(series.as_bytes()).unwrap();
+    let hash = String::from_utf8(process.wait_with_output().unwrap().stdout).unwrap();
+    let hash = &hash[..64];
+    format!("_tagged/{}/{}/{hash}.wsp", &hash[..3], &hash[3..6]).into()
+}
+
+/// A file of the configuration that Debian's package has.
+fn installed(name: &str) -> String {
+    std::fs::read_to_string(Path::new("/etc/carbon").join(name)).unwrap()
+}
+
+impl Drop for Carbon {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            let _ = std::fs::remove_dir_all(&self.folder);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! A known load, pushed to a real receiver that is away for a third of it, and what that receiver must have then: each sample
+//! that was recorded, at its time, and nothing else.
+
+use crate::loopback::wait;
+use crate::push::real::Real;
+use crate::push::steps::{Steps, delivered, eager};
+use std::time::Duration;
+use tachometer::{Counter, Family, Gauge, Pusher, Target};
+
+/// In the load. The receiver is stopped after a third of them, and is back after the second third.
+pub const SNAPSHOTS: u64 = 30;
+/// A peer is there for one snapshot in so many, and is forgotten in between.
+pub const PEERS: u64 = 10;
+/// A peer that has gone may be in so many snapshots more.
+pub const LEAVING: u64 = 3;
+
+/// Values, and their times in ms since 1970, in order.
+pub type Samples = Vec<(f64, u64)>;
+/// Of a series, by snapshot.
+type Value = fn(u64) -> f64;
+
+/// A counter, a histogram of 1 ms to 100 ms, a gauge that falls below zero, and a counter by peer.
+pub struct Load {
+    pub steps: Steps,
+    balance: Gauge,
+    peers: Family<Counter, 1>,
+}
+
+impl Load {
+    pub fn new() -> Load {
+        Load::of(Steps::new())
+    }
+
+    /// With a snapshot in `every`.
+    pub fn every(every: Duration) -> Load {
+        Load::of(Steps::every(every))
+    }
+
+    fn of(steps: Steps) -> Load {
+        let balance = steps.registry.gauge("raft_balance", "Falls below zero.").unwrap();
+        let peers = steps.registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
+        Load { steps, balance, peers }
+    }
+
+    /// Records what the snapshot `at`, from one, has beside what a step counts.
+    pub fn record(&self, at: u64) {
+        self.balance.set(balance(at));
+        (2..=100).for_each(|ms| self.steps.latency.record(ms * 1_000_000));
+        // Nobody keeps it.
+        self.peers.member([&(at % PEERS).to_string()]).add(at);
+    }
+
+    /// Makes the snapshots of a range, each a payload.
+    pub fn step(&self, pusher: &Pusher, snapshots: std::ops::RangeInclusive<u64>) {
+        for at in snapshots {
+            self.record(at);
+            self.steps.step(pusher);
+        }
+    }
+
+    /// Pushes all of it to `target`, which `start` starts. `samples` gives what the receiver has of a series: by its name, and by its
+    /// peer, unless that is empty.
+    pub fn arrives(
+        &self,
+        target: Target,
+        start: impl Fn() -> Real,
+        samples: impl Fn(&str, &str) -> Samples,
+    ) -> Real {
+        let server = start();
+        let pusher = self.steps.push(eager(target));
+        let third = SNAPSHOTS / 3;
+        self.step(&pusher, 1..=third);
+        delivered(&pusher);
+        // Some write down later what they have taken, and forget the rest when they are stopped.
+        wait(|| self.compare(third, &samples));
+        drop(server);
+        self.step(&pusher, third + 1..=2 * third);
+        assert_eq!(pusher.status()[0].waiting as u64, third, "{:?}", pusher.status());
+        let server = start();
+        self.step(&pusher, 2 * third + 1..=SNAPSHOTS - 1);
+        // The last one is made, and sent, when the pusher stops.
+        self.record(SNAPSHOTS);
+        self.steps.work();
+        let flush = pusher.stop();
+        assert!(flush.is_complete(), "{flush:?}");
+        assert_eq!((flush.targets[0].dropped, flush.targets[0].rejected), (0, 0), "{flush:?}");
+        wait(|| self.compare(SNAPSHOTS, &samples));
+        server
+    }
+
+    /// Whether `samples` are those of the first `upto` snapshots.
+    ///
+    /// # Errors
+    /// A series that is otherwise.
+    fn compare(&self, upto: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
+        let value_of: [(&str, Value); 4] = [
+            ("raft_commits_total", |at| at as f64),
+            ("raft_balance", balance),
+            ("raft_commit_latency_seconds_count", |at| (100 * at) as f64),
+            ("raft_commit_latency_seconds_sum", sum),
+        ];
+        for (name, value) in value_of {
+            let found = samples(name, "");
+            let is_same = |(&(found, time), at): (&(f64, u64), u64)| {
+                is_near(found, value(at)) && time == self.steps.time(at)
+            };
+            if found.len() as u64 != upto || !found.iter().zip(1..).all(is_same) {
+                return Err(format!("{name} after {upto} snapshots is {found:?}"));
+            }
+        }
+        for peer in 0..PEERS {
+            let found = samples("peers_total", &peer.to_string());
+            let mut rest = found.iter().copied().peekable();
+            // Each time that it comes it counts from zero.
+            let came = (1..=upto).filter(|at| at % PEERS == peer);
+            let is_same = came.into_iter().all(|at| {
+                let came = rest.next() == Some((at as f64, self.steps.time(at)));
+                let gone = self.steps.time(at + LEAVING);
+                while rest.next_if(|last| last.0 == at as f64 && last.1 <= gone).is_some() {}
+                came
+            });
+            if !is_same || rest.next().is_some() {
+                return Err(format!("peer {peer} after {upto} snapshots has {found:?}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The gauge in the snapshot `at`.
+pub fn balance(at: u64) -> f64 {
+    1.5 - at as f64
+}
+
+/// In the snapshot `at` the sum of the histogram, in seconds.
+pub fn sum(at: u64) -> f64 {
+    5.05 * at as f64
+}
+
+/// But for what decimal fractions lose.
+pub fn is_near(found: f64, wanted: f64) -> bool {
+    (found - wanted).abs() <= 1e-9 * wanted.abs()
+}

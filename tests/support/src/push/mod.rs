@@ -1,0 +1,8 @@
+//! Real and fake receivers for push targets.
+
+pub mod authority;
+pub mod carbon;
+pub mod fake;
+pub mod load;
+pub mod real;
+pub mod steps;
