@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::common::page::{Page, Sample};
@@ -26,13 +26,27 @@ use tokio::task::JoinSet;
 
 type Writes = BTreeMap<u64, Value>;
 
-/// Clients that each write keys of their own until told to stop; returns what was acknowledged.
-async fn write_while(cluster: &Cluster, work: impl Future<Output = ()>) -> Writes {
+/// Counts acknowledged writes.
+#[derive(Clone, Default)]
+struct Progress(Arc<AtomicU64>);
+
+impl Progress {
+    async fn wait_for_more(&self, writes: u64) {
+        let wanted = self.0.load(Ordering::Relaxed) + writes;
+        until("more writes are acknowledged", async || self.0.load(Ordering::Relaxed) >= wanted)
+            .await;
+    }
+}
+
+/// Runs clients that each write their own keys until `work` ends; returns the acknowledged writes.
+async fn write_while(cluster: &Cluster, work: impl AsyncFnOnce(&Progress)) -> Writes {
     const CLIENTS: u64 = 8;
+    let progress = Progress::default();
     let is_over = Arc::new(AtomicBool::new(false));
     let mut clients = JoinSet::new();
     for number in 0..CLIENTS {
         let (mut client, is_over) = (cluster.client(), is_over.clone());
+        let progress = progress.clone();
         clients.spawn(async move {
             let mut acknowledged = Writes::new();
             for write in 0.. {
@@ -42,6 +56,7 @@ async fn write_while(cluster: &Cluster, work: impl Future<Output = ()>) -> Write
                 let (key, value) = (number << 32 | write, u128::from(write + 1).to_le_bytes());
                 if client.put(key, value).await.is_ok() {
                     acknowledged.insert(key, value);
+                    progress.0.fetch_add(1, Ordering::Relaxed);
                 }
                 // Slow enough that all keys stay in the state.
                 tokio::time::sleep(Duration::from_millis(1)).await;
@@ -49,7 +64,7 @@ async fn write_while(cluster: &Cluster, work: impl Future<Output = ()>) -> Write
             acknowledged
         });
     }
-    work.await;
+    work(&progress).await;
     is_over.store(true, Ordering::Relaxed);
     clients.join_all().await.into_iter().flatten().collect()
 }
@@ -91,12 +106,12 @@ async fn a_log_on_disk_runs_and_compacts() {
 async fn survives_kills(log: LogKind) {
     let cluster = cluster(log).await;
     let timeline = Timeline::begin();
-    let acknowledged = write_while(&cluster, async {
+    let acknowledged = write_while(&cluster, async |progress| {
         for _ in 0..2 {
-            tokio::time::sleep(Duration::from_millis(300)).await;
+            progress.wait_for_more(200).await;
             kills::kill_leader(&cluster, &timeline).await.expect("another node leads");
         }
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        progress.wait_for_more(200).await;
     })
     .await;
     assert_eq!(timeline.since(0).len(), 6);
@@ -119,8 +134,8 @@ async fn kills_lose_no_acknowledged_write_on_disk() {
 async fn a_whole_cluster_comes_back_from_disk_with_torn_tails() {
     let config = ClusterConfig { snapshot_after_entries: 200, ..ClusterConfig::new(LogKind::Disk) };
     let cluster = cluster_with(config).await;
-    let work = tokio::time::sleep(Duration::from_millis(700));
-    let acknowledged = write_while(&cluster, work).await;
+    let acknowledged =
+        write_while(&cluster, async |progress| progress.wait_for_more(1_000).await).await;
     for id in 1..=NODES {
         cluster.kill(id).await.expect("the node stops");
         tear_tail(&cluster, id);

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Stdio};
-use std::time::Duration;
+use test_support::loopback::{wait_for, wait_until};
 
 use crate::common::command::{has_in_order, interrupt, output, output_once, tacho};
 use crate::common::page::{Page, get};
@@ -38,7 +38,9 @@ fn the_summary_can_be_json() {
 #[test]
 fn a_measured_run_has_figures_in_its_summary() {
     let line = "--clients 8 --log memory --for 1500ms --listen off --json";
+    let began = std::time::Instant::now();
     let (output, out, err) = output(tacho(line));
+    let ran = began.elapsed();
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let rows = summary["distributions"].as_array().expect("rows");
@@ -50,7 +52,7 @@ fn a_measured_run_has_figures_in_its_summary() {
     let ratio = commit["count"].as_f64().expect("a number") / acknowledged;
     assert!((0.7..1.4).contains(&ratio), "{ratio} of {out}");
     let [p50, p99, max] = ["p50", "p99", "max"].map(|name| commit[name].as_f64().expect(name));
-    assert!(0.0 < p50 && p50 <= p99 && p99 <= max && max < 1.5, "{commit}");
+    assert!(0.0 < p50 && p50 <= p99 && p99 <= max && max < ran.as_secs_f64(), "{commit}");
     for name in ["client write", "apply", "log append", "append_entries call"] {
         let name = format!("{name}, sampled");
         assert!(row(&name)["count"].as_u64() > Some(0), "{out}");
@@ -79,13 +81,7 @@ fn metrics_are_served_while_a_run_goes_on() {
     let (mut child, address) = started(line, served);
     // Served before there is a cluster, and all the time that there is one.
     let is_filled = |page: &Page| page.sum("raft_commit_latency_seconds_count") > 0.0;
-    let page = loop {
-        std::thread::sleep(Duration::from_millis(50));
-        let page = Page::scrape(address);
-        if is_filled(&page) {
-            break page;
-        }
-    };
+    let page = wait_for("a commit", || Some(Page::scrape(address)).filter(is_filled));
     page.assert_histograms_hold_together();
     assert!(Page::scrape(address).sum("tachometer_generations_total") > 0.0);
     interrupt(&child);
@@ -150,9 +146,9 @@ fn a_run_is_asked_while_it_goes_on() {
         serde_json::from_str::<serde_json::Value>(&out).expect("JSON").to_string()
     };
     // What rules record is there after the first evaluation.
-    while !asked("count(raft:leader_changes:increase5m)").contains("\"3\"") {
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    wait_until("the recorded series", || {
+        asked("count(raft:leader_changes:increase5m)").contains("\"3\"")
+    });
     assert!(asked("sum(raft_running)").contains("\"3\""));
     let page = |path: &str| get(address, path).expect("it is served");
     assert!(page("/api/v1/rules").1.contains("RaftNoLeader"));

@@ -7,7 +7,7 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Part of every secret here.
 const SECRET: &str = "hunter2";
@@ -208,14 +208,8 @@ fn a_flag_says_where_and_the_file_says_how() {
     let mut command = tacho(&line, &file);
     let command = command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().expect("the command runs");
-    let deadline = Instant::now() + Duration::from_secs(60);
-    let mut stream = loop {
-        match TcpStream::connect(free) {
-            Ok(stream) => break stream,
-            Err(error) => assert!(Instant::now() < deadline, "{error}"),
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    };
+    let mut stream =
+        test_support::loopback::wait_for("the listener", || TcpStream::connect(free).ok());
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").expect("it reads");
     let mut answer = String::new();
     stream.read_to_string(&mut answer).expect("it answers");

@@ -3,7 +3,6 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Output, Stdio};
-use std::time::Duration;
 
 use crate::common::command::{interrupt, output, tacho};
 use serde_json::Value;
@@ -168,11 +167,7 @@ fn under_way(line: &str, file: &Path) -> Child {
     let errors = child.stderr.take().expect("a pipe");
     // Read to its end, so that the run can go on writing.
     std::thread::spawn(move || BufReader::new(errors).lines().for_each(drop));
-    let began = std::time::Instant::now();
-    while !has_worked(file) {
-        assert!(began.elapsed() < Duration::from_secs(60), "no operations in a minute");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    test_support::loopback::wait_until("the first operations", || has_worked(file));
     child
 }
 

@@ -1,9 +1,9 @@
-//! What tests with servers on this machine's own addresses need: a free one, and patience.
+//! Free loopback addresses, and waiting for conditions.
 
 use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
-/// Generous: on an idle machine, all that is waited for comes in a second.
+/// How long a test waits for a condition before it fails. This only ends a hung test; it measures nothing.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Waits until `look` finds what it looks for; until then it says what it sees instead.
@@ -27,6 +27,16 @@ pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 pub fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     wait_for(what, || is_so().then_some(()));
 }
+
+/// Blocks the calling thread until the process exits, like a peer that never responds.
+pub fn hang() {
+    loop {
+        std::thread::park();
+    }
+}
+
+/// A timeout that no test reaches: a test that sets it hangs if the code under test waits for it.
+pub const NEVER: Duration = Duration::from_secs(3_600);
 
 /// An address on which nobody listens, which was free a moment ago.
 pub fn free_address() -> SocketAddr {

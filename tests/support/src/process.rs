@@ -124,3 +124,27 @@ pub fn few_slots() -> usize {
     tachometer::ProcessSettings::new().arena_bytes(bytes).apply().expect("nobody has recorded");
     1 << 17
 }
+
+/// Returns the ID of the calling thread, for [`wait_until_blocked`].
+#[cfg(target_os = "linux")]
+pub fn thread_id() -> libc::pid_t {
+    // SAFETY: takes no arguments and cannot fail.
+    unsafe { libc::gettid() }
+}
+
+/// Waits until a thread of this process sleeps in the kernel, for example on a lock or a condition variable.
+#[cfg(target_os = "linux")]
+pub fn wait_until_blocked(thread: libc::pid_t) {
+    crate::loopback::wait_until("the thread to block", || {
+        let stat = std::fs::read_to_string(format!("/proc/self/task/{thread}/stat"));
+        stat.expect("the thread runs").contains(") S ")
+    });
+}
+
+/// Returns the CPU time that this process has used.
+pub fn cpu_time() -> Duration {
+    let mut clock = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: writes the struct.
+    assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut clock) }, 0);
+    Duration::new(clock.tv_sec as u64, clock.tv_nsec as u32)
+}

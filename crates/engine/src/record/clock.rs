@@ -293,12 +293,13 @@ mod tests {
 
     #[test]
     fn a_span_agrees_with_the_system_clock() {
-        let (start, instant) = (ticks(), Instant::now());
+        let (outer, start, inner) = (Instant::now(), ticks(), Instant::now());
         std::thread::sleep(Duration::from_millis(20));
         refine();
-        let (ours, theirs) = (elapsed_ns(start) as f64, instant.elapsed().as_nanos() as f64);
-        // Bounds what a wrong rate would do, not how fast the machine is: both spans have the same ends.
-        assert!((ours / theirs - 1.0).abs() < 0.05, "{ours} ns against {theirs} ns");
+        // One span of the system clock lies inside ours and one around it, however long this thread is preempted.
+        let (least, ours, most) = (inner.elapsed(), elapsed_ns(start), outer.elapsed());
+        let allowed = least.mul_f64(0.95)..most.mul_f64(1.05);
+        assert!(allowed.contains(&Duration::from_nanos(ours)), "{ours} ns is not in {allowed:?}");
     }
 
     /// A counter of three ticks a nanosecond, read each second for `seconds`; whether the rate is right at each.

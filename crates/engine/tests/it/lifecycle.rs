@@ -7,6 +7,7 @@ use std::sync::{Arc, Barrier, OnceLock, mpsc};
 use std::time::Duration;
 use tachometer::{Engine, Error, Histogram, ManualClock, Registry, TextEncoder, Unit};
 use tachometer_engine::inside::OwnThread;
+use test_support::process::{thread_id, wait_until_blocked};
 use test_support::{by_hand, by_hand_with};
 
 #[test]
@@ -308,7 +309,8 @@ fn waiting_ends_with_the_condition_or_the_limit() {
             engine.wait_for(limit, |now| now.counter("count_total").is_ok_and(|count| count >= 10))
         });
         for _ in 0..10 {
-            std::thread::sleep(Duration::from_millis(1));
+            let seen = engine.snapshot().generation();
+            engine.wait_for(limit, |now| now.generation() > seen).unwrap();
             counter.inc();
         }
         let met = waiter.join().unwrap().expect("the engine's own snapshots meet it");
@@ -354,6 +356,7 @@ fn questions_at_the_same_time_share_a_snapshot() {
     .unwrap();
     let engine = by_hand(&registry);
     let asking = AtomicU64::new(0);
+    let (about_to_ask, threads) = mpsc::channel();
     std::thread::scope(|scope| {
         let first = scope.spawn(|| engine.refresh());
         enter.recv().unwrap();
@@ -362,17 +365,14 @@ fn questions_at_the_same_time_share_a_snapshot() {
                 scope.spawn(|| {
                     counter.inc();
                     let least = asking.fetch_add(1, Ordering::AcqRel) + 1;
+                    about_to_ask.send(thread_id()).unwrap();
                     let now = engine.refresh();
                     assert!(now.counter("count_total").unwrap() >= least, "what happened before");
                     now.generation()
                 })
             })
             .collect();
-        while asking.load(Ordering::Acquire) < READERS {
-            std::thread::yield_now();
-        }
-        // They are about to ask, or asking: let most of them arrive.
-        std::thread::sleep(Duration::from_millis(200));
+        threads.iter().take(READERS as usize).for_each(wait_until_blocked);
         drop(go_on);
         assert_eq!(first.join().unwrap().generation(), 1);
         let generations: Vec<_> = readers.into_iter().map(|r| r.join().unwrap()).collect();

@@ -4,10 +4,11 @@ use std::fs;
 use std::hint::black_box;
 use std::path::Path;
 use std::sync::Barrier;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tachometer::{Registry, facade::process};
 use test_support::loopback::wait_for;
 use test_support::own_process;
+use test_support::process::cpu_time;
 use test_support::{by_hand, by_hand_with_own_metrics, page, page_of};
 
 fn status(name: &str) -> f64 {
@@ -61,18 +62,21 @@ fn they_say_what_the_kernel_says() {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let engine = by_hand(&registry);
+        let outer = cpu_time();
         let first = engine.refresh();
+        let inner = cpu_time();
         let files: Vec<_> = (0..20).map(|_| fs::File::open("/dev/null").unwrap()).collect();
         let memory = black_box(vec![1_u8; 64 << 20]);
-        let began = Instant::now();
-        while began.elapsed() < Duration::from_millis(200) {
-            black_box(memory.iter().map(|&byte| u64::from(byte)).sum::<u64>());
+        while cpu_time() - inner < Duration::from_millis(200) {
+            black_box(memory[..1 << 16].iter().map(|&byte| u64::from(byte)).sum::<u64>());
         }
         std::thread::sleep(Duration::from_millis(1));
         let now = engine.refresh();
 
         let cpu = now.since(&first).counter("process_cpu_seconds_total").unwrap();
-        assert!((20_000_000..2_000_000_000).contains(&cpu), "{cpu} ns of CPU in 200 ms of work");
+        // The kernel may count in ticks of 10 ms, for user and for system time.
+        let allowed = Duration::from_millis(160)..cpu_time() - outer + Duration::from_millis(40);
+        assert!(allowed.contains(&Duration::from_nanos(cpu)), "{cpu} ns is not in {allowed:?}");
         let resident = now.gauge("process_resident_memory_bytes").unwrap();
         let difference = resident - status("VmRSS:") * 1024.0;
         assert!(difference.abs() < (8 << 20) as f64, "{difference} bytes from another reading");

@@ -59,16 +59,13 @@ async fn what_does_not_answer_is_counted_and_leaves_no_flight_behind() {
         match request.uri().path() {
             "/panic" => panic!("on purpose"),
             "/error" => Err("refused"),
-            _ => {
-                tokio::time::sleep(Duration::from_secs(3600)).await;
-                Ok(Response::new(()))
-            }
+            _ => std::future::pending::<Result<Response<()>, _>>().await,
         }
     }));
     let hung: Vec<_> =
         (0..3).map(|_| tokio::spawn(service.clone().oneshot(request("GET", "/hang")))).collect();
+    // The runtime has one thread, so each task is polled once before this one continues.
     tokio::task::yield_now().await;
-    tokio::time::sleep(Duration::from_millis(10)).await;
     assert_eq!(in_flight(&engine.refresh()), 3);
     for task in hung {
         task.abort();

@@ -15,7 +15,6 @@ use tachometer::rules::RuleSettings;
 use test_support::loopback::{PATIENCE, free_address, wait, wait_until};
 use test_support::push::fake::Fake;
 use test_support::push::real::{Real, get};
-use test_support::servers;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -91,11 +90,10 @@ fn active(address: SocketAddr) -> Vec<String> {
 
 /// An evaluation at the wall's time, which an Alertmanager goes by.
 pub fn now(node: &mut Node, notifier: &Notifier, without_leader: &[&str]) {
-    let by = crate::node::wall_ms() - node.now_ms;
     // A second at least, or no group would be due.
-    if by < 1_000 {
-        std::thread::sleep(Duration::from_millis((1_000 - by) as u64));
-    }
+    test_support::loopback::wait_until("the next second", || {
+        crate::node::wall_ms() - node.now_ms >= 1_000
+    });
     let by = crate::node::wall_ms() - node.now_ms;
     node.step_by(by, notifier, without_leader);
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Notifier, Webhook};
 use tachometer::rules::AlertState::{Firing, Resolved};
 use test_support::loopback::{PATIENCE, free_address, nobody, wait_until};
+use test_support::process::{thread_id, wait_until_blocked};
 use test_support::push::fake::{Fake, say};
 
 const MS: Duration = Duration::from_millis(1);
@@ -275,9 +276,13 @@ fn what_fails_as_the_last_flush_begins_is_tried_again() {
     node.step(&notifier, &["a"]);
     server.wait_for(1);
     std::thread::scope(|scope| {
-        let flush = scope.spawn(|| notifier.shutdown(PATIENCE));
-        // It has begun, nearly always; else the pause that follows is cut short.
-        std::thread::sleep(Duration::from_millis(300));
+        let (about_to_flush, thread) = std::sync::mpsc::channel();
+        let notifier = &notifier;
+        let flush = scope.spawn(move || {
+            about_to_flush.send(thread_id()).unwrap();
+            notifier.shutdown(PATIENCE)
+        });
+        wait_until_blocked(thread.recv().unwrap());
         fail.send(()).unwrap();
         assert!(flush.join().unwrap().is_complete());
     });

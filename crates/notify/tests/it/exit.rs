@@ -1,13 +1,13 @@
 //! A process that ends by `std::process::exit`: what it recorded last is delivered, and nobody holds it up.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::notify::{Notifier, Webhook};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, History, Pusher, Registry, Target, TextEncoder};
 use test_support::by_hand;
+use test_support::loopback::hang;
 use test_support::loopback::wait_until;
 use test_support::push::fake::Fake;
 
@@ -68,6 +68,6 @@ fn a_server_that_says_nothing_does_not_keep_the_process() {
     if let Some((.., engine, _pusher)) = host() {
         std::process::exit(if engine.shutdown(Duration::from_millis(100)) { 7 } else { 8 });
     }
-    let server = Fake::answering("127.0.0.1:0", |_, _| std::thread::sleep(HOUR));
+    let server = Fake::answering("127.0.0.1:0", |_, _| hang());
     assert_eq!(ended(&server, Path::new("/")), Some(8));
 }

@@ -1,8 +1,10 @@
 //! What servers answer, or do not: what is sent again, what is dropped, and that no target holds another up.
 
 use crate::node::{Huge, Node, OK, SOON, eager, quick, start};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer::{Pusher, Target};
+use test_support::loopback::NEVER;
+use test_support::loopback::hang;
 use test_support::loopback::nobody;
 use test_support::push::fake::{self, Fake, say, wait_until};
 
@@ -95,7 +97,7 @@ fn a_status_stands_though_the_rest_of_the_answer_does_not_come() {
     let server = Fake::answering("127.0.0.1:0", |number, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
         if number == 1 {
-            std::thread::sleep(fake::PATIENCE);
+            hang();
         }
     });
     let pusher = start(&node, eager(server.url()).time_limit(Duration::from_millis(300)));
@@ -107,12 +109,12 @@ fn a_status_stands_though_the_rest_of_the_answer_does_not_come() {
 #[test]
 fn bad_targets_beside_a_good_one() {
     let node = Node::new();
-    let hangs = Fake::answering("127.0.0.1:0", |_, _| std::thread::sleep(fake::PATIENCE));
+    let hangs = Fake::answering("127.0.0.1:0", |_, _| hang());
     // Never reads: with a payload larger than the system's buffers, writing stops.
     let deaf = Fake::start(
         "127.0.0.1:0",
         |_, _| {
-            std::thread::sleep(fake::PATIENCE);
+            hang();
             false
         },
         |_, _| {},
@@ -139,20 +141,22 @@ fn bad_targets_beside_a_good_one() {
         .target("down", eager(format!("http://{}/", nobody())))
         .target("nameless", eager("http://no.such.host.invalid/").time_limit(limit))
         .target("good", eager(good.url()))
-        .resolver(|_, _| {
-            std::thread::sleep(Duration::from_secs(2));
+        // These two never time out, so the good target is served only if it does not wait for them.
+        .target("stuck", eager(hangs.url()).time_limit(NEVER))
+        .target("unresolved", eager("http://stuck.invalid/").time_limit(NEVER))
+        .resolver(|host, _| {
+            if host == "stuck.invalid" {
+                hang();
+            }
             Err(std::io::Error::other("asked in vain"))
         })
         .flush_within(SOON)
         .start()
         .unwrap();
-    // While all the others have attempts under way that will come to nothing.
-    let began = Instant::now();
     for at in 1..=50 {
         node.step(&pusher);
         good.wait_for(at);
     }
-    assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
     assert_eq!(good.values("n_total"), (1..=50).collect::<Vec<_>>());
     for (target, reason) in [
         ("hangs", "timeout"),

@@ -6,7 +6,8 @@ use std::io::Read as _;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::Instant;
+use tachometer::limits;
 use tachometer::{Counter, Family, Pusher, Target, Unit};
 use test_support::push::fake;
 use test_support::push::fake::{Fake, free_address, say, wait_until};
@@ -202,24 +203,26 @@ fn telegraf_is_sent_counted_time_in_whole_seconds() {
 }
 
 #[test]
-fn a_receiver_on_one_thread_gets_all_of_many_lines() {
+fn many_datagrams_are_sent_in_bursts_with_pauses() {
+    const LINES: usize = 3_000;
     let steps = Steps::new();
-    let many = steps.registry.metric("many_total", "Many.").limit(6_000);
+    let many = steps.registry.metric("many_total", "Many.").limit(LINES);
     let many: Family<Counter, 1> = many.family(["key"]).unwrap();
-    (0..5_000).for_each(|key| many.at([&key.to_string()]).inc());
+    (0..LINES).for_each(|key| many.at([&key.to_string()]).inc());
+    // The socket's buffer holds all of these lines, so none is lost however late they are read.
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.set_read_timeout(Some(test_support::loopback::PATIENCE)).unwrap();
+    let began = Instant::now();
     let pusher = steps.push(Target::statsd(socket.local_addr().unwrap().to_string()));
-    let reading = std::thread::spawn(move || {
-        let (mut sums, mut datagram) = (Sums::default(), [0; 65_536]);
-        socket.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
-        while let Ok(len) = socket.recv(&mut datagram) {
-            sums.take(&datagram[..len]);
-            // As long as statsd takes for some forty lines.
-            std::thread::sleep(Duration::from_micros(300));
-        }
-        sums.counters.len()
-    });
     steps.work();
     assert!(pusher.stop().is_complete());
-    assert_eq!(reading.join().unwrap(), 5_001);
+    let took = began.elapsed();
+    let (mut sums, mut datagram, mut datagrams) = (Sums::default(), [0; 65_536], 0);
+    while sums.counters.len() <= LINES {
+        let len = socket.recv(&mut datagram).unwrap();
+        sums.take(&datagram[..len]);
+        datagrams += 1;
+    }
+    let pauses = (datagrams - 1) / limits::PUSH_DATAGRAMS_AT_ONCE;
+    assert!(pauses > 0 && took >= limits::PUSH_DATAGRAMS_PAUSE * pauses as u32, "{took:?}");
 }

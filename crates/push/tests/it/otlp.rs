@@ -119,12 +119,13 @@ fn deltas_add_up_to_what_was_recorded_whatever_becomes_of_requests() {
     });
     let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).gzip(true);
     let pusher = steps.push(eager(target));
-    for _ in 0..100 {
+    let mut recorded = 0;
+    wait_until("six requests", || {
         steps.work();
         steps.engine.refresh();
-        std::thread::sleep(Duration::from_millis(4));
-    }
-    server.wait_for(6);
+        recorded += 1;
+        server.requests().len() >= 6
+    });
     steps.work();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
@@ -135,7 +136,7 @@ fn deltas_add_up_to_what_was_recorded_whatever_becomes_of_requests() {
     let pause = requests[2].at - requests[1].at;
     assert!(pause >= Duration::from_millis(500), "Retry-After: {pause:?}");
     let taken: Vec<_> = requests[4..].iter().flat_map(points).collect();
-    assert_eq!(sum(&taken), 101);
+    assert_eq!(sum(&taken), recorded + 1);
     assert!(taken.len() > 1, "{taken:?}");
     let status = pusher.status().remove(0);
     assert_eq!((status.dropped, status.rejected, status.last_rejection), (1, 0, None));

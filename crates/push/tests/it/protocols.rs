@@ -3,9 +3,11 @@
 use crate::node::{Node, OK, quick, start};
 use std::net::UdpSocket;
 use std::sync::Arc;
+use std::sync::Barrier;
 use std::time::Duration;
 use tachometer::push::{Page, Part, Payload, Protocol};
 use tachometer::{Registry, Snapshot, Target, TextEncoder};
+use test_support::loopback::hang;
 use test_support::push::fake::{self, Fake, say, wait_until};
 
 #[test]
@@ -32,7 +34,7 @@ fn lines_to_a_peer_that_goes_away_or_keeps_silent_are_sent_again() {
         // The second is kept open.
         |number, _| {
             if number == 0 {
-                std::thread::sleep(fake::PATIENCE);
+                hang();
             }
         },
     );
@@ -98,12 +100,14 @@ impl Protocol for Deltas {
 #[test]
 fn deltas_lose_nothing_though_payloads_are_refused_or_late() {
     let node = Node::new();
-    let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
+    let gate = Arc::new(Barrier::new(2));
+    let release = gate.clone();
+    let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => say(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
-        // Long enough for several snapshots to be due.
+        // Held back while several snapshots are taken.
         2 => {
-            std::thread::sleep(Duration::from_millis(300));
+            gate.wait();
             say(
                 stream,
                 "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\ntaken\r\n0\r\n\r\n",
@@ -112,16 +116,22 @@ fn deltas_lose_nothing_though_payloads_are_refused_or_late() {
         _ => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\ntaken"),
     });
     let pusher = start(&node, quick(Target::http_with(server.url(), Deltas::default())));
-    for _ in 0..100 {
+    let step = || {
         node.count.inc();
         node.engine.refresh();
-        std::thread::sleep(Duration::from_millis(4));
-    }
+    };
+    wait_until("the request that is answered late", || {
+        step();
+        server.requests().len() == 3
+    });
+    (0..50).for_each(|_| step());
+    release.wait();
+    let total = node.own("n_total", &[]);
     assert!(pusher.stop().is_complete());
     let values = server.values("n_total");
     // The first was refused; the second was answered with an error, and sent again as it was.
     assert_eq!(values[1], values[2]);
-    assert_eq!(values[2..].iter().sum::<u64>(), 100, "{values:?}");
+    assert_eq!(values[2..].iter().sum::<u64>(), total, "{values:?}");
 }
 
 /// Speaks version two, and one to whom does not.

@@ -5,14 +5,10 @@
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer::{Counter, Engine, Listener, ManualClock, Registry, limits};
 use test_support::http::client::{Client, get};
 use test_support::process;
-
-fn stress_time() -> Duration {
-    Duration::ZERO
-}
 
 fn stand() -> (Counter, Engine, Listener) {
     let registry = Registry::new();
@@ -54,8 +50,8 @@ fn a_thousand_clients_that_send_a_byte_a_second_are_borne() {
         let request = b"GET /metrics HTTP/1.1\r\nHost: slow\r\n\r\n";
         let mut slow: Vec<_> = (0..1_000).filter_map(|_| dripping(address)).collect();
         assert!(slow.len() > 900, "{}", slow.len());
-        let began = Instant::now();
         // Past the time limit of a request: by then the first have been told to go, and come again.
+        let pause = limits::HTTP_HEADER_TIMEOUT / 7;
         for byte in request.iter().cycle().take(8) {
             slow.iter_mut().for_each(|client| drip(client, *byte));
             assert_eq!(honest.get("/metrics").status, 200);
@@ -64,9 +60,8 @@ fn a_thousand_clients_that_send_a_byte_a_second_are_borne() {
                     *client = again;
                 }
             }
-            std::thread::sleep(Duration::from_millis(700));
+            std::thread::sleep(pause);
         }
-        assert!(began.elapsed() > limits::HTTP_HEADER_TIMEOUT);
         let grown = process::resident_bytes().saturating_sub(memory);
         assert!(grown < GROWTH, "{grown} bytes");
         let page = honest.get("/metrics");

@@ -5,11 +5,12 @@
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixListener;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer::serve::{Address, Network};
 use tachometer::{Engine, Error, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::client::{Answer, Client, get};
 use test_support::http::tools;
+use test_support::loopback::NEVER;
 
 fn engine() -> Engine {
     let registry = Registry::new();
@@ -188,11 +189,9 @@ fn limits_are_those_that_were_set() {
         .request_time(Duration::from_millis(300))
         .concurrent_renders(1);
     let (_listener, address) = bind(&engine, builder.clone());
-    let began = Instant::now();
     let mut slow = Client::connect(address);
     slow.send("GET /metr");
     assert_eq!(slow.answer().status, 408);
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
     drop(slow);
     let mut long = Client::connect(address);
     long.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", "x".repeat(300)));
@@ -259,4 +258,19 @@ fn what_is_no_network_is_told_what_would_be() {
     }
     let shown = "10.0.0.0/8".parse::<Network>().unwrap();
     assert_eq!(shown.to_string().parse(), Ok(shown));
+}
+
+#[test]
+fn the_request_timeout_can_be_longer_than_the_default() {
+    let engine = engine();
+    let (_patient, patient) = bind(&engine, Listener::builder().request_time(NEVER));
+    let (_usual, usual) = bind(&engine, Listener::builder());
+    let [mut first, mut second] = [patient, usual].map(|address| {
+        let mut client = Client::connect(address);
+        client.send("GET /metr");
+        client
+    });
+    assert_eq!(second.answer().status, 408);
+    first.send("ics HTTP/1.1\r\nHost: test\r\n\r\n");
+    assert_eq!(first.answer().status, 200);
 }

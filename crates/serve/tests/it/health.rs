@@ -3,11 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::mpsc::channel;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::{Answer, get};
-
-const PATIENCE: Duration = Duration::from_secs(60);
+use test_support::loopback::wait;
 
 fn probe(address: SocketAddr, path: &str, state: &str) -> u16 {
     let answer = get(address, path);
@@ -47,15 +46,10 @@ fn an_aggregator_that_is_late_is_not_healthy_until_it_is_back() {
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
     let wait_for = |wanted: &dyn Fn(&Answer) -> bool| {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            let answer = get(address, "/health/ready");
-            if wanted(&answer) {
-                return answer;
-            }
-            assert!(Instant::now() < deadline, "{answer:?}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait(|| match get(address, "/health/ready") {
+            answer if wanted(&answer) => Ok(answer),
+            answer => Err(format!("{answer:?}")),
+        })
     };
     wait_for(&|answer| answer.status == 200);
     assert_eq!(probe(address, "/health/live", "running"), 200);
@@ -64,12 +58,10 @@ fn an_aggregator_that_is_late_is_not_healthy_until_it_is_back() {
     let end = Mutex::new(may_go_on);
     let block = move || (end.lock().unwrap().recv().is_ok(), 1.0).1;
     registry.metric("gate", "A gate.").gauge_from(block).unwrap();
-    let began = Instant::now();
     let answer = wait_for(&|answer| answer.status == 503);
-    assert!(began.elapsed() > 3 * interval, "not before three intervals: {:?}", began.elapsed());
-    assert!(
-        answer.body.contains("\"why\":\"the aggregator is 0.") || began.elapsed() > 4 * interval
-    );
+    let (_, why) = answer.body.split_once("\"why\":\"the aggregator is ").expect("a reason");
+    let seconds: f64 = why.split(' ').next().unwrap().parse().expect(why);
+    assert!(seconds >= 3.0 * interval.as_secs_f64(), "not before three intervals: {why}");
     assert_eq!(probe(address, "/health", "late"), 503);
     assert_eq!(probe(address, "/health/live", "late"), 503);
     // It answers without waiting for the engine, and so does this.

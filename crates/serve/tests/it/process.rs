@@ -6,6 +6,7 @@ use std::time::Duration;
 use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::{Client, get};
 use test_support::own_process;
+use test_support::process::cpu_time;
 
 /// Sets how many descriptors the process may have, and returns how many it might before.
 fn limit_descriptors(most: libc::rlim_t) -> libc::rlim_t {
@@ -50,15 +51,9 @@ fn a_forked_child_leaves_its_parents_listener_alone() {
 
 /// Processor time that the process takes while this thread sleeps.
 fn busy_during(sleep: Duration) -> Duration {
-    let used = || {
-        let mut clock = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-        // SAFETY: writes the struct.
-        assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut clock) }, 0);
-        Duration::new(clock.tv_sec as u64, clock.tv_nsec as u32)
-    };
-    let before = used();
+    let before = cpu_time();
     std::thread::sleep(sleep);
-    used() - before
+    cpu_time() - before
 }
 
 #[test]

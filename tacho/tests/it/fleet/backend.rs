@@ -5,12 +5,13 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
+use test_support::loopback::wait_until;
 
 use serde_json::Value;
 use tacho::fleet::Fleet;
 use tachometer::generate::Scrape;
 
-use crate::fleet::stand::{Node, args, encoded, get, number, page, wait_for_number, wait_until};
+use crate::fleet::stand::{Node, args, encoded, get, number, page, wait_for_number};
 use test_support::servers::{Server, first_event};
 
 /// How far apart scrapes are, and how long one may take: a busy machine must not make them fail.

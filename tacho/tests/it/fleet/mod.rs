@@ -8,9 +8,11 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::loopback::hang;
+use test_support::loopback::wait_until;
 
-use stand::{Node, PATIENCE, args, get, number, wait_for_number, wait_until};
+use stand::{Node, args, get, number, wait_for_number};
 use tacho::fleet::Fleet;
 
 /// Answers every connection by `answer`, on a thread of its own, until the process ends.
@@ -62,14 +64,13 @@ fn the_p99_of_all_is_that_of_all_values_and_not_the_mean_of_p99s() {
 }
 
 #[test]
-fn a_target_that_dies_is_told_long_before_its_next_polls() {
+fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
     let (stays, dies) = (Node::start(), Node::start());
     let mut args = args(&[stays.target("n1"), dies.target("n2")]);
-    args.interval = Duration::from_secs(5);
-    let fleet = Fleet::start(&args).expect("it starts");
-    wait_for_number(&fleet, "sum(fleet_target_up)", 2.0);
+    // There is no second poll, so the alert fires only if rules are evaluated between polls.
+    args.interval = test_support::loopback::NEVER;
     drop(dies);
-    let began = Instant::now();
+    let fleet = Fleet::start(&args).expect("it starts");
     wait_until("its alert fires", || {
         let (_, answer) = get(&fleet, "/api/v1/alerts");
         let alerts = answer["data"]["alerts"].as_array().expect("a list").clone();
@@ -77,8 +78,6 @@ fn a_target_that_dies_is_told_long_before_its_next_polls() {
         assert!(firing.clone().all(|one| !one["labels"].to_string().contains("n1")), "{answer}");
         firing.any(|one| one["labels"]["alertname"] == "FleetTargetDown")
     });
-    // Ten, and some for a machine that has other things to do.
-    assert!(began.elapsed() < Duration::from_secs(15), "{:?}", began.elapsed());
     fleet.stop();
 }
 
@@ -89,7 +88,7 @@ fn one_that_is_killed_hangs_lies_or_floods_disturbs_nobody() {
     one.raft.follower_lag_seconds.at(["3"]).set(0.5);
     one.raft.follower_lag_seconds.at(["4"]).set(0.01);
     let hangs = server(|stream| {
-        thread::sleep(PATIENCE);
+        hang();
         drop(stream);
     });
     let head = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\n\r\n";

@@ -4,8 +4,9 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
+use test_support::loopback::wait_until;
 
-use crate::fleet::stand::{Node, PATIENCE, Served, get, page, wait_for_number, wait_until};
+use crate::fleet::stand::{Node, PATIENCE, Served, get, page, wait_for_number};
 
 /// Killed with the value.
 struct Process {

@@ -2,8 +2,8 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use test_support::loopback::wait;
 
 use serde_json::Value;
 use tacho::fleet::{Fleet, FleetArgs};
@@ -88,20 +88,9 @@ pub fn number(fleet: &impl Served, query: &str) -> Option<f64> {
     answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }
 
-pub fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !is_so() {
-        assert!(Instant::now() < deadline, "waited in vain until {what}");
-        thread::sleep(Duration::from_millis(20));
-    }
-}
-
 pub fn wait_for_number(fleet: &impl Served, query: &str, expected: f64) {
-    let mut seen = None;
-    let deadline = Instant::now() + PATIENCE;
-    while seen != Some(expected) {
-        assert!(Instant::now() < deadline, "{query} is {seen:?}, not {expected}");
-        thread::sleep(Duration::from_millis(20));
-        seen = number(fleet, query);
-    }
+    wait(|| match number(fleet, query) {
+        seen if seen == Some(expected) => Ok(()),
+        seen => Err(format!("{query} is {seen:?}, not {expected}")),
+    });
 }

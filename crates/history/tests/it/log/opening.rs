@@ -1,7 +1,7 @@
 //! What a host sees while the past of its history is still being read, or cannot be.
 
 use crate::log::stand::{Folder, Life, START, builder, points, seconds, segments};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
 use tachometer::{Counter, History};
 use test_support::disks::with_disks;
@@ -36,14 +36,9 @@ fn the_host_goes_on_at_once_and_the_past_appears_behind_it() {
     let folder = Folder::new();
     large(&folder);
     let mut life = Life::begin(4_000);
-    let began = Instant::now();
     let history = builder(&folder.log()).start(&life.engine).unwrap();
-    let started = began.elapsed();
     life.step();
-    let first = began.elapsed();
     history.loaded(PATIENCE).unwrap();
-    let loaded = began.elapsed();
-    assert!(started < loaded / 2 && first < loaded / 2, "{started:?}, {first:?} of {loaded:?}");
     life.steps(9);
     assert_eq!(history.kept(), Some((seconds(START + 4), seconds(START + 4_010))));
     let work = history.window("work_total", &[], seconds(5_000)).unwrap();
@@ -62,6 +57,17 @@ fn the_host_goes_on_at_once_and_the_past_appears_behind_it() {
     let history = builder(&folder.log()).start(&life.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
     assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
+    drop((history, life));
+
+    // Neither the start nor a snapshot waits for the load. The load may win that race, but not every time.
+    let mut began = 5_000;
+    test_support::loopback::wait_until("a snapshot while the history is loading", || {
+        began += 10;
+        let mut life = Life::begin(began);
+        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        life.step();
+        history.loaded(std::time::Duration::ZERO).is_err()
+    });
 }
 
 #[test]

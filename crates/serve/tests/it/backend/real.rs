@@ -256,11 +256,9 @@ fn rules_of_the_backend_are_shown_where_there_are_no_others() {
     let prometheus = Prometheus::with_rules(nobody, "", rules);
     let front = Front::of(prometheus.address());
     let all = |path: &str| -> Value { serde_json::from_str(&front.get(path).1).unwrap() };
-    let began = std::time::Instant::now();
-    while all("/api/v1/alerts")["data"]["alerts"].as_array().is_none_or(Vec::is_empty) {
-        assert!(began.elapsed() < Duration::from_secs(30), "{}", all("/api/v1/alerts"));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    test_support::loopback::wait_until("an alert", || {
+        all("/api/v1/alerts")["data"]["alerts"].as_array().is_some_and(|alerts| !alerts.is_empty())
+    });
     agree(&front, prometheus.address(), "alerts", &[]);
     let names = |parameters: &str| -> Vec<String> {
         let answer = all(&format!("/api/v1/rules?{parameters}"));

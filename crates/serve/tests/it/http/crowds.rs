@@ -1,10 +1,9 @@
 //! Many clients, slow ones, and ones that do not read: the honest one is served all the same.
 
 use crate::http::stand::{SCRAPE, Stand, many_descriptors};
-use std::thread;
-use std::time::{Duration, Instant};
 use tachometer::{Registry, limits};
 use test_support::http::client::Client;
+use test_support::loopback::wait_until;
 
 #[test]
 fn connections_that_are_cut_leave_nothing_behind() {
@@ -26,42 +25,38 @@ fn connections_that_are_cut_leave_nothing_behind() {
         }
     }
     // Every place is free again.
-    let deadline = Instant::now() + Duration::from_secs(60);
     let others = limits::MAX_HTTP_CONNECTIONS - 1;
-    loop {
+    wait_until("every connection is served", || {
         let mut clients: Vec<_> = (0..others).map(|_| stand.connect()).collect();
         clients.iter_mut().for_each(|client| client.send(SCRAPE));
         let served =
             |client: &mut Client| client.answer_if_whole().is_some_and(|a| a.status == 200);
-        if clients.iter_mut().all(served) {
-            break;
-        }
-        assert!(Instant::now() < deadline);
-        thread::sleep(Duration::from_millis(100));
-    }
+        clients.iter_mut().all(served)
+    });
 }
 
 #[test]
 fn slow_clients_do_not_stop_an_honest_scraper() {
     let _alone = many_descriptors();
-    let stand = Stand::new();
-    let slow: Vec<_> = (0..200)
+    let stand = Stand::without_timeout();
+    let mut slow: Vec<_> = (0..200)
         .map(|_| {
             let mut client = stand.connect();
             client.send("G");
             client
         })
         .collect();
-    let began = Instant::now();
     let mut scraper = stand.connect();
     for _ in 0..10 {
         stand.events.inc();
         assert_eq!(scraper.get("/metrics").status, 200);
     }
     assert_eq!(stand.scrape().value("events_total"), Some("10"));
-    // All that while the slow ones were there.
-    assert!(began.elapsed() < limits::HTTP_HEADER_TIMEOUT, "{:?}", began.elapsed());
-    drop(slow);
+    // The slow clients were connected all along.
+    for client in &mut slow {
+        client.send(&SCRAPE[1..]);
+        assert_eq!(client.answer().status, 200);
+    }
 }
 
 /// Makes the page so large (16 MB) that the buffers of two sockets do not take it.
@@ -139,19 +134,12 @@ fn connections_over_the_limit_are_told_so_and_counted() {
     // Past the limit on refusals they are closed without a word, and counted all the same.
     let mute: Vec<_> = (0..2 * limits::MAX_HTTP_REFUSALS).map(|_| stand.connect()).collect();
     let counted = (over + mute.len()).to_string();
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while clients[0].get("/metrics").value(refused) != Some(&counted) {
-        assert!(Instant::now() < deadline);
-        thread::sleep(Duration::from_millis(100));
-    }
+    wait_until("the count", || clients[0].get("/metrics").value(refused) == Some(&counted));
     // A place that becomes free can be taken.
     clients.truncate(clients.len() / 2);
-    loop {
+    wait_until("a free place", || {
         let mut client = stand.connect();
         client.send(SCRAPE);
-        if client.answer_if_whole().is_some_and(|answer| answer.status == 200) {
-            break;
-        }
-        assert!(Instant::now() < deadline);
-    }
+        client.answer_if_whole().is_some_and(|answer| answer.status == 200)
+    });
 }

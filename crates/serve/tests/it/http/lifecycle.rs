@@ -2,8 +2,8 @@
 
 use crate::http::stand::Stand;
 use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Barrier};
 use std::thread;
-use std::time::{Duration, Instant};
 use tachometer::{Engine, Error, Listener};
 use test_support::http::client::{Client, get};
 
@@ -37,17 +37,15 @@ fn an_address_that_cannot_be_is_an_error_that_says_what_could() {
 
 #[test]
 fn stopping_closes_everything_at_once_and_frees_the_port() {
-    let stand = Stand::new();
+    let stand = Stand::without_timeout();
     let address = stand.address();
     let mut idle = stand.connect();
     idle.get("/");
     let mut half = stand.connect();
     half.send("GET /metrics HT");
     let mut silent = stand.connect();
-    let began = Instant::now();
     stand.listener.stop();
     stand.listener.stop();
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
     assert!(idle.has_ended() && half.has_ended() && silent.has_ended());
     assert!(TcpStream::connect(address).is_err());
     // Neither does the engine care, nor the next listener.
@@ -115,16 +113,20 @@ fn dropping_the_engine_while_clients_scrape_harms_nobody() {
     for _ in 0..20 {
         let Stand { engine, listener, .. } = Stand::new();
         let address = listener.local_addr();
+        let scraping = Arc::new(Barrier::new(5));
         let scrapers: Vec<_> = (0..4)
             .map(|_| {
+                let scraping = scraping.clone();
                 thread::spawn(move || {
                     let mut client = Client::connect(address);
+                    client.get("/metrics");
+                    scraping.wait();
                     while client.get("/metrics").status == 200 {}
                     assert_eq!(client.get("/metrics").status, 503);
                 })
             })
             .collect();
-        thread::sleep(Duration::from_millis(5));
+        scraping.wait();
         drop(engine);
         scrapers.into_iter().for_each(|scraper| scraper.join().unwrap());
     }

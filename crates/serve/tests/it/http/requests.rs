@@ -176,12 +176,12 @@ fn a_head_that_is_too_large_gets_431() {
 #[test]
 fn a_request_that_does_not_end_gets_408() {
     let stand = Stand::with(true);
+    let began = Instant::now();
     let mut slow = stand.connect();
     slow.send("GET /metrics HTTP/1.1\r\nHo");
     let mut silent = stand.connect();
-    let began = Instant::now();
     let answer = slow.answer();
-    assert!(began.elapsed() + Duration::from_millis(100) > limits::HTTP_HEADER_TIMEOUT);
+    assert!(began.elapsed() >= limits::HTTP_HEADER_TIMEOUT);
     assert_eq!(answer.status, 408);
     assert!(slow.has_ended());
     assert!(silent.has_ended(), "who asks nothing is answered nothing");

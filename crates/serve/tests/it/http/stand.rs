@@ -3,8 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tachometer::{Counter, Engine, Listener, ManualClock, Registry};
+use tachometer::{Counter, Engine, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::client::{Answer, Client, get};
+use test_support::loopback::NEVER;
 
 /// A scrape, as a connection that stays open makes it.
 pub const SCRAPE: &str = "GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n";
@@ -23,6 +24,15 @@ impl Stand {
     }
 
     pub fn with(own_metrics: bool) -> Stand {
+        Stand::of(Listener::builder(), own_metrics)
+    }
+
+    /// A listener that never times out an unfinished request.
+    pub fn without_timeout() -> Stand {
+        Stand::of(Listener::builder().request_time(NEVER), false)
+    }
+
+    fn of(builder: ListenerBuilder, own_metrics: bool) -> Stand {
         let registry = Registry::new();
         let events = registry.counter("events_total", "Events.").unwrap();
         let engine = Engine::builder()
@@ -31,7 +41,7 @@ impl Stand {
             .own_metrics(own_metrics)
             .start()
             .unwrap();
-        let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
+        let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
         Stand { registry, events, engine, listener }
     }
 
