@@ -1,4 +1,4 @@
-//! Questions whose answers Prometheus 3 gives, in the notation of its own tests: those in `questions/`, and on request any others.
+//! Test cases in the notation of Prometheus's own PromQL tests: ours in `questions/`, and on request those of Prometheus itself.
 
 use crate::compare::near;
 use crate::notation::{LOOKBACK, Note, Question, Step, Times, at, read};
@@ -280,23 +280,32 @@ fn questions_are_answered_as_by_prometheus_3() {
     });
 }
 
-/// Asks those of all files in the folder `TACHOMETER_PROMQL_QUESTIONS`, and tells what differs.
 #[test]
-fn others_questions_are_answered() {
+fn a_wrong_expectation_is_reported() {
+    let case =
+        |value| format!("load 1m\n  level 1 2\n\neval instant at 1m level\n  level {value}\n");
+    assert_eq!(ask(&case(2)), (1, Vec::new()));
+    assert_eq!(ask(&case(3)).1.len(), 1);
+}
+
+/// Runs `promql/promqltest/testdata` of Prometheus v3.14.0, from the directory that `TACHOMETER_PROMQL_SUITE` names. Exactly the cases
+/// listed in `questions/known_failures.txt` must fail, so both a regression and a fix fail this test.
+#[test]
+#[ignore = "needs the test files of Prometheus v3.14.0"]
+fn the_prometheus_suite_passes_except_for_known_failures() {
     own_process(|| {
-        let Ok(folder) = std::env::var("TACHOMETER_PROMQL_QUESTIONS") else { return };
+        let folder = std::env::var_os("TACHOMETER_PROMQL_SUITE");
+        let folder = folder
+            .expect("set TACHOMETER_PROMQL_SUITE to the directory with Prometheus's test files");
         Language { experimental: true, ..Language::default() }.apply();
-        let mut files: Vec<_> =
-            std::fs::read_dir(folder).unwrap().map(|one| one.unwrap().path()).collect();
-        files.retain(|path| path.extension().is_some_and(|end| end == "test"));
-        files.sort();
-        let (mut all, mut right) = (0, 0);
-        for path in files {
-            let (count, wrong) = ask(&std::fs::read_to_string(&path).unwrap());
-            (all, right) = (all + count, right + count - wrong.len());
-            println!("== {}: {} of {count}", path.display(), count - wrong.len());
-            wrong.iter().for_each(|one| println!("  {one:.900}"));
+        let known = include_str!("questions/known_failures.txt").lines();
+        for expected in known.filter(|line| !line.starts_with('#')) {
+            let (name, _) = expected.split_once(' ').unwrap();
+            let path = std::path::Path::new(&folder).join(name);
+            let (count, wrong) = ask(&std::fs::read_to_string(path).expect(name));
+            let lines = wrong.iter().map(|one| format!(" {}", one.split_once(':').unwrap().0));
+            let found = format!("{name} {count}:{}", lines.collect::<String>());
+            assert_eq!(found, expected, "{}", wrong.join("\n"));
         }
-        println!("== all: {right} of {all}");
     });
 }
