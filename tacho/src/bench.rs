@@ -12,7 +12,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::cli::RaftArgs;
-use crate::compare::{self, Comparison};
+use crate::compare::{self, Build, Comparison, Cost};
 use crate::raft::cluster::Cluster;
 use crate::run;
 pub use tacho_bench::{CountingAllocator, Machine, Row};
@@ -38,6 +38,7 @@ pub struct BenchArgs {
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub machine: Machine,
+    pub build: Build,
     pub rounds: u32,
     pub rows: Vec<Row>,
 }
@@ -52,40 +53,48 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     };
     // First: what the others leave behind (shards, series) would be read by each of the cluster's
     // cuts.
-    let raft = if wanted("raft_compare") { Some(raft(args.rounds)?) } else { None };
+    let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
+    let raft = if is_raft_wanted { Some(raft(args.rounds)?) } else { None };
     paths::run(args.rounds, &wanted, &mut rows);
     cut::run(args.rounds, &wanted, &mut rows).context("the cut cannot be measured")?;
     text::run(args.rounds, &wanted, &mut rows).context("the page cannot be measured")?;
-    rows.extend(raft);
+    rows.extend(raft.into_iter().flatten().filter(|row| row.path.contains(&args.only)));
     if rows.is_empty() {
         bail!("no path's name contains {:?}; there are {}", args.only, known.take().join(", "));
     }
-    Ok(Report { machine: Machine::here(), rounds: args.rounds, rows })
+    Ok(Report { machine: Machine::here(), build: Build::CURRENT, rounds: args.rounds, rows })
 }
 
-/// The in-memory cluster under 256 clients, with and without metrics. Here the ratio is that of throughputs.
-fn raft(rounds: u32) -> anyhow::Result<Row> {
+/// Compares the in-memory cluster under 256 clients with both baselines. These ratios are of
+/// throughput, so higher is better.
+fn raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
     let args = RaftArgs::comparison(256, rounds, Duration::from_secs(1));
     let runtime = run::runtime(args.run.workers)?;
-    let Comparison { rounds, median_ratio, .. } =
+    let Comparison { paused, no_probe, .. } =
         runtime.block_on(compare::compare::<Cluster>(&args))?;
-    let ns = |rate: fn(&compare::Round) -> f64| {
-        median(rounds.iter().map(|round| 1e9 / rate(round)).collect())
+    let row = |path, baseline, cost: Cost| {
+        let ns = |rate: fn(&compare::Round) -> f64| {
+            median(cost.rounds.iter().map(|round| 1e9 / rate(round)).collect())
+        };
+        Row {
+            path,
+            ns: ns(|round| round.with_metrics),
+            baseline,
+            baseline_ns: ns(|round| round.without_metrics),
+            ratio: cost.median_ratio,
+            limit: 0.99,
+            allocations: None,
+        }
     };
-    Ok(Row {
-        path: "raft_compare",
-        ns: ns(|round| round.with_metrics),
-        baseline: "the cluster without metrics; ratio of throughputs",
-        baseline_ns: ns(|round| round.without_metrics),
-        ratio: median_ratio,
-        limit: 0.99,
-        allocations: None,
-    })
+    Ok([
+        row("raft_compare", "the cluster with its probe paused; ratio of throughputs", paused),
+        row("raft_compare_no_probe", "a cluster with no probe; ratio of throughputs", no_probe),
+    ])
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}", self.machine)?;
+        writeln!(f, "{}\n{}", self.machine, self.build)?;
         writeln!(
             f,
             "{:<30}{:>14}{:>14}{:>8}{:>8}{:>7}  baseline",

@@ -113,12 +113,13 @@ pub struct RunArgs {
     #[arg(long)]
     pub no_metrics: bool,
 
-    /// Run with and without metrics in turns and show what metrics cost, and how surely: one cluster, which records or not. Nothing is
-    /// served then, unless --listen is given.
+    /// Measure the cost of metrics against two baselines: a cluster with no probe, and the same
+    /// cluster with its probe paused. Metrics are only served if --listen is given.
     #[arg(long, conflicts_with = "no_metrics")]
     pub compare: bool,
 
-    /// Rounds of --compare; each runs four legs: with, without, without, with [default: 40].
+    /// Number of rounds for --compare. Each round runs eight trials: two with metrics, two with the
+    /// probe paused and four with no probe [default: 40].
     #[arg(long, value_name = "N", requires = "compare")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=500), allow_negative_numbers = true)]
     pub rounds: Option<u32>,

@@ -35,7 +35,7 @@ impl Row {
     /// Whether the ratio is within its limit.
     pub fn meets_its_limit(&self) -> bool {
         match self.path {
-            "raft_compare" => self.ratio >= self.limit,
+            "raft_compare" | "raft_compare_no_probe" => self.ratio >= self.limit,
             _ => self.ratio <= self.limit,
         }
     }

@@ -64,8 +64,8 @@ impl fmt::Display for Estimate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.4}", self.ratio)?;
         match self.interval {
-            Some((from, to)) => write!(f, ", with 95 % confidence from {from:.4} to {to:.4}"),
-            None => write!(f, ", of too few rounds to tell how surely"),
+            Some((from, to)) => write!(f, " (95 % confidence interval {from:.4} to {to:.4})"),
+            None => write!(f, " (too few rounds for a confidence interval)"),
         }
     }
 }

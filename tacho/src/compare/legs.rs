@@ -1,57 +1,97 @@
-//! How legs are run: all on one cluster, which records only in those with metrics. Two clusters of the same build may differ by more
-//! than metrics cost, and one differs from itself only by what happens meanwhile.
+//! The schedule of a comparison.
+//!
+//! Each round starts two fresh clusters, one after the other, and alternates which goes first. The
+//! instrumented cluster runs four legs: recording, paused, paused, recording, so that linear drift
+//! affects both sides equally. The cluster with no probe runs four legs on the same schedule, so
+//! that it is measured at the same average age. The engine only exists alongside the first.
 
+use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use tachometer::config::Config;
+use serde::Serialize;
+use tachometer::Registry;
+use tachometer::config::{Config, ProcessConfig};
 use tachometer::rules::RuleFile;
 
-use super::{Leg, ORDER, Round, Stalled};
+use super::Round;
+use super::leg::{self, Leg, Piece, Used};
 use crate::alerts;
 use crate::listen::Listen;
 use crate::load::Load;
-use crate::monitor::{AGGREGATOR, Monitor};
-use crate::processor::{process_time, restless_time, threads_time, worked_time};
+use crate::monitor::Monitor;
+use crate::processor::process_time;
 use crate::run::{End, Requests};
 use crate::settings;
 use crate::system::{Flags, System};
-use crate::text::{grouped, rate};
+use crate::text::grouped;
 
-/// How many rounds there are, and how long each leg takes, where nothing else is asked for.
+/// The default number of rounds and duration of a leg.
 const ROUNDS: u32 = 40;
 const DURATION: Duration = Duration::from_secs(1);
 
-/// How long the cluster runs before it is measured, once it has answered for the first time.
-const WARM_UP: Duration = Duration::from_millis(500);
+/// How long a cluster runs between its first response and its first leg. This covers the engine's
+/// first periodic snapshot, which allocates the history of every series.
+const WARM_UP: Duration = Duration::from_millis(1_200);
 
-/// How long that first answer may take.
+/// The timeout for that first response.
 const FIRST_ANSWER: Duration = Duration::from_secs(30);
 
-/// How often it is looked whether somebody was answered.
+/// The polling interval while waiting for responses.
 const MOMENT: Duration = Duration::from_millis(1);
 
-/// How long a cluster that begins to record, or ceases to, goes on before it is measured: what was under way is done then.
+/// The delay before each leg, in which operations from the previous leg complete.
 const SETTLING: Duration = Duration::from_millis(100);
 
-/// A load with a rate leaves the processors at rest most of the time, and then what an operation takes of them drifts by a tenth within
-/// a second: there all legs of a round are taken in pieces of so long, by turns, each after as little time as an operation takes.
+/// Under a paced load the CPUs are mostly idle, and CPU time per operation drifts by a tenth within
+/// a second. The legs are then interleaved in pieces of this length, each after a shorter delay.
 const PIECE: Duration = Duration::from_millis(50);
 const OPERATION: Duration = Duration::from_millis(5);
 
-/// So many legs in a row without an answer are no stall any more.
+/// The comparison fails after this many consecutive legs without a response.
 const STALLS: u32 = 3;
 
-/// What all legs have in common.
+/// The state of the instrumentation during a leg.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Recording,
+    Paused,
+    NoProbe,
+}
+
+/// The legs of one cluster.
+type Schedule = [Mode; 4];
+
+const INSTRUMENTED: Schedule = [Mode::Recording, Mode::Paused, Mode::Paused, Mode::Recording];
+const UNINSTRUMENTED: Schedule = [Mode::NoProbe; 4];
+
+/// The number of legs in which no operation was acknowledged, for example during a view change.
+/// Their rounds are repeated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Stalled {
+    pub with_metrics: u32,
+    /// With the probe paused.
+    pub without_metrics: u32,
+    pub no_probe: u32,
+}
+
+/// The completed rounds, for each baseline.
+#[derive(Debug, Default)]
+pub struct Rounds {
+    pub paused: Vec<Round>,
+    pub no_probe: Vec<Round>,
+    pub stalled: Stalled,
+}
+
+/// Runs the legs of a comparison.
 pub struct Legs<'a, S: System> {
     args: &'a S::Args,
     config: Config,
     rules: Option<Vec<RuleFile>>,
-    rounds: u32,
     duration: Duration,
-    /// Legs in which nobody was answered: their rounds are run again.
     stalled: Stalled,
-    /// One for all legs, so that a request that comes between two of them is heard.
+    consecutive_stalls: u32,
+    /// Shared by all legs, so that a signal between two legs is not lost.
     requests: Requests,
 }
 
@@ -62,87 +102,121 @@ impl<'a, S: System> Legs<'a, S> {
             args,
             config: settings::load(flags.config.as_deref())?,
             rules: alerts::rule_files(&flags.rules)?,
-            rounds: flags.rounds.unwrap_or(ROUNDS),
             duration: flags.duration.unwrap_or(DURATION),
             stalled: Stalled::default(),
+            consecutive_stalls: 0,
             requests: Requests::listen()?,
         })
     }
 
-    /// Runs all rounds, or as many as are complete when the process is asked to end.
-    pub async fn run(mut self) -> anyhow::Result<(Vec<Round>, Stalled)> {
-        let monitor = self.monitor()?;
-        let (system, load) = self.start(&monitor).await?;
-        let rounds = self.rounds(&system, &load).await;
+    /// The configured sampling rate.
+    pub fn sample_every(&self) -> NonZeroU32 {
+        self.config.recording.sample_every
+    }
+
+    /// Runs all rounds, or stops early if the process is interrupted.
+    pub async fn run(mut self) -> anyhow::Result<Rounds> {
+        let wanted = self.args.run().rounds.unwrap_or(ROUNDS) as usize;
+        let (mut paused, mut no_probe) = (Vec::new(), Vec::new());
+        'rounds: while paused.len() < wanted {
+            let mut order = [INSTRUMENTED, UNINSTRUMENTED];
+            order.rotate_left(paused.len() % 2);
+            let (stalled_before, mut legs) = (self.stalled, Vec::new());
+            for schedule in order {
+                let Some(measured) = self.run_cluster(schedule).await? else { break 'rounds };
+                for (mode, leg) in schedule.into_iter().zip(measured) {
+                    self.report(mode, &leg)?;
+                    legs.push((mode, leg));
+                }
+                if self.stalled != stalled_before {
+                    eprintln!("the cluster stalled; repeating this round");
+                    continue 'rounds;
+                }
+            }
+            let of = |wanted| legs.iter().filter(move |(mode, _)| *mode == wanted).map(|leg| leg.1);
+            let with: Vec<_> = of(Mode::Recording).collect();
+            // The engine's threads keep running while the probe is paused.
+            let without: Vec<_> =
+                of(Mode::Paused).map(|leg| leg.without_engine(self.is_paced())).collect();
+            paused.push(leg::round(&with, &without));
+            no_probe.push(leg::round(&with, &of(Mode::NoProbe).collect::<Vec<_>>()));
+        }
+        Ok(Rounds { paused, no_probe, stalled: self.stalled })
+    }
+
+    /// Starts a cluster, measures its legs and stops it. Returns `None` if interrupted.
+    async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Leg; 4]>> {
+        let monitor = (schedule == INSTRUMENTED).then(|| self.monitor()).transpose()?;
+        let (system, load) = self.start(monitor.as_ref().map(Monitor::registry)).await?;
+        let legs = self.measure_legs(schedule, &system, &load).await;
         system.pause(false);
         load.stop().await;
         let healthy = system.check().await;
         healthy.and(system.shutdown().await)?;
-        monitor.finish(&[]);
-        Ok((rounds?, self.stalled))
+        if let Some(monitor) = monitor {
+            monitor.finish(&[]);
+        }
+        Ok(legs)
     }
 
-    async fn rounds(&mut self, system: &S, load: &Load) -> anyhow::Result<Vec<Round>> {
+    async fn measure_legs(
+        &mut self,
+        schedule: Schedule,
+        system: &S,
+        load: &Load,
+    ) -> Option<[Leg; 4]> {
         let pieces =
             if self.is_paced() { self.duration.div_duration_f64(PIECE) as u32 } else { 1 }.max(1);
-        let (mut rounds, mut silent) = (Vec::new(), 0);
-        while rounds.len() < self.rounds as usize {
-            let mut measured = ORDER.map(|_| Vec::new());
-            for _ in 0..pieces {
-                for (metrics, leg) in ORDER.into_iter().zip(&mut measured) {
-                    system.pause(!metrics);
-                    self.settle(load).await;
-                    let piece = self.measure(load, self.duration / pieces).await;
-                    let Some(piece) = piece else { return Ok(rounds) };
-                    leg.push(piece);
-                }
-            }
-            let mut legs = measured.map(|pieces| Leg::of(&pieces));
-            if self.all_answered(&legs, &mut silent)? {
-                // The engine's own threads go on all the while.
-                for (_, leg) in ORDER.iter().zip(&mut legs).filter(|(metrics, _)| !**metrics) {
-                    *leg = leg.without_engine(self.is_paced());
-                }
-                rounds.push(Round::new(legs));
-            } else {
-                eprintln!("nobody was answered: this round begins again");
+        let mut legs = schedule.map(|_| Vec::new());
+        for _ in 0..pieces {
+            for (mode, leg) in schedule.into_iter().zip(&mut legs) {
+                system.pause(mode == Mode::Paused);
+                self.settle(load).await;
+                leg.push(self.measure(load, self.duration / pieces).await?);
             }
         }
-        Ok(rounds)
+        Some(legs.map(|pieces| Leg::of(&pieces)))
     }
 
-    /// Tells what the legs of a round came to, and whether somebody was answered in each. `silent` is how many legs in a row had nobody.
-    fn all_answered(&mut self, legs: &[Leg], silent: &mut u32) -> anyhow::Result<bool> {
-        let before = self.stalled;
-        for (metrics, leg) in ORDER.into_iter().zip(legs) {
-            if leg.per_second > 0.0 {
-                *silent = 0;
-                let name = if metrics { "with" } else { "without" };
-                let rate = grouped(leg.per_second as u64);
-                eprintln!("{name:>8} metrics: {rate:>9} {}/s", S::WORDS.operations);
-                continue;
-            }
-            *silent += 1;
-            if *silent == STALLS {
-                let (operation, took) = (S::WORDS.operation, self.duration);
-                bail!(
-                    "no {operation} was acknowledged in {took:?}; give legs more time with --for"
-                );
-            }
-            self.stalled.count(metrics);
+    /// Prints the throughput of a leg, or counts it as stalled.
+    fn report(&mut self, mode: Mode, leg: &Leg) -> anyhow::Result<()> {
+        let (name, stalled) = match mode {
+            Mode::Recording => ("with metrics", &mut self.stalled.with_metrics),
+            Mode::Paused => ("paused metrics", &mut self.stalled.without_metrics),
+            Mode::NoProbe => ("no probe", &mut self.stalled.no_probe),
+        };
+        if mode == Mode::NoProbe && leg.engine_share.is_some() {
+            eprintln!(
+                "warning: engine threads were still running beside the cluster with no probe"
+            );
         }
-        Ok(self.stalled == before)
+        if leg.per_second > 0.0 {
+            self.consecutive_stalls = 0;
+            let rate = grouped(leg.per_second as u64);
+            eprintln!("{name:>16}: {rate:>9} {}/s", S::WORDS.operations);
+            return Ok(());
+        }
+        *stalled += 1;
+        self.consecutive_stalls += 1;
+        if self.consecutive_stalls == STALLS {
+            let (operation, took) = (S::WORDS.operation, self.duration);
+            bail!("no {operation} was acknowledged in {took:?}; increase --for");
+        }
+        Ok(())
     }
 
-    fn monitor(&self) -> anyhow::Result<Monitor> {
-        // What a scraper takes is measured only where one is asked in.
+    fn monitor(&mut self) -> anyhow::Result<Monitor> {
+        // Scrapes are part of the measurement only if the user asks for a listener.
         let listen = self.args.run().listen.clone().unwrap_or(Listen::Off);
-        Monitor::configured(&self.config, Some(listen), self.rules.clone(), S::WORDS.rules)
+        let monitor =
+            Monitor::configured(&self.config, Some(listen), self.rules.clone(), S::WORDS.rules)?;
+        // Process-wide settings stay in effect, and applying them a second time is an error.
+        self.config.process = ProcessConfig::default();
+        Ok(monitor)
     }
 
-    async fn start(&self, monitor: &Monitor) -> anyhow::Result<(S, Load)> {
-        let registry = Some(monitor.registry());
-        let system = S::start(self.args, registry, self.config.recording.sample_every).await?;
+    async fn start(&self, registry: Option<&Registry>) -> anyhow::Result<(S, Load)> {
+        let system = S::start(self.args, registry, self.sample_every()).await?;
         let flags = self.args.run();
         let load = Load::paced(&system, flags.clients, flags.rate);
         let began = Instant::now();
@@ -183,30 +257,6 @@ impl<'a, S: System> Legs<'a, S> {
     }
 }
 
-/// What was done in a leg, or in a piece of it.
-struct Piece {
-    done: u64,
-    took: Duration,
-    used: Used,
-}
-
-impl Leg {
-    fn of(pieces: &[Piece]) -> Self {
-        let took = pieces.iter().map(|piece| piece.took).sum();
-        let done = pieces.iter().map(|piece| piece.done).sum();
-        let needed: Duration = pieces.iter().map(|piece| piece.used.needed()).sum();
-        let process: Duration = pieces.iter().map(|piece| piece.used.process).sum();
-        let engine: Option<Duration> = pieces.iter().map(|piece| piece.used.engine).sum();
-        let share = |time: Duration| time.div_duration_f64(took);
-        Self {
-            per_second: rate(done, took),
-            processor_ns: needed.as_nanos() as f64 / done.max(1) as f64,
-            processors: share(process),
-            engine_share: engine.map(share),
-        }
-    }
-}
-
 /// Waits until nobody is answered for a moment after somebody was: a block answers many clients at once, and a leg that had a part of
 /// them more or less would differ by that. Where answers come without a break it does not wait for long.
 async fn burst_over(load: &Load) {
@@ -219,41 +269,5 @@ async fn burst_over(load: &Load) {
         }
         has_begun |= now != last;
         last = now;
-    }
-}
-
-/// Processor time.
-#[derive(Clone, Copy, Debug)]
-struct Used {
-    process: Duration,
-    /// Of threads that never rest, and what of it was work.
-    restless: Duration,
-    worked: Duration,
-    engine: Option<Duration>,
-}
-
-impl Used {
-    fn so_far() -> Self {
-        Self {
-            process: process_time(),
-            restless: restless_time(),
-            worked: worked_time(),
-            engine: threads_time(|name| name.starts_with(AGGREGATOR)),
-        }
-    }
-
-    fn since(self, before: Self) -> Self {
-        let engine = self.engine.zip(before.engine);
-        Self {
-            process: self.process.saturating_sub(before.process),
-            restless: self.restless.saturating_sub(before.restless),
-            worked: self.worked.saturating_sub(before.worked),
-            engine: engine.map(|(now, then)| now.saturating_sub(then)),
-        }
-    }
-
-    /// What the process needed: all but what was used to ask whether there is something to do.
-    fn needed(self) -> Duration {
-        (self.process + self.worked).saturating_sub(self.restless)
     }
 }

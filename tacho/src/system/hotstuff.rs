@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use tachometer::Registry;
 
-use super::{Course, Flags, System, Tasks, Words};
+use super::{Course, Flags, Sampled, System, Tasks, Words};
 use crate::cli::{HotStuffArgs, RunArgs};
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::{ClusterConfig, REPLICAS};
-use crate::hotstuff::handles;
 use crate::hotstuff::trouble::{self, Trouble};
+use crate::hotstuff::{app, handles, store};
 use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
@@ -62,6 +62,14 @@ impl System for Cluster {
         _: NonZeroU32,
     ) -> anyhow::Result<Self> {
         Cluster::start(ClusterConfig { metrics: metrics.cloned() }).await
+    }
+
+    fn sampled(_: NonZeroU32) -> Vec<Sampled> {
+        vec![
+            Sampled { latency: "storage read", one_in: store::ONE_READ_IN },
+            Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN },
+            Sampled { latency: "transaction validation", one_in: app::ONE_CHECK_IN },
+        ]
     }
 
     fn disturb(self: &Arc<Self>, args: &HotStuffArgs, course: &Course) -> Tasks {

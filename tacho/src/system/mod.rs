@@ -2,10 +2,12 @@
 //!
 //! [`run`](crate::run) and [`compare`](crate::compare) do that with any [`System`].
 
+use std::fmt;
 use std::future::Future;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
+use serde::Serialize;
 pub use tacho_clusters::course::{Beats, Course, Tasks};
 use tachometer::Registry;
 use tachometer::rules::RuleFile;
@@ -33,6 +35,9 @@ pub trait System: Target + Send + Sync + Sized + 'static {
         sample_every: NonZeroU32,
     ) -> impl Future<Output = anyhow::Result<Self>>;
 
+    /// The latencies that are timed for only a sample of operations.
+    fn sampled(sample_every: NonZeroU32) -> Vec<Sampled>;
+
     /// Starts what the flags ask to be done to it while it runs.
     fn disturb(self: &Arc<Self>, args: &Self::Args, course: &Course) -> Tasks;
 
@@ -55,6 +60,19 @@ pub trait Flags {
 
     /// What is run, as the summary tells it.
     fn setup(&self) -> Setup;
+}
+
+/// A latency that is timed for one operation in `one_in`.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Sampled {
+    pub latency: &'static str,
+    pub one_in: NonZeroU32,
+}
+
+impl fmt::Display for Sampled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} 1 in {}", self.latency, self.one_in)
+    }
 }
 
 /// How a system is spoken of.

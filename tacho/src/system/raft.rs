@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tachometer::Registry;
+use tachometer::facade::openraft::SAMPLE_EVERY;
 
-use super::{Course, Flags, System, Tasks, Words};
+use super::{Course, Flags, Sampled, System, Tasks, Words};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
-use crate::raft::probe::SnapshotTrigger;
+use crate::raft::probe::{ONE_ANSWER_IN, SnapshotTrigger};
 use crate::raft::{isolation, kills};
 use crate::report::Row;
 use crate::summary::Setup;
@@ -68,6 +69,16 @@ impl System for Cluster {
         let config =
             ClusterConfig { metrics, parent_folder, sample_every, ..ClusterConfig::new(args.log) };
         Cluster::start(config).await
+    }
+
+    fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
+        vec![
+            Sampled { latency: "commit", one_in: sample_every },
+            Sampled { latency: "client write", one_in: sample_every.saturating_mul(ONE_ANSWER_IN) },
+            Sampled { latency: "log append", one_in: SAMPLE_EVERY },
+            Sampled { latency: "apply", one_in: SAMPLE_EVERY },
+            Sampled { latency: "append_entries", one_in: SAMPLE_EVERY },
+        ]
     }
 
     fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {

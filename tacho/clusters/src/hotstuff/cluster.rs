@@ -36,7 +36,7 @@ pub struct Cluster {
     places: Arc<[Place]>,
     threads: Mutex<Vec<Threads>>,
     receipts: Arc<Receipts>,
-    observing: JoinHandle<()>,
+    observing: Option<JoinHandle<()>>,
 }
 
 impl fmt::Debug for Cluster {
@@ -72,7 +72,7 @@ impl Cluster {
         };
         let places: Arc<[Place]> = (1..).zip(probes).map(place).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
-        let observing = tokio::spawn(observe(places.clone()));
+        let observing = config.metrics.is_some().then(|| tokio::spawn(observe(places.clone())));
         let cluster = Self { switch, places, threads, receipts, observing };
         if let Err(error) = cluster.form().await {
             // The first error is the one to tell.
@@ -202,7 +202,7 @@ impl Cluster {
                 stopped = stopped.and(self.end(id, replica).await);
             }
         }
-        self.observing.abort();
+        self.observing.iter().for_each(JoinHandle::abort);
         self.places.iter().for_each(Place::observe);
         stopped
     }

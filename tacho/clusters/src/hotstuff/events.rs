@@ -180,8 +180,7 @@ impl Observer {
 
     /// Starts a replica that tells `self` of its events.
     ///
-    /// The same handlers are there whether anything is measured or not: answers to clients come from them too, and so the
-    /// threads that call them cost the same with and without metrics.
+    /// Without a probe, only the two handlers that answer clients are registered.
     pub fn start(
         self: &Arc<Self>,
         app: impl App<Store> + 'static,
@@ -200,23 +199,26 @@ impl Observer {
                 processor::work(|| handle(&observer, event));
             }
         }
-        ReplicaSpec::builder()
+        let spec = ReplicaSpec::builder()
             .app(app)
             .network(network)
             .kv_store(store)
             .configuration(configuration)
-            .on_start_view(with(self, Self::view_started))
-            .on_receive_advance_view(with(self, Self::advance_view_came))
-            .on_propose(with(self, Self::proposed))
-            .on_receive_proposal(with(self, Self::proposal_came))
-            .on_receive_phase_vote(with(self, Self::vote_came))
-            .on_collect_pc(with(self, Self::certificate_collected))
             .on_insert_block(with(self, |this, event: &InsertBlockEvent| {
                 this.ledger.inserted(&event.block, event.timestamp);
             }))
             .on_commit_block(with(self, |this, event: &CommitBlockEvent| {
                 this.ledger.committed(event.block, event.timestamp);
-            }))
+            }));
+        if !self.probe.is_registered() {
+            return spec.build().start();
+        }
+        spec.on_start_view(with(self, Self::view_started))
+            .on_receive_advance_view(with(self, Self::advance_view_came))
+            .on_propose(with(self, Self::proposed))
+            .on_receive_proposal(with(self, Self::proposal_came))
+            .on_receive_phase_vote(with(self, Self::vote_came))
+            .on_collect_pc(with(self, Self::certificate_collected))
             .on_update_highest_pc(with(self, |this, _: &UpdateHighestPCEvent| {
                 this.probe.certified();
             }))

@@ -72,6 +72,11 @@ impl Probe {
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
+    /// Whether the probe has metrics, paused or not.
+    pub fn is_registered(&self) -> bool {
+        self.handles.is_some()
+    }
+
     /// What events are recorded through, if they are.
     #[inline]
     fn recording(&self) -> Option<&Handles> {

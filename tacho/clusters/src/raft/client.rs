@@ -42,8 +42,8 @@ pub struct Written {
 pub struct Client {
     router: Arc<Router>,
     leader: Option<Arc<Endpoint>>,
-    /// Which commands are stamped.
-    commands: Sampler,
+    /// Selects the commands to timestamp; `None` if the cluster has no probe.
+    commands: Option<Sampler>,
     /// Which of those are followed to their answer.
     answers: Sampler,
     patience: Pin<Box<Sleep>>,
@@ -58,13 +58,13 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
-    /// One that follows one in `sample_every` of its commands.
-    pub fn new(router: Arc<Router>, sample_every: NonZeroU32) -> Self {
+    /// Creates a client that times one command in `sample_every`, or none.
+    pub fn new(router: Arc<Router>, sample_every: Option<NonZeroU32>) -> Self {
         let patience = Box::pin(tokio::time::sleep(PATIENCE));
         Self {
             router,
             leader: None,
-            commands: Sampler::one_in(sample_every),
+            commands: sample_every.map(Sampler::one_in),
             answers: Sampler::one_in(ONE_ANSWER_IN),
             patience,
             attempts: 0,
@@ -74,7 +74,7 @@ impl Client {
 
     /// Stores `value` under `key`; returns when it is committed and applied.
     pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, GivenUp> {
-        let is_timed = self.commands.draw().is_some();
+        let is_timed = self.commands.as_mut().and_then(Sampler::draw).is_some();
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;

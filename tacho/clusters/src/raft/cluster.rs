@@ -93,7 +93,8 @@ impl Cluster {
     }
 
     pub fn client(&self) -> Client {
-        Client::new(self.router.clone(), self.config.sample_every)
+        let sample_every = self.config.metrics.as_ref().map(|_| self.config.sample_every);
+        Client::new(self.router.clone(), sample_every)
     }
 
     /// Records nothing of entries and calls from now on, or goes on recording; the engine's own threads go on all the while.

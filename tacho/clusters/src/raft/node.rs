@@ -81,13 +81,20 @@ impl Node {
             let log = log.attach(router.clone(), hooks.append_timer());
             let machine = StateMachine::restored(snapshots)?;
             let (log_handle, state) = (log.handle(), machine.handle());
-            let log = match config.log {
-                LogKind::Memory => hooks.log(log),
-                LogKind::Disk => hooks.log(log).times_itself(),
+            let (network, settings) =
+                (Network { node: id, router: router.clone() }, config.openraft()?);
+            let raft = if hooks.metrics().is_some() {
+                let log = match config.log {
+                    LogKind::Memory => hooks.log(log),
+                    LogKind::Disk => hooks.log(log).times_itself(),
+                };
+                let (network, machine) = (hooks.network(network), hooks.state_machine(machine));
+                openraft::Raft::new(id, settings, network, log, machine).await?
+            } else {
+                // This compiles openraft's core a second time, so that the baseline of `--compare`
+                // runs without the adapter's wrappers.
+                openraft::Raft::new(id, settings, network, log, machine).await?
             };
-            let network = hooks.network(Network { node: id, router: router.clone() });
-            let machine = hooks.state_machine(machine);
-            let raft = openraft::Raft::new(id, config.openraft()?, network, log, machine).await?;
             let raft = hooks.follow(raft);
 
             let (proposals, lanes) = Lanes::start(&raft);

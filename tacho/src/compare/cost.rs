@@ -1,0 +1,136 @@
+//! The cost of metrics relative to one baseline.
+
+use std::fmt;
+
+use anyhow::bail;
+use serde::Serialize;
+
+use super::estimate::Estimate;
+use super::median;
+use crate::system::Words;
+use crate::text::grouped;
+
+/// One round's throughput, in operations per second, with metrics and for the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Round {
+    pub with_metrics: f64,
+    pub without_metrics: f64,
+    /// CPU time of the process per operation. On a busy machine it varies less than throughput.
+    pub with_metrics_ns: f64,
+    pub without_metrics_ns: f64,
+    /// The share of one core used by the engine's threads, if the operating system reports it.
+    pub engine_share: Option<f64>,
+}
+
+impl Round {
+    /// Throughput with metrics divided by the baseline's.
+    pub fn ratio(&self) -> f64 {
+        self.with_metrics / self.without_metrics
+    }
+
+    /// CPU time per operation with metrics divided by the baseline's.
+    pub fn processor_ratio(&self) -> f64 {
+        self.with_metrics_ns / self.without_metrics_ns
+    }
+
+    /// The CPU time that metrics add to each operation.
+    pub fn extra_ns(&self) -> f64 {
+        self.with_metrics_ns - self.without_metrics_ns
+    }
+
+    /// The share of one core that metrics use at `rate`: the fixed cost of the engine's threads
+    /// plus the cost of recording each operation.
+    fn share_at(&self, rate: f64) -> Option<f64> {
+        let engine = self.engine_share?;
+        let recording_ns = self.extra_ns() - 1e9 * engine / self.with_metrics;
+        Some(engine + recording_ns * rate / 1e9)
+    }
+}
+
+/// The share of one core that metrics use at a given rate.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Stated {
+    pub per_second: f64,
+    /// The extra CPU time per operation, multiplied by the rate.
+    pub extra_share: f64,
+    /// The same, but with the engine's threads as a fixed cost, if their CPU time is known.
+    pub median_share: Option<f64>,
+}
+
+/// The result of all rounds against one baseline.
+#[derive(Clone, Debug, Serialize)]
+pub struct Cost {
+    pub rounds: Vec<Round>,
+    /// Throughput with metrics divided by the baseline's.
+    pub throughput: Estimate,
+    /// The same ratio for CPU time per operation.
+    pub processor: Estimate,
+    pub median_ratio: f64,
+    pub least_ratio: f64,
+    pub greatest_ratio: f64,
+    pub median_with_metrics_ns: f64,
+    pub median_without_metrics_ns: f64,
+    /// The CPU time that metrics add to each operation.
+    pub median_extra_ns: f64,
+    /// The share of one core used by the engine's threads, if the operating system reports it.
+    pub median_engine_share: Option<f64>,
+    /// `None` if the system has busy-polling threads, whose CPU time does not scale with the rate.
+    pub stated: Option<Stated>,
+}
+
+impl Cost {
+    pub(super) fn new(rounds: Vec<Round>, stated_rate: Option<f64>) -> anyhow::Result<Self> {
+        if rounds.is_empty() {
+            bail!("ended before the first round was complete; nothing to compare");
+        }
+        let of = |figure: fn(&Round) -> f64| median(rounds.iter().map(figure).collect());
+        let known = |figure: &dyn Fn(&Round) -> Option<f64>| {
+            rounds.iter().map(figure).collect::<Option<_>>().map(median)
+        };
+        let ratios = || rounds.iter().map(Round::ratio);
+        let median_extra_ns = of(Round::extra_ns);
+        let stated = stated_rate.map(|rate| Stated {
+            per_second: rate,
+            extra_share: median_extra_ns * rate / 1e9,
+            median_share: known(&|round| round.share_at(rate)),
+        });
+        Ok(Self {
+            throughput: Estimate::of(ratios()),
+            processor: Estimate::of(rounds.iter().map(Round::processor_ratio)),
+            median_ratio: of(Round::ratio),
+            least_ratio: ratios().fold(f64::INFINITY, f64::min),
+            greatest_ratio: ratios().fold(f64::NEG_INFINITY, f64::max),
+            median_with_metrics_ns: of(|round| round.with_metrics_ns),
+            median_without_metrics_ns: of(|round| round.without_metrics_ns),
+            median_extra_ns,
+            median_engine_share: known(&|round| round.engine_share),
+            stated,
+            rounds,
+        })
+    }
+
+    /// Writes the estimates as indented lines.
+    pub(super) fn write(&self, f: &mut fmt::Formatter<'_>, words: &Words) -> fmt::Result {
+        let Words { operation, operations, .. } = words;
+        let Self { median_ratio, least_ratio, greatest_ratio, median_extra_ns, .. } = self;
+        writeln!(f, "  throughput ratio: {}", self.throughput)?;
+        writeln!(
+            f,
+            "    rounds: median {median_ratio:.4}, from {least_ratio:.4} to {greatest_ratio:.4}"
+        )?;
+        let (with, without) = (self.median_with_metrics_ns, self.median_without_metrics_ns);
+        writeln!(f, "  CPU time ratio: {}", self.processor)?;
+        writeln!(
+            f,
+            "    rounds: median {median_extra_ns:+.1} ns per {operation} \
+             (medians {with:.1} with, {without:.1} without)"
+        )?;
+        let Some(stated) = self.stated else { return Ok(()) };
+        let (rate, extra) = (grouped(stated.per_second as u64), 100.0 * stated.extra_share);
+        write!(f, "  at {rate} {operations}/s: {extra:+.4} % of one core")?;
+        if let Some(all) = stated.median_share {
+            write!(f, ", or {:+.4} % with the engine's threads as a fixed cost", 100.0 * all)?;
+        }
+        writeln!(f)
+    }
+}

@@ -1,0 +1,41 @@
+//! `--compare` measures against a cluster with no probe as well as a paused one.
+
+#[path = "common/command.rs"]
+mod command;
+
+use command::{output, tacho};
+use serde_json::Value;
+
+/// The labels of the trials in the progress output, in order.
+fn trials(progress: &str) -> Vec<&str> {
+    let lines = progress.lines().filter(|line| line.ends_with("/s"));
+    lines.filter_map(|line| Some(line.split_once(':')?.0.trim())).collect()
+}
+
+#[test]
+fn clusters_with_and_without_a_probe_are_interleaved() {
+    // The engine restarts in every round, but process-wide settings can only be applied once.
+    let folder = tempfile::tempdir().unwrap();
+    let config = folder.path().join("tacho.toml");
+    std::fs::write(&config, "[process]\nmax_shards = 32\n[recording]\nsample_every = 4\n").unwrap();
+    let mut command = tacho("--compare --rounds 2 --clients 8 --log memory --for 200ms --json");
+    let (output, out, err) = output(command.arg("--config").arg(&config));
+    assert!(output.status.success(), "{err}");
+    assert!(!err.contains("engine threads were still running"), "{err}");
+
+    let instrumented = ["with metrics", "paused metrics", "paused metrics", "with metrics"];
+    let bare = ["no probe"; 4];
+    // A stalled round is repeated, so only the end of the output is certain.
+    let last_attempt = trials(err.rsplit("repeating this round").next().unwrap());
+    assert!(last_attempt.ends_with(&[bare, instrumented].concat()), "{err}");
+    assert_eq!(trials(&err)[0], "with metrics", "{err}");
+
+    let json: Value = serde_json::from_str(&out).unwrap();
+    for round in 0..2 {
+        let (paused, no_probe) = (&json["rounds"][round], &json["no_probe"]["rounds"][round]);
+        assert_eq!(paused["with_metrics"], no_probe["with_metrics"], "{out}");
+        assert_ne!(paused["without_metrics"], no_probe["without_metrics"], "{out}");
+        assert!(no_probe["without_metrics"].as_f64().unwrap() > 0.0, "{out}");
+    }
+    assert_eq!(json["sampled"][0], serde_json::json!({ "latency": "commit", "one_in": 4 }));
+}
