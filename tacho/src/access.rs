@@ -22,16 +22,17 @@ const MAX_BYTES: usize = 256 << 20;
 
 #[derive(Clone, Debug, Args)]
 pub struct Access {
-    /// How long to wait for an answer.
+    /// Request timeout.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     #[arg(allow_hyphen_values = true)]
     pub timeout: Duration,
 
-    /// A PEM file with the authorities that vouch for an https:// process [default: the system's].
+    /// PEM file with the CA certificates that verify an https:// server [default: the system's
+    /// trust store].
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 
-    /// A file with the bearer token that the process asks for [default: the variable TACHO_TOKEN].
+    /// File containing the bearer token [default: the TACHO_TOKEN environment variable].
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
 }

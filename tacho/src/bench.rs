@@ -20,12 +20,12 @@ use tacho_bench::{cut, median, paths, text};
 
 #[derive(Clone, Debug, Args)]
 pub struct BenchArgs {
-    /// Rounds in which path and baseline take turns; medians are over the rounds.
+    /// Number of rounds. Each path is interleaved with its baseline, and medians are reported.
     #[arg(long, value_name = "N", default_value_t = 15)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub rounds: u32,
 
-    /// Only the paths whose name contains this.
+    /// Run only the benchmarks whose name contains this text.
     #[arg(long, value_name = "TEXT", default_value = "")]
     pub only: String,
 

@@ -20,13 +20,13 @@ use crate::soak::SoakArgs;
 use crate::text::duration;
 use crate::top::TopArgs;
 
-/// A real Raft cluster under load, and what metrics show of it.
+/// Run a Raft cluster under load and monitor it with tachometer.
 #[derive(Debug, Parser)]
 #[command(name = "tacho", version, args_conflicts_with_subcommands = true)]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Option<Command>,
-    /// Without a subcommand, the flags are those of `raft`.
+    /// Without a subcommand, `tacho` accepts the flags of `tacho raft`.
     #[command(flatten)]
     pub raft: RaftArgs,
 }
@@ -38,35 +38,39 @@ pub enum Command {
     /// Run four HotStuff replicas under load.
     #[command(name = "hotstuff")]
     HotStuff(HotStuffArgs),
-    /// Measure every recording path against its hardware baseline.
+    /// Benchmark each recording path against its baseline.
     Bench(BenchArgs),
-    /// Ask a running process in PromQL, of the history that it keeps.
+    /// Query a running process with PromQL.
     Query(QueryArgs),
-    /// Look at a running process in the terminal: health, alerts, panels.
+    /// Show the health, alerts and charts of a running process in the terminal.
     Top(TopArgs),
-    /// Look at what a process left in its history directory, as if it still ran: also while it does, hangs, or after it was killed.
+    /// Serve the dashboard and query API from a history directory. The process that wrote it may be
+    /// running, hung or stopped.
     Open(OpenArgs),
-    /// Run a workload for long, with a seed and limits that fail it.
+    /// Run a long, seeded workload and fail if it exceeds the given limits.
     Soak(SoakArgs),
-    /// Show or compare what runs left in their artifacts.
+    /// Show or compare run artifacts, or archive a history directory.
     #[command(subcommand)]
     Artifact(ArtifactCommand),
-    /// Write files for Grafana and Prometheus, of what the bundles declare.
+    /// Generate Grafana dashboards and Prometheus files from the metric bundles.
     #[command(subcommand)]
     Generate(GenerateCommand),
-    /// Read many processes, and answer for all of them: history, queries, alerts, dashboards.
+    /// Scrape several processes and serve their combined history, queries, alerts and dashboards.
     Fleet(FleetArgs),
-    /// Check a file of settings, or print one to begin with.
+    /// Validate a configuration file, or print an example.
     #[command(subcommand)]
     Config(ConfigCommand),
 }
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum ConfigCommand {
-    /// Say what a file would do, or what is wrong with it: secrets and files that it names are looked
-    /// for too.
-    Check { file: PathBuf },
-    /// Print a file that has every key, with its default and what it means.
+    /// Validate a configuration file, including the secrets and files it refers to, and summarize
+    /// its effect.
+    Check {
+        /// The configuration file.
+        file: PathBuf,
+    },
+    /// Print an example configuration that documents every key and its default.
     Example,
 }
 
@@ -80,36 +84,37 @@ impl Cli {
 /// The flags of a command that runs a cluster under load.
 #[derive(Clone, Debug, Args)]
 pub struct RunArgs {
-    /// Clients that work at the same time.
+    /// Number of concurrent clients.
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clients)]
     #[arg(allow_negative_numbers = true)]
     pub clients: usize,
 
-    /// Operations a second that all clients together begin [default: each begins one when the one before is answered].
+    /// Total operations per second across all clients [default: each client sends its next request
+    /// as soon as it receives a response].
     #[arg(long, value_name = "N", value_parser = rate, allow_negative_numbers = true)]
     pub rate: Option<NonZeroU32>,
 
-    /// How long to run, such as `30s` or `2m`; with --compare, how long each leg takes
-    /// [default: until Ctrl-C; with --compare, 1s].
+    /// How long to run, such as `30s` or `2m`. With --compare, the duration of each trial [default:
+    /// until Ctrl-C; 1s with --compare].
     #[arg(long = "for", value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     pub duration: Option<Duration>,
 
-    /// Where to serve metrics, or `off` [default: as configured, else 127.0.0.1:9464]. Encryption,
-    /// credentials and limits stay as configured.
+    /// Address to serve metrics on, or `off`. TLS, credentials and limits come from the
+    /// configuration [default: the configured address, or 127.0.0.1:9464].
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub listen: Option<Listen>,
 
-    /// A file of settings for engine, listener, push targets and sampling: see `tacho config example`. Environment variables
-    /// override its keys.
+    /// Configuration file for the engine, listener, push targets and sampling; see `tacho config
+    /// example`. Environment variables override its keys.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// A file of Prometheus rules that are evaluated every second, or `off`; may be repeated [default: as configured, else
-    /// those that come with tachometer].
+    /// Prometheus rule file to evaluate every second, or `off`. Can be repeated [default: the
+    /// configured rules, or the built-in rules].
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 
-    /// Measure nothing and serve nothing.
+    /// Do not record or serve metrics.
     #[arg(long)]
     pub no_metrics: bool,
 
@@ -128,7 +133,7 @@ pub struct RunArgs {
     #[arg(long)]
     pub json: bool,
 
-    /// Threads that run clients, and Raft's nodes.
+    /// Number of worker threads for the clients and the Raft nodes.
     #[arg(long, value_name = "N", default_value_t = 2)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=256), allow_negative_numbers = true)]
     pub workers: u16,
@@ -158,26 +163,28 @@ pub struct RaftArgs {
     #[command(flatten)]
     pub run: RunArgs,
 
-    /// Where nodes keep their log: synced to a temporary folder, or in memory.
+    /// Where the nodes store the Raft log.
     #[arg(long, value_enum, default_value = "disk")]
     pub log: LogKind,
 
-    /// Where the temporary folder is made [default: the system's choice].
+    /// Parent directory for the temporary log directory [default: the system's temporary
+    /// directory].
     #[arg(long, value_name = "FOLDER")]
     pub folder: Option<PathBuf>,
 
-    /// Shut the leader down at this interval, 2s or more; it comes back a second later.
+    /// Stop the leader at this interval (at least 2s) and restart it one second later.
     #[arg(long, value_name = "DURATION", value_parser = kill_interval, allow_hyphen_values = true)]
     #[arg(conflicts_with = "compare")]
     pub kill_leader_every: Option<Duration>,
 
-    /// Cut a follower off from its peers for this long, 1s or more, leave all in peace for as long, and so on
-    /// [without a duration: 20s].
+    /// Repeatedly isolate a follower from its peers for this duration (at least 1s), then reconnect
+    /// it for the same duration [default duration: 20s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "20s")]
     #[arg(value_parser = isolation, conflicts_with = "compare")]
     pub isolate_follower: Option<Duration>,
 
-    /// Take a snapshot on every node at this interval, besides those that the log's size calls for.
+    /// Take a Raft snapshot on every node at this interval, in addition to those triggered by log
+    /// size.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     #[arg(conflicts_with = "compare")]
     pub snapshot_every: Option<Duration>,
@@ -202,33 +209,39 @@ pub struct HotStuffArgs {
     #[command(flatten)]
     pub run: RunArgs,
 
-    /// Stop the replica that the others can do without for this long, 2s to 1m, let it run for as long, and so on
-    /// [without a duration: 10s].
+    /// Repeatedly stop a replica that the quorum does not need for this duration (2s to 1m), then
+    /// run it for the same duration [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = trouble, conflicts_with = "compare")]
     pub stop_replica: Option<Duration>,
 
-    /// The same, but it goes on and only its network is cut [without a duration: 10s].
+    /// Like --stop-replica, but disconnect the replica from the network and keep it running
+    /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = trouble, conflicts_with_all = ["compare", "stop_replica"])]
     pub isolate_replica: Option<Duration>,
 
-    /// Have it vote for blocks that nobody proposed, and fill its own with copies, for as long.
+    /// Make a replica vote for blocks that were never proposed and fill its own blocks with
+    /// duplicate transactions. The fault alternates on and off for this duration (2s to 1m)
+    /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = trouble, conflicts_with = "compare")]
     pub byzantine_replica: Option<Duration>,
 
-    /// Have others nearly fill the disk that it stores on, for as long [without a duration: 10s].
+    /// Simulate a nearly full disk on one replica. The fault alternates on and off for this
+    /// duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = trouble, conflicts_with = "compare")]
     pub crowd_storage: Option<Duration>,
 
-    /// Have another replica, without which the rest commit nothing, be heard by nobody, for as long [without a duration: 10s].
+    /// Drop a quorum-critical replica's outgoing messages, so that no block commits. The fault
+    /// alternates on and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = trouble, conflicts_with_all = ["compare", "stop_replica", "isolate_replica"])]
     pub halt_commits: Option<Duration>,
 
-    /// Have every message between any two replicas take longer than a view has time for, for as long [without a duration: 10s].
+    /// Delay all messages between replicas enough for views to time out. The fault alternates on
+    /// and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
     #[arg(value_parser = trouble, conflicts_with = "compare")]
     pub slow_network: Option<Duration>,
@@ -240,7 +253,7 @@ const CLIENTS_LIMIT: usize = 100_000;
 fn clients(text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(clients @ 1..=CLIENTS_LIMIT) => Ok(clients),
-        _ => Err(format!("give a number from 1 to {CLIENTS_LIMIT}")),
+        _ => Err(format!("must be a whole number from 1 to {CLIENTS_LIMIT}")),
     }
 }
 
@@ -249,14 +262,14 @@ const RATE_LIMIT: u32 = 10_000_000;
 
 fn rate(text: &str) -> Result<NonZeroU32, String> {
     let number = text.parse().ok().filter(|number: &NonZeroU32| number.get() <= RATE_LIMIT);
-    number.ok_or_else(|| format!("give a number from 1 to {RATE_LIMIT}"))
+    number.ok_or_else(|| format!("must be a whole number from 1 to {RATE_LIMIT}"))
 }
 
 fn kill_interval(text: &str) -> Result<Duration, String> {
     let interval = duration(text)?;
     if interval < kills::SHORTEST_INTERVAL {
         let shortest = humantime::format_duration(kills::SHORTEST_INTERVAL);
-        return Err(format!("an election and a restart take time: give {shortest} or more"));
+        return Err(format!("must be at least {shortest} to allow for an election and a restart"));
     }
     Ok(interval)
 }
@@ -265,7 +278,7 @@ fn isolation(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
     if span < isolation::SHORTEST {
         let shortest = humantime::format_duration(isolation::SHORTEST);
-        return Err(format!("so short a loss of peers shows nothing: give {shortest} or more"));
+        return Err(format!("isolation must last at least {shortest}"));
     }
     Ok(span)
 }
@@ -275,7 +288,7 @@ fn trouble(text: &str) -> Result<Duration, String> {
     if !(trouble::SHORTEST..=trouble::LONGEST).contains(&span) {
         let [least, most] = [trouble::SHORTEST, trouble::LONGEST].map(humantime::format_duration);
         return Err(format!(
-            "views take a second, and what is missed for long is gone: give {least} to {most}"
+            "the fault must last from {least} to {most}"
         ));
     }
     Ok(span)

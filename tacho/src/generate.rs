@@ -13,22 +13,22 @@ use crate::{access, output};
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum GenerateCommand {
-    /// Write dashboards for Grafana, to be imported or provisioned.
+    /// Write Grafana dashboards for import or provisioning.
     Grafana(Files),
-    /// Write rule files for Prometheus: what bundles derive, and their alerts.
+    /// Write Prometheus rule files with the bundles' recording and alerting rules.
     Rules(Files),
-    /// Write a configuration for Prometheus, and the rule files that it reads.
+    /// Write a Prometheus configuration and the rule files it refers to.
     Prometheus(PrometheusFiles),
 }
 
 #[derive(Clone, Debug, Args)]
 pub struct Files {
-    /// A bundle by its name (`raft`, `event_store`), or several by what their names begin with (`hotstuff`)
-    /// [default: all, without the alerts that there is nothing of a bundle].
+    /// Bundle name (`raft`, `event_store`) or name prefix (`hotstuff`). Can be repeated [default:
+    /// all bundles, without the alerts that fire when a bundle's metrics are absent].
     #[arg(long = "bundle", value_name = "NAME")]
     pub bundles: Vec<String>,
 
-    /// The folder to write into; it is made if it is not there.
+    /// Output directory. It is created if it does not exist.
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
 }
@@ -38,16 +38,17 @@ pub struct PrometheusFiles {
     #[command(flatten)]
     pub files: Files,
 
-    /// Who is scraped.
+    /// Scrape target. Can be repeated.
     #[arg(long = "target", value_name = "HOST:PORT", default_value = "127.0.0.1:9464")]
     pub targets: Vec<String>,
 
-    /// How often, a millisecond or more.
+    /// Scrape interval (at least 1ms).
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = access::duration)]
     #[arg(allow_hyphen_values = true)]
     pub interval: Duration,
 
-    /// Keep the labels `job` and `instance` of what is scraped: for a fleet, whose series are other processes'.
+    /// Keep the `job` and `instance` labels of scraped series. Use this when scraping `tacho
+    /// fleet`.
     #[arg(long)]
     pub honor_labels: bool,
 }

@@ -13,28 +13,28 @@ use crate::open::packed::pack;
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum ArtifactCommand {
-    /// Show what a run came to.
+    /// Show the results of a run.
     Show {
-        /// What the run wrote: its `--artifact`.
+        /// The file that the run wrote with `--artifact`.
         file: PathBuf,
-        /// Each series by itself, and the engine's own.
+        /// List every series separately, including the engine's own metrics.
         #[arg(long)]
         all: bool,
     },
-    /// Pack a history directory into a file to send, for `tacho open`; its process may go on.
+    /// Archive a history directory in one file for `tacho open`. The process can keep running.
     Pack {
-        /// Where a process keeps its history.
+        /// The history directory.
         directory: PathBuf,
-        /// The file to make.
+        /// The archive to create.
         file: PathBuf,
     },
     /// Compare two runs: verdicts, settings, memory, rates and distributions.
     Diff {
-        /// The run to compare with.
+        /// The artifact of the baseline run.
         before: PathBuf,
-        /// The run to compare.
+        /// The artifact of the run to compare with the baseline.
         after: PathBuf,
-        /// Each series by itself, the engine's own, and what is the same.
+        /// List every series separately, including the engine's own metrics and unchanged values.
         #[arg(long)]
         all: bool,
     },

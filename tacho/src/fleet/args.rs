@@ -11,34 +11,38 @@ use crate::listen::Listen;
 
 #[derive(Clone, Debug, Args)]
 pub struct FleetArgs {
-    /// Who is read: a URL, HOST:PORT (with the page at /metrics), or NAME=URL. Its series carry the name, or else HOST:PORT, as
-    /// `instance`. May be repeated; further targets are in the configuration, under [sources.NAME].
+    /// Scrape target: a URL, HOST:PORT (scraped at /metrics) or NAME=URL. Its series get NAME, or
+    /// HOST:PORT, as their `instance` label. Can be repeated; the configuration can add targets
+    /// under [sources.NAME].
     #[arg(long = "target", value_name = "[NAME=]URL")]
     pub targets: Vec<Target>,
 
-    /// How often each target is read, unless the configuration says it.
+    /// Scrape interval for targets that do not set one in the configuration.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = access::duration)]
     pub interval: Duration,
 
-    /// Where to serve all of it, or `off` [default: as configured, else 127.0.0.1:9464].
+    /// Address to serve the combined data on, or `off` [default: the configured address, or
+    /// 127.0.0.1:9464].
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub listen: Option<Listen>,
 
-    /// A file of settings: see `tacho config example`. Its [sources.NAME] are targets, too, and are read again when the
-    /// file changes.
+    /// Configuration file; see `tacho config example`. Its [sources.NAME] sections are scrape
+    /// targets and are reloaded when the file changes.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// Files of Prometheus rules, or `off` [default: as configured, else those of the bundles that are recorded].
+    /// Prometheus rule file, or `off`. Can be repeated [default: the configured rules, or those of
+    /// the bundles in use].
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 
-    /// Keep no history, and answer queries from this Prometheus, or what is compatible with it; its rules and alerts are shown.
-    /// Panels about the fleet itself have data if it scrapes this fleet, too (`tacho generate prometheus --honor-labels`).
+    /// Use this Prometheus-compatible server for queries, rules and alerts instead of keeping
+    /// history. Panels about the fleet itself only have data if that server also scrapes this
+    /// process (see `tacho generate prometheus --honor-labels`).
     #[arg(long, value_name = "URL", value_parser = access::url)]
     pub backend: Option<String>,
 
-    /// What the names of event stores' series begin with.
+    /// Prefix of the event store's metric names.
     #[arg(long, value_name = "PREFIX", default_value = "allsource_")]
     pub event_store_prefix: String,
 }

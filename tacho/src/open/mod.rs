@@ -37,16 +37,16 @@ const PULSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Args)]
 pub struct OpenArgs {
-    /// History directories, copies of them, or files of `tacho artifact pack`. Of several, each series carries its directory's name, or
-    /// NAME, as `instance`.
+    /// History directories, or archives from `tacho artifact pack`. If there are several, each
+    /// series gets NAME, or its directory's name, as its `instance` label.
     #[arg(value_name = "[NAME=]DIRECTORY", required = true)]
     pub directories: Vec<String>,
 
-    /// Where to serve the page and the query API.
+    /// Address to serve the dashboard and the query API on.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9464")]
     pub listen: Listen,
 
-    /// Files of Prometheus rules, or `off` [default: those of all bundles].
+    /// Prometheus rule file, or `off`. Can be repeated [default: the rules of all bundles].
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 }

@@ -17,24 +17,25 @@ pub use mark::in_files;
 
 #[derive(Clone, Debug, Args)]
 pub struct QueryArgs {
-    /// What to ask, in PromQL, such as `rate(raft_commits_total[1m])`.
+    /// The PromQL expression, such as `rate(raft_commits_total[1m])`.
     #[arg(value_name = "EXPR")]
     pub expression: String,
 
-    /// Where the process listens: http:// or https://, with the path before /api/v1 if there is one; or `unix:` and the path of a
-    /// socket. Prometheus itself will do.
+    /// URL of the process: http:// or https://, including any path prefix before /api/v1, or
+    /// `unix:` followed by a socket path. A Prometheus server also works.
     #[arg(long, default_value = DEFAULT_URL, value_parser = url)]
     pub url: String,
 
-    /// The moment, in seconds since 1970 or as 2026-11-21T17:00:00Z [default: the newest that the process has].
+    /// Evaluation time, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default: the
+    /// time of the latest data].
     #[arg(long, value_name = "TIME", value_parser = time, allow_negative_numbers = true)]
     pub at: Option<i64>,
 
-    /// The time before that moment, such as `5m`, instead of the moment alone.
+    /// Run a range query over this duration, such as `5m`, ending at the evaluation time.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     pub range: Option<Duration>,
 
-    /// The distance of the points of a range [default: a sixtieth of it].
+    /// Interval between the points of a range query [default: 1/60 of the range].
     #[arg(long, value_name = "DURATION", value_parser = duration, requires = "range")]
     #[arg(allow_hyphen_values = true)]
     pub step: Option<Duration>,
@@ -42,7 +43,7 @@ pub struct QueryArgs {
     #[command(flatten)]
     pub access: Access,
 
-    /// Print the `data` of the answer as Prometheus's API has it.
+    /// Print the response's `data` field as JSON, in the format of the Prometheus API.
     #[arg(long)]
     pub json: bool,
 }

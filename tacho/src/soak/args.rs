@@ -15,67 +15,72 @@ use crate::text::duration;
 /// What is driven.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum WorkloadKind {
-    /// A three-node Raft cluster, whose leaders are shut down and whose followers are cut off now and then.
+    /// A three-node Raft cluster. Faults stop the leader or isolate a follower.
     Raft,
-    /// Four HotStuff replicas, of which one is stopped for the time of `--faults`, then runs for as long, and so on.
+    /// Four HotStuff replicas. One replica alternates between stopped and running, for the duration
+    /// of `--faults` each.
     #[value(name = "hotstuff")]
     HotStuff,
-    /// The metrics engine itself: threads that come and go, and all that they record is checked.
+    /// The metrics engine alone. Short-lived threads record values, and the results are verified.
     Record,
 }
 
 #[derive(Clone, Debug, Args)]
 pub struct SoakArgs {
-    /// How long to run, such as `30s`, `10m` or `1h`. Ctrl-C ends it before.
+    /// How long to run, such as `30s`, `10m` or `1h`. Ctrl-C stops the run early.
     #[arg(long = "for", value_name = "DURATION", value_parser = duration, default_value = "1h")]
     #[arg(allow_hyphen_values = true)]
     pub duration: Duration,
 
-    /// What load and faults are drawn from: a run with the same seed has the same [default: drawn, and told].
+    /// Random seed for the load and the faults. The same seed reproduces both [default: random,
+    /// printed].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
 
-    /// What to drive.
+    /// The workload to run.
     #[arg(long, value_enum, default_value = "raft")]
     pub workload: WorkloadKind,
 
-    /// Clients that work at the same time [default: 64 for raft and hotstuff, 2 threads for record].
+    /// Number of concurrent clients [default: 64 for raft and hotstuff; 2 threads for record].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     #[arg(allow_negative_numbers = true)]
     pub clients: Option<u32>,
 
-    /// Operations a second of all clients together, at random times; latency is then measured from when each was due
-    /// [default: each client as fast as it is answered].
+    /// Total operations per second across all clients, with random arrival times. Latency is then
+    /// measured from each operation's scheduled start [default: each client sends its next request
+    /// as soon as it receives a response].
     #[arg(long, value_name = "PER SECOND", value_parser = rate, allow_negative_numbers = true)]
     pub rate: Option<f64>,
 
-    /// The time between two faults (a leader that is shut down, a follower that is cut off), on average, 2s or more, or `off`;
-    /// for hotstuff at most 1m; record has none.
+    /// Average interval between injected faults (at least 2s; at most 1m for hotstuff), or `off`.
+    /// The record workload has no faults.
     #[arg(long, value_name = "DURATION", value_parser = fault_interval, default_value = "30s")]
     #[arg(allow_hyphen_values = true)]
     pub faults: Faults,
 
-    /// Where raft's nodes keep their log: synced to a temporary folder, or in memory.
+    /// Where the nodes of the raft workload store their log.
     #[arg(long, value_enum, default_value = "disk")]
     pub log: LogKind,
 
-    /// Where that folder is made [default: the system's choice].
+    /// Parent directory for the temporary log directory [default: the system's temporary
+    /// directory].
     #[arg(long, value_name = "FOLDER")]
     pub folder: Option<PathBuf>,
 
-    /// Fail if resident memory has grown by more since the run was warm: `20%` or `64MiB`.
+    /// Fail if resident memory grows by more than this after warm-up, such as `20%` or `64MiB`.
     #[arg(long, value_name = "GROWTH", allow_hyphen_values = true)]
     pub max_memory_growth: Option<Growth>,
 
-    /// Fail if a larger share of the operations fails: `0.1%` or `0.001`.
+    /// Fail if the error rate exceeds this, such as `0.1%` or `0.001`.
     #[arg(long, value_name = "SHARE", value_parser = share, allow_hyphen_values = true)]
     pub max_error_rate: Option<f64>,
 
-    /// Fail if the 99th percentile of latency is above this: `20ms`.
+    /// Fail if the 99th percentile latency exceeds this, such as `20ms`.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     pub max_p99: Option<Duration>,
 
-    /// Write what the run comes to into this file, all along: it is whole whatever becomes of the process. See `tacho artifact`.
+    /// Write the results to this file throughout the run. The file stays valid if the process is
+    /// killed. See `tacho artifact`.
     #[arg(long, value_name = "FILE")]
     pub artifact: Option<PathBuf>,
 
@@ -83,7 +88,7 @@ pub struct SoakArgs {
     #[arg(long)]
     pub json: bool,
 
-    /// Threads that run nodes and clients.
+    /// Number of worker threads for the nodes and clients.
     #[arg(long, value_name = "N", default_value_t = 2)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=256), allow_negative_numbers = true)]
     pub workers: u16,

@@ -33,16 +33,16 @@ const PAGE: (u16, u16) = (120, 48);
 
 #[derive(Clone, Debug, Args)]
 pub struct TopArgs {
-    /// Where the process listens: http:// or https://, with the path before /api/v1 if there is one; or `unix:` and the path of a
-    /// socket.
+    /// URL of the process: http:// or https://, including any path prefix before /api/v1, or
+    /// `unix:` followed by a socket path.
     #[arg(value_name = "URL", default_value = DEFAULT_URL, value_parser = url)]
     pub url: String,
 
-    /// The time that charts show, such as `5m`.
+    /// Time range of the charts, such as `5m`.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m")]
     pub range: Duration,
 
-    /// Print one page and end; so it is, too, where the output is no terminal.
+    /// Print one screen and exit. This is the default when the output is not a terminal.
     #[arg(long)]
     pub once: bool,
 

@@ -39,9 +39,9 @@ const _: () =
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogKind {
-    /// In segment files, synced before an append is acknowledged.
+    /// Segment files in a temporary directory, synced before each append is acknowledged.
     Disk,
-    /// In memory only: it survives the restart of a node but not the process.
+    /// Memory only. The log survives a node restart, but not the end of the process.
     Memory,
 }
 
