@@ -287,9 +287,7 @@ fn trouble(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
     if !(trouble::SHORTEST..=trouble::LONGEST).contains(&span) {
         let [least, most] = [trouble::SHORTEST, trouble::LONGEST].map(humantime::format_duration);
-        return Err(format!(
-            "the fault must last from {least} to {most}"
-        ));
+        return Err(format!("the fault must last from {least} to {most}"));
     }
     Ok(span)
 }

@@ -1,10 +1,8 @@
 //! `--compare` measures against a cluster with no probe as well as a paused one.
 
-#[path = "common/command.rs"]
-mod command;
-
-use command::{output, tacho};
 use serde_json::Value;
+
+use crate::common::command::{output, tacho};
 
 /// The labels of the trials in the progress output, in order.
 fn trials(progress: &str) -> Vec<&str> {
