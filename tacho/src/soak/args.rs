@@ -111,8 +111,7 @@ impl SoakArgs {
         if is_hotstuff && self.faults.0.is_some_and(|mean| mean > trouble::LONGEST) {
             let longest = humantime::format_duration(trouble::LONGEST);
             bail!(
-                "--faults of hotstuff is the time that a replica is stopped for, and what it misses for long is gone: give \
-                 {longest} or less"
+                "--faults must be {longest} or less for hotstuff, or the replica cannot catch up"
             );
         }
         Ok(())
@@ -135,7 +134,7 @@ fn fault_interval(text: &str) -> Result<Faults, String> {
     let mean = duration(text).map_err(|error| format!("{error}, or `off`"))?;
     if mean < faults::SHORTEST_MEAN {
         let shortest = humantime::format_duration(faults::SHORTEST_MEAN);
-        return Err(format!("elections and restarts take time: give {shortest} or more, or `off`"));
+        return Err(format!("must be at least {shortest}, or `off`"));
     }
     Ok(Faults(Some(mean)))
 }
@@ -143,7 +142,7 @@ fn fault_interval(text: &str) -> Result<Faults, String> {
 fn rate(text: &str) -> Result<f64, String> {
     match text.parse() {
         Ok(rate) if (0.001..=1e7).contains(&rate) => Ok(rate),
-        _ => Err("give a number from 0.001 to 10000000".to_owned()),
+        _ => Err("must be a number from 0.001 to 10000000".to_owned()),
     }
 }
 

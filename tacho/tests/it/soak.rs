@@ -117,10 +117,10 @@ fn what_cannot_be_done_is_told_before_anything_is_started() {
         ("soak --for 0s", "must not be zero"),
         ("soak --max-memory-growth much", "write it as 20% or 64MiB"),
         ("soak --max-error-rate 2", "write it as 0.1% or 0.001"),
-        ("soak --faults 1ms", "give 2s or more, or `off`"),
+        ("soak --faults 1ms", "must be at least 2s, or `off`"),
         ("soak --faults -3s", "expected a length of time"),
         ("soak --faults 200years", "longer than a hundred years"),
-        ("soak --rate 0", "give a number from 0.001"),
+        ("soak --rate 0", "must be a number from 0.001"),
         ("soak --workload sleep", "[possible values: raft, hotstuff, record]"),
     ];
     for (line, part) in lines {
