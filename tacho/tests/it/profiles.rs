@@ -1,5 +1,7 @@
 //! Rules for the workspace's build profiles.
 
+use std::collections::BTreeMap;
+
 use toml::{Table, Value};
 
 fn profile(name: &str) -> Table {
@@ -35,14 +37,19 @@ fn the_bench_profile_equals_cargos_default_release_profile() {
     // stops rustc from merging small units.
     let defaults: Table = toml::from_str("opt-level = 3\nlto = false\ndebug = false").unwrap();
     // The bench profile inherits the settings and the overrides of the release profile.
-    let (mut effective, bench) = (profile("release"), profile("bench"));
-    let packages: Vec<_> = overrides(&effective).into_iter().chain(overrides(&bench)).collect();
-    effective.extend(bench);
-    effective.remove("package");
-    for (name, settings) in packages.into_iter().chain([("bench".into(), effective.into())]) {
-        assert_ne!(name, "*", "a wildcard also applies to build dependencies");
-        for (key, value) in settings.as_table().unwrap() {
-            assert_eq!(Some(value), defaults.get(key), "{key} of {name}");
+    let mut effective = BTreeMap::<String, Table>::new();
+    for mut profile in [profile("release"), profile("bench")] {
+        let packages = overrides(&profile);
+        profile.remove("package");
+        effective.entry("all packages".into()).or_default().extend(profile);
+        for (name, settings) in packages {
+            assert_ne!(name, "*", "a wildcard also applies to build dependencies");
+            effective.entry(name).or_default().extend(settings.as_table().unwrap().clone());
+        }
+    }
+    for (name, settings) in effective {
+        for (key, value) in settings {
+            assert_eq!(Some(&value), defaults.get(&key), "{key} of {name}");
         }
     }
 }
