@@ -9,7 +9,7 @@ mod programs {
 
 use std::process::ExitCode;
 
-use harness::{checksums, http_client, runner};
+use harness::{checksums, features, http_client, runner};
 use libtest_mimic::{Arguments, Trial};
 
 fn trial(name: &str, test: impl FnOnce() -> harness::Result + Send + 'static) -> Trial {
@@ -24,6 +24,8 @@ fn main() -> ExitCode {
     let mut trials = vec![
         trial("frozen_files_are_unchanged", checksums::frozen_files_are_unchanged),
         trial("an_empty_post_has_a_length", http_client::an_empty_post_has_a_length),
+        trial("7d59e481/features", || features::features_are_kept("7d59e481")),
+        trial("018ab02/features", || features::features_are_kept("018ab02")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

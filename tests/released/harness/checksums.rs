@@ -9,7 +9,15 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 5] = ["data", "lists", "programs", "surface", "018ab02"];
+const FROZEN: [&str; 7] = [
+    "data",
+    "lists",
+    "programs",
+    "surface",
+    "018ab02",
+    "api/src/release_7d59e481",
+    "api/src/release_018ab02",
+];
 
 pub fn frozen_files_are_unchanged() -> Result {
     let mut actual = BTreeMap::new();

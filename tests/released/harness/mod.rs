@@ -1,6 +1,7 @@
 //! The parts of the test binary that are not frozen.
 
 pub mod checksums;
+pub mod features;
 pub mod http_client;
 pub mod runner;
 

@@ -1,0 +1,23 @@
+//! Compiles only while tachometer's API is compatible with every release. `.ci/api` checks it.
+//!
+//! The modules are generated: see `tests/released/README.md`.
+
+#![allow(warnings, clippy::all, reason = "generated code that is never run")]
+
+#[rustfmt::skip]
+mod release_7d59e481 {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}
+
+#[rustfmt::skip]
+mod release_018ab02 {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}
