@@ -13,5 +13,6 @@ mod open;
 mod profiles;
 mod prometheus;
 mod query;
+mod released;
 mod soak;
 mod top;

@@ -7,6 +7,8 @@ use clap::{Arg, Command, CommandFactory, Parser as _};
 use serde_json::Value;
 use tacho::cli::Cli;
 
+use crate::common::command::tacho;
+
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released");
 
 /// Appends a line for each command, each flag with its default, and each possible value.
@@ -82,8 +84,7 @@ impl Drop for Running {
 /// The archive holds the history that `programs/files.rs` describes.
 #[test]
 fn an_archive_packed_by_018ab02_opens() {
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_tacho"));
-    command.args(["open", "--listen", "127.0.0.1:0", "--rules", "off"]);
+    let mut command = tacho("open --listen 127.0.0.1:0 --rules off");
     command.arg(format!("{RELEASED}/018ab02/data/history.tar.gz"));
     let mut open = Running(command.stderr(Stdio::piped()).spawn().expect("tacho starts"));
     let mut lines = BufReader::new(open.0.stderr.take().expect("a pipe")).lines();
