@@ -71,6 +71,10 @@ pub struct MeterProvider {
     instruments: Arc<Instruments>,
 }
 
+// The type-erased instruments hide these traits. The cache publishes only complete entries, so a panic cannot leave it inconsistent.
+impl std::panic::UnwindSafe for MeterProvider {}
+impl std::panic::RefUnwindSafe for MeterProvider {}
+
 impl MeterProvider {
     /// A provider of meters into `registry`.
     ///
