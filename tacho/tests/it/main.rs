@@ -9,6 +9,7 @@ mod configuration;
 mod fleet;
 mod generate;
 mod hotstuff;
+mod inputs;
 mod open;
 mod profiles;
 mod prometheus;

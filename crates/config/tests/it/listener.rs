@@ -236,6 +236,7 @@ fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
     for saved in [
         joined.clone().into_bytes(),
         format!("\u{feff}{joined}").into_bytes(),
+        format!("\u{feff}{one}\u{feff}{two}").into_bytes(),
         joined.replace('\n', "\r\n").into_bytes(),
         joined.replace('\n', "\r").into_bytes(),
         [0xFF, 0xFE].into_iter().chain(utf16).collect(),

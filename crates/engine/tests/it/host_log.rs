@@ -158,3 +158,12 @@ fn the_end_waits_for_a_slow_logger_and_a_panic_there_stays_there() {
         assert!(lines.try_recv().unwrap().contains("refused total"));
     });
 }
+
+#[test]
+fn a_log_line_has_no_raw_control_characters() {
+    use tachometer_engine::inside::{Level, tell};
+    let log = || tell(Level::Warn, "a\x1b[2J\u{202e}\nb");
+    if let Some(stderr) = test_support::process::stderr_of(log) {
+        assert_eq!(stderr, "tachometer: a\\u001b[2J\\u202e\\nb\n");
+    }
+}

@@ -22,3 +22,4 @@ use test_support::counting::Counting;
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
+mod json_expansion;

@@ -2,3 +2,4 @@
 
 mod owner;
 mod records;
+mod staged;

@@ -126,3 +126,15 @@ fn a_line_has_an_end() {
     assert!(notifier.shutdown(PATIENCE).is_complete());
     assert!(paper.text().ends_with("labels.group=a cut=true\n"), "{}", paper.text());
 }
+
+#[test]
+fn names_and_values_have_no_raw_control_characters() {
+    let rules = r#"groups: [{name: g, rules: [{alert: A, expr: leader == 0, annotations: {"k\e\n": "v\u202e\x9b"}}]}]"#;
+    let mut node = node_with(rules, RuleSettings::default());
+    let paper = paper(usize::MAX, |_| false);
+    let notifier = node.notifier().handler("log", Log::to(paper.clone())).start().unwrap();
+    node.step(&notifier, &["a"]);
+    assert!(notifier.shutdown(PATIENCE).is_complete());
+    let text = paper.text();
+    assert!(text.ends_with(" annotations.k\\u001b\\n=\"v\\u202e\\u009b\"\n"), "{text}");
+}

@@ -5,6 +5,7 @@ mod causes;
 mod culprits;
 mod ends;
 mod engine;
+mod expansion;
 mod faults;
 mod files;
 mod kept;

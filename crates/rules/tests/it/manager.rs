@@ -513,3 +513,18 @@ fn stale_data_fire_when_the_engine_is_gone() {
     assert!(at(Firing) - at(Pending) >= 100);
     drop(manager);
 }
+
+#[test]
+fn a_state_file_with_a_byte_order_mark_is_restored() {
+    let path = place("marked");
+    let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
+    let host = Host::new();
+    let manager = host.start(builder());
+    manager.silence(silence("Held", START + 100)).unwrap();
+    (0..2).for_each(|_| host.step(6.0));
+    drop(manager);
+    let text = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, format!("\u{feff}{}\r\n", text.trim_end())).unwrap();
+    let saved = host.start(builder()).saved_state().unwrap().clone();
+    assert_eq!((saved.restored.alerts, saved.restored.silences, saved.damaged), (2, 1, None));
+}

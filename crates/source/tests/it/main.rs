@@ -59,3 +59,4 @@ fn level(value: f64) -> Samples {
     samples.family("level", SampleKind::Gauge, "A level.").series.push(Sample::number([], value));
     samples
 }
+mod expansion;

@@ -63,3 +63,11 @@ fn shapes_are_told_apart() {
     assert_eq!(said, Some(("bad_data".to_owned(), "x".to_owned())));
     assert_eq!(error(r#"{"error":"x"}"#), None);
 }
+
+#[test]
+fn a_response_that_expands_is_refused() {
+    let entries = r#"{"type":"gauge"},"#.repeat(1_000);
+    let text = success(&format!(r#"{{"{}":[{entries}{{"type":"gauge"}}]}}"#, "x".repeat(100_000)));
+    let error = metadata(&text).map(drop).unwrap_err();
+    assert!(error.starts_with("it expands to more than "), "{error}");
+}

@@ -1,0 +1,100 @@
+//! Files that are written atomically.
+
+use std::fs::{self, Permissions};
+use std::io::{ErrorKind, Write as _};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+use tachometer_log::StagedFile;
+
+/// An empty directory, and the path of `out` in it.
+fn directory(name: &str) -> (PathBuf, PathBuf) {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join(format!("staged-{name}-{}", std::process::id()));
+    let _ = fs::remove_dir_all(&path);
+    fs::create_dir_all(&path).unwrap();
+    (path.clone(), path.join("out"))
+}
+
+fn names(directory: &Path) -> Vec<String> {
+    let entries = directory.read_dir().unwrap();
+    let mut names: Vec<_> =
+        entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    names.sort();
+    names
+}
+
+fn staged(path: &Path, text: &str) -> StagedFile {
+    let mut file = StagedFile::create(path, ".new").unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    file
+}
+
+fn text(path: &Path) -> String {
+    fs::read_to_string(path).unwrap()
+}
+
+#[test]
+fn the_old_file_stays_until_the_commit_and_passes_on_its_mode() {
+    let (directory, out) = directory("commit");
+    fs::write(&out, "old").unwrap();
+    fs::set_permissions(&out, Permissions::from_mode(0o440)).unwrap();
+    drop(staged(&out, "abandoned"));
+    assert_eq!((text(&out), names(&directory)), ("old".into(), vec!["out".into()]));
+    let file = staged(&out, "new");
+    assert_eq!(text(&out), "old");
+    assert_eq!(StagedFile::create(&out, ".new").unwrap_err().kind(), ErrorKind::ResourceBusy);
+    file.commit().unwrap();
+    assert_eq!((text(&out), names(&directory)), ("new".into(), vec!["out".into()]));
+    assert_eq!(out.metadata().unwrap().permissions().mode() & 0o777, 0o440);
+}
+
+#[test]
+fn commit_new_does_not_replace_a_file_that_appeared_meanwhile() {
+    let (directory, out) = directory("new");
+    let file = staged(&out, "ours");
+    fs::write(&out, "theirs").unwrap();
+    assert_eq!(file.commit_new().unwrap_err().kind(), ErrorKind::AlreadyExists);
+    assert_eq!((text(&out), names(&directory)), ("theirs".into(), vec!["out".into()]));
+    fs::remove_file(&out).unwrap();
+    staged(&out, "ours").commit_new().unwrap();
+    assert_eq!((text(&out), names(&directory)), ("ours".into(), vec!["out".into()]));
+}
+
+#[test]
+fn what_a_killed_process_left_does_not_block_the_retry() {
+    let (directory, out) = directory("killed");
+    fs::write(directory.join("out.new"), "half of a longer file").unwrap();
+    staged(&out, "whole").commit().unwrap();
+    assert_eq!((text(&out), names(&directory)), ("whole".into(), vec!["out".into()]));
+    // Killed between the two steps of `commit_new`.
+    fs::hard_link(&out, directory.join("out.new")).unwrap();
+    drop(staged(&out, "abandoned"));
+    assert_eq!((text(&out), names(&directory)), ("whole".into(), vec!["out".into()]));
+}
+
+#[test]
+fn symbolic_links_are_followed_even_if_they_dangle() {
+    let (directory, out) = directory("link");
+    symlink("real", &out).unwrap();
+    for content in ["first", "second"] {
+        staged(&out, content).commit().unwrap();
+        assert!(out.is_symlink());
+        assert_eq!(text(&directory.join("real")), content);
+    }
+    assert_eq!(names(&directory), ["out", "real"]);
+}
+
+#[test]
+fn open_descriptors_are_written_directly() {
+    let (reader, writer) = std::io::pipe().unwrap();
+    staged(format!("/dev/fd/{}", writer.as_raw_fd()).as_ref(), "piped").commit().unwrap();
+    drop(writer);
+    assert_eq!(std::io::read_to_string(reader).unwrap(), "piped");
+
+    // As `/dev/stdout` when it is redirected to a file.
+    let (_, out) = directory("descriptor");
+    let file = fs::File::create_new(&out).unwrap();
+    staged(format!("/dev/fd/{}", file.as_raw_fd()).as_ref(), "redirected").commit().unwrap();
+    assert_eq!(std::io::read_to_string(file).unwrap(), "redirected");
+}

@@ -1,0 +1,60 @@
+//! Pages that are short, but expand.
+
+use tachometer::source::{
+    CommandSource, Mapping, MetricMapping, PageFormat, PollLimits, SampleKind, Samples, Source,
+    SourceError,
+};
+
+/// Polls a command that prints `page`, with a limit of 1,000 series.
+fn poll(
+    name: &str,
+    page: &[u8],
+    reads: impl FnOnce(CommandSource) -> CommandSource,
+) -> Result<Samples, SourceError> {
+    let path = format!("{}/expansion-{name}-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    std::fs::write(&path, page).unwrap();
+    let mut limits = PollLimits::default();
+    (limits.series, limits.time) = (1_000, std::time::Duration::from_secs(600));
+    let samples = reads(CommandSource::new("page", "/bin/cat", [&path]).unwrap()).poll(&limits);
+    std::fs::remove_file(path).unwrap();
+    samples
+}
+
+fn assert_expands(result: Result<Samples, SourceError>) {
+    let error = result.map(drop).unwrap_err().to_string();
+    assert!(error.starts_with("it expands to more than "), "{error}");
+}
+
+#[test]
+fn a_text_page_is_abandoned_before_all_its_series_are_built() {
+    let result = poll("lines", "a 1\n".repeat(500_000).as_bytes(), |source| source);
+    assert_eq!(result.map(drop), Err(SourceError::TooManySeries { series: 500_000, limit: 1_000 }));
+    let help: String = (0..200_000).map(|at| format!("# HELP m{at} x\n")).collect();
+    assert_expands(poll("help", help.as_bytes(), |source| source));
+}
+
+#[test]
+fn a_protobuf_page_of_empty_families_is_refused() {
+    assert_expands(poll("empty", &[0; 1 << 20], |source| source.format(PageFormat::Protobuf)));
+}
+
+fn mapping() -> Mapping {
+    Mapping::new([MetricMapping::new("m", SampleKind::Gauge, "all[*]").label_path("l", "name")])
+        .unwrap()
+}
+
+#[test]
+fn a_label_that_a_mapping_repeats_is_bounded() {
+    let page = format!(r#"{{"name":"{}","all":[{}0]}}"#, "x".repeat(500_000), "0,".repeat(100_000));
+    assert_expands(poll("label", page.as_bytes(), |source| source.mapping(mapping())));
+}
+
+#[test]
+fn output_of_a_command_may_have_a_byte_order_mark() {
+    let json = "\u{feff}{\"name\":\"a\",\r\n\"all\":[7]}\r\n";
+    let mapped = poll("json", json.as_bytes(), |source| source.mapping(mapping())).unwrap();
+    let text = poll("text", "\u{feff}m{l=\"a\"} 7\r\n".as_bytes(), |source| source).unwrap();
+    for samples in [mapped, text] {
+        assert_eq!(samples.get("m", &[("l", "a")]).unwrap().as_number(), Some(7.0));
+    }
+}
