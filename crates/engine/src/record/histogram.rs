@@ -272,15 +272,8 @@ impl<'a> HistogramRef<'a> {
     pub(crate) fn record_nanos(self, nanos: u64, n: u64) {
         match self.scale {
             DurationScale::NANOSECONDS => self.record_n(nanos, n),
-            _ => self.record_converted(Duration::from_nanos(nanos), n),
+            scale => record_converted(self.slot, self.shape, scale, Duration::from_nanos(nanos), n),
         }
-    }
-
-    #[cold]
-    #[inline]
-    fn record_converted(self, duration: Duration, n: u64) {
-        let (target, value) = self.convert(duration);
-        target.record_n(value, n);
     }
 
     /// Records `value`, in the histogram's recorded unit.
@@ -315,7 +308,7 @@ impl<'a> HistogramRef<'a> {
     pub fn record_duration(self, duration: Duration) {
         match self.scale {
             DurationScale::NANOSECONDS => self.record(self.scale.value(duration)),
-            _ => self.record_converted(duration, 1),
+            scale => record_converted(self.slot, self.shape, scale, duration, 1),
         }
     }
 
@@ -355,6 +348,13 @@ fn record(slot: usize, find: impl Find, shape: Shape, value: u64, n: u64) {
     }
     // One cold call, at the end: so the hot path saves no registers for it.
     record_slow(slot, shape, value, n);
+}
+
+/// Records a duration that is not stored as nanoseconds in `slot`. Takes no [`HistogramRef`], which callers would have to keep in memory.
+#[cold]
+#[inline]
+fn record_converted(slot: usize, shape: Shape, scale: DurationScale, duration: Duration, n: u64) {
+    record(scale.slot(slot), shape, shape, scale.value(duration), n);
 }
 
 #[cold]

@@ -26,15 +26,17 @@ use crate::sync::{AtomicUsize, Ordering};
 
 /// The bits below this hold the slot.
 const SLOT_END: usize = 1 << 27;
-/// Two bits for a histogram's significant figures. Zero for a scalar, and for a histogram that is recorded by [`Common`].
-const FIGURES_SHIFT: u32 = SLOT_END.ilog2();
+/// A histogram that is not recorded by [`Common`].
+const UNCOMMON: usize = SLOT_END;
 /// The CPU cannot record by [`Counting`].
 const PORTABLE: usize = 1 << 29;
 /// The slot is a sink, which has no neighbours.
 const SINK: usize = 1 << 30;
 /// The next use must take the slow path; see [`Binding::divert`].
 const DIVERTED: usize = 1 << 31;
+/// A histogram's route also has a byte for the caller's tag and one for [`Shape::half_bits`].
 const TAG_SHIFT: u32 = 32;
+const SHAPE_SHIFT: u32 = 56;
 const _: () = assert!(ROOMY.blocks() / 2 <= SLOT_END, "every slot fits below the flags");
 
 /// A slot and how to record in it.
@@ -53,13 +55,14 @@ impl Route {
 
     /// The route to a histogram with 1 to 3 significant `figures`. The `tag` is the caller's, and does not slow records down.
     pub fn histogram(slot: usize, figures: u8, tag: u8) -> Route {
-        let (shape, stored) = (Shape::new(figures), usize::from(figures) << FIGURES_SHIFT);
+        let shape = Shape::new(figures);
         let flags = match (Common::of(shape), Counting::of(shape)) {
             (Some(_), _) => 0,
-            (None, Some(_)) => stored,
-            (None, None) => stored | PORTABLE,
+            (None, Some(_)) => UNCOMMON,
+            (None, None) => UNCOMMON | PORTABLE,
         };
-        Route(slot | flags | usize::from(tag) << TAG_SHIFT)
+        let half_bits = shape.half_bits() as usize;
+        Route(slot | flags | usize::from(tag) << TAG_SHIFT | half_bits << SHAPE_SHIFT)
     }
 
     /// The same route, marked as leading to a sink.
@@ -126,10 +129,7 @@ impl Route {
     /// The shape of a histogram.
     #[inline(always)]
     pub const fn shape(self) -> Shape {
-        match self.0 >> FIGURES_SHIFT & 3 {
-            0 => Shape::COMMON,
-            figures => Shape::new(figures as u8),
-        }
+        Shape::with_half_bits((self.0 >> SHAPE_SHIFT) as u32)
     }
 
     /// The tag that was passed to [`Route::histogram`].

@@ -227,7 +227,12 @@ impl Shape {
             2 => 7,
             _ => 10,
         };
-        let half_bits = if cfg!(tachometer_loom) { 1 } else { half_bits };
+        Shape::with_half_bits(if cfg!(tachometer_loom) { 1 } else { half_bits })
+    }
+
+    /// The inverse of [`Shape::half_bits`].
+    #[inline(always)]
+    pub(crate) const fn with_half_bits(half_bits: u32) -> Self {
         Shape { half_bits, linear_max: (2 << half_bits) - 1 }
     }
 
