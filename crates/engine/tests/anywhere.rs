@@ -3,9 +3,14 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit};
-use test_support::own_process;
+use std::time::Duration;
+use tachometer::{
+    Counter, EnumFamily, Family, Gauge, Histogram, ManualClock, Precision, Registry, StateSet,
+    Unit, UpDownCounter, group,
+};
+use test_support::{by_hand_with, own_process};
 
 tachometer::labels! {
     /// By size.
@@ -32,6 +37,9 @@ unsafe impl GlobalAlloc for Counting {
             SIZES.record(layout.size() as u64);
             BY_SIZE.at(if layout.size() < 1024 { Size::Small } else { Size::Large }).inc();
             BY_TEXT.at(["any"]).inc();
+        }
+        if EVERY_KIND_IS_ON.load(Relaxed) {
+            record_in_every_kind(layout.size() as u64);
         }
         // SAFETY: by the caller's word.
         unsafe { System.alloc(layout) }
@@ -81,6 +89,83 @@ fn the_hosts_allocator() {
             "{more:?}"
         );
         IS_ON.store(false, Relaxed);
+    });
+}
+
+static EVERY_KIND_IS_ON: AtomicBool = AtomicBool::new(false);
+static NEXT_POOL: AtomicU64 = AtomicU64::new(0);
+
+/// Records one allocation through every kind of handle, in series that come and go.
+fn record_in_every_kind(size: u64) {
+    const POOLS: [&str; 4] = ["a", "b", "c", "d"];
+    const IDLE: Duration = Duration::from_secs(1);
+    static SIZES: Family<Histogram, 1> = Family::new("sizes", "H.", ["pool"]).expire_after(IDLE);
+    static TRACED: Family<Histogram, 1> = Family::new("traced", "H.", ["pool"]);
+    static TIMES: Family<Histogram, 1> = Family::new("times_seconds", "H.", ["pool"]);
+    static KEPT: Family<Histogram, 1> = Family::new("kept", "H.", ["pool"]);
+    static OWNED: Family<Counter, 1> = Family::new("owned_total", "H.", ["pool"]);
+    static LIVE: Family<UpDownCounter, 1> = Family::new("live", "H.", ["pool"]);
+    static LAST: Family<Gauge, 1> = Family::new("last", "H.", ["pool"]);
+    static BY_ENUM: EnumFamily<Histogram, Size> = EnumFamily::new("by_enum", "H.");
+    static TIMED: Histogram = Histogram::new("timed_seconds", "H.").precision(Precision::One);
+    static GROUPED: Histogram = Histogram::new("grouped", "H.");
+    static LEVEL: Gauge = Gauge::new("level", "H.");
+    static STATE: StateSet<Size> = StateSet::new("state", "H.");
+    static REFUSED: Family<Histogram, 1> = Family::new("not a name", "H.", ["pool"]);
+
+    let pool = [POOLS[NEXT_POOL.load(Relaxed) as usize % POOLS.len()]];
+    let timer = TIMED.start();
+    SIZES.at(pool).record(size);
+    TRACED.at(pool).record_with_exemplar(size, [1; 16], [1; 8]);
+    TIMES.at(pool).record_duration(Duration::from_millis(250));
+    KEPT.handle(pool).record(size);
+    OWNED.member(pool).inc();
+    LIVE.at(pool).inc();
+    LAST.at(pool).set(size as f64);
+    BY_ENUM.at(Size::Small).record(size);
+    BY_ENUM.handle(Size::Large).record(size);
+    LEVEL.set(size as f64);
+    STATE.set(Size::Large);
+    REFUSED.at(pool).record(size);
+    group().record(&GROUPED, size);
+    TIMED.start_sampled(NonZeroU32::MIN).discard();
+    timer.stop();
+}
+
+/// The first allocation is that of the global registry itself. Later ones come from threads that start and end, and from the engine as
+/// it makes snapshots and expires series.
+#[test]
+fn every_kind_of_handle_works_in_the_allocator() {
+    own_process(|| {
+        const THREADS: u64 = 2;
+        const EACH: u64 = 50;
+        EVERY_KIND_IS_ON.store(true, Relaxed);
+        let registry = Registry::global();
+        let clock = ManualClock::at(Duration::ZERO);
+        let engine = by_hand_with(registry, &clock);
+        for pool in 0..8 {
+            NEXT_POOL.store(pool, Relaxed);
+            std::thread::scope(|scope| {
+                for _ in 0..THREADS {
+                    scope.spawn(|| allocate(EACH as usize));
+                }
+                for _ in 0..4 {
+                    clock.advance(Duration::from_secs(1));
+                    engine.refresh();
+                }
+            });
+        }
+        EVERY_KIND_IS_ON.store(false, Relaxed);
+        let now = engine.refresh();
+        for name in ["traced", "times_seconds", "kept", "by_enum", "timed_seconds", "grouped"] {
+            let count = now.histogram(name).unwrap().count();
+            assert!(count >= 8 * THREADS * EACH, "{name} has {count}");
+        }
+        let in_pool = |pool| now.histogram_with("sizes", &[("pool", pool)]).map(|it| it.count());
+        assert!(in_pool("d").unwrap() >= THREADS * EACH);
+        assert!(in_pool("a").is_err(), "it has expired");
+        assert_eq!(now.histogram("times_seconds").unwrap().mean(), Some(250e6));
+        assert_eq!(now.gauge_with("state", &[("state", "large")]), Ok(1.0));
     });
 }
 

@@ -5,6 +5,7 @@ mod bad_input;
 mod barrier;
 mod clock;
 mod declare;
+mod durations;
 mod exemplars;
 mod expiry;
 mod fork;
@@ -23,6 +24,7 @@ mod membership;
 mod outside;
 mod refused;
 mod registry_settings;
+mod safety;
 mod stragglers;
 
 use test_support::counting::Counting;

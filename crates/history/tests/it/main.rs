@@ -1,5 +1,7 @@
 //! Integration tests of `tachometer-history`.
 
+mod durations;
+mod heap;
 mod log;
 mod memory;
 mod packing;

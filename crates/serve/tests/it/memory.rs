@@ -1,4 +1,4 @@
-//! What calls of the query API take of memory, and that it is given back, measured by a counting allocator.
+//! What calls of the query API take of memory, and that it is freed, measured by a counting allocator.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::{Read as _, Write as _};
@@ -9,7 +9,6 @@ use tachometer::query::Settings;
 use tachometer::{Counter, Engine, Histogram, History, Listener, ManualClock, Registry};
 use test_support::http::client::get;
 use test_support::own_process;
-use test_support::process;
 
 /// Bytes that the process holds, and the most that it held.
 static HELD: AtomicUsize = AtomicUsize::new(0);
@@ -95,7 +94,7 @@ fn a_call_stays_within_its_bytes_and_gives_them_back() {
         // The first answers fill caches.
         assert_eq!(ask(&format!("/api/v1/query?query=work_total&time={end}")).status, 200);
         assert_eq!(ask(&format!("/api/v1/query?query=wait&time={end}")).status, 200);
-        let (held, resident) = (HELD.load(Relaxed), process::resident_bytes());
+        let held = HELD.load(Relaxed);
         for query in [
             "work_total",
             "wait",
@@ -123,9 +122,6 @@ fn a_call_stays_within_its_bytes_and_gives_them_back() {
         assert_eq!(ask(&format!("/api/v1/series?{selectors}")).status, 200);
         let left = HELD.load(Relaxed).saturating_sub(held);
         assert!(left < BESIDE, "{left} bytes are left");
-        // The allocator gives back what is free, but for pages that something small is still on.
-        let left = process::resident_bytes().saturating_sub(resident);
-        assert!(left < BOUND as u64 / 4, "{left} bytes stay resident");
         drop(listener);
         a_million_points_are_in_memory_once(&engine, &history);
     });

@@ -1,0 +1,271 @@
+//! Durations are exported in the unit that their histogram's name promises.
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+use tachometer::{
+    Buckets, Encoder, EnumFamily, Family, Histogram, ManualClock, OtlpEncoder, Precision, Registry,
+    Snapshot, StatsdEncoder, Temporality, Unit, group,
+};
+use tachometer_engine::inside::{Gone, Outgoing};
+use test_support::process::stderr_of;
+use test_support::{by_hand, by_hand_with, own_process, page, page_of};
+
+tachometer::labels! { enum Side("side") { Left = "left", Right = "right" } }
+
+const QUARTER: Duration = Duration::from_millis(250);
+
+fn totals(now: &Snapshot, name: &str, labels: &[(&str, &str)]) -> (u64, f64) {
+    let histogram = now.histogram_with(name, labels).unwrap();
+    (histogram.count(), histogram.sum_exported())
+}
+
+#[test]
+fn every_handle_converts_to_the_unit_of_the_name() {
+    for (name, unit, expected) in [
+        ("wait_seconds", Unit::Nanoseconds, 0.25),
+        ("wait_seconds", Unit::Seconds, 0.25),
+        ("wait_seconds", Unit::None, 0.25),
+        ("wait_seconds", Unit::Billionths, 0.25),
+        ("wait_milliseconds", Unit::None, 250.0),
+        ("wait_milliseconds", Unit::Billionths, 250.0),
+        ("wait_ms", Unit::None, 250.0),
+        ("wait_microseconds", Unit::None, 250e3),
+        ("wait_nanoseconds", Unit::None, 250e6),
+        ("wait_minutes", Unit::None, 0.004_166_666),
+        ("wait", Unit::None, 250e6),
+    ] {
+        for precision in [Precision::Two, Precision::Three] {
+            let registry = Registry::new();
+            let metric =
+                |by| registry.metric(name, "Wait.").unit(unit).precision(precision).label("by", by);
+            metric("single").histogram().unwrap().record_duration(QUARTER);
+            let by_enum = metric("enum").enum_family::<Histogram, Side>().unwrap();
+            by_enum.at(Side::Left).record_duration(QUARTER);
+            by_enum.handle(Side::Right).record_duration(QUARTER);
+            let by_text = metric("text").limit(2).family::<Histogram, 1>(["side"]).unwrap();
+            by_text.at(["left"]).record_duration(QUARTER);
+            by_text.handle(["right"]).record_duration(QUARTER);
+            by_text.at(["over the limit"]).record_duration(QUARTER);
+
+            let now = by_hand(&registry).refresh();
+            assert_eq!(now.select(name, &[]).count(), 6);
+            for series in now.select(name, &[]) {
+                let tachometer::Value::Histogram(seen) = series.value else { unreachable!() };
+                let seen = (seen.count(), seen.sum_exported());
+                assert_eq!(seen, (1, expected), "{name} in {unit:?}: {:?}", series.labels);
+            }
+        }
+    }
+}
+
+#[test]
+fn statics_and_bundles_convert() {
+    static SINGLE: Histogram = Histogram::new("a_seconds", "A.").unit(Unit::Seconds);
+    static BY_ENUM: EnumFamily<Histogram, Side> = EnumFamily::new("b_seconds", "B.");
+    static BY_TEXT: Family<Histogram, 1> = Family::new("c_seconds", "C.", ["side"]);
+    tachometer::bundle! {
+        struct Bundled("d_") {
+            /// D.
+            wait: Histogram = "seconds", unit(Unit::Seconds);
+        }
+    }
+    own_process(|| {
+        SINGLE.record_duration(QUARTER);
+        BY_ENUM.at(Side::Right).record_duration(QUARTER);
+        BY_TEXT.at(["left"]).record_duration(QUARTER);
+        Bundled::register(Registry::global()).unwrap().wait.record_duration(QUARTER);
+        let now = by_hand(Registry::global()).refresh();
+        for name in ["a_seconds", "b_seconds", "c_seconds", "d_seconds"] {
+            assert_eq!(totals(&now, name, &[]), (1, 0.25), "{name}");
+        }
+    });
+}
+
+#[test]
+fn the_page_has_fractions_of_seconds() {
+    let registry = Registry::new();
+    let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
+    fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER);
+    registry.histogram("auto_seconds", "A.").unwrap().record_duration(QUARTER);
+    let samples = page::parse(&page_of(&by_hand(&registry)));
+    for name in ["fixed_seconds", "auto_seconds"] {
+        let at = |part, labels| page::value(&samples, &format!("{name}_{part}"), labels);
+        assert_eq!(at("sum", &[]), Some("0.25"));
+        assert_eq!(at("bucket", &[("le", "0.1")]), Some("0"));
+        assert_eq!(at("bucket", &[("le", "0.5")]), Some("1"));
+    }
+}
+
+#[test]
+fn timers_convert() {
+    for (name, per_nanosecond) in [("wait_seconds", 1), ("wait_milliseconds", 1_000)] {
+        let registry = Registry::new();
+        let (wait, engine) = (registry.histogram(name, "Wait.").unwrap(), by_hand(&registry));
+        let took = wait.start().stop() + wait.start().stop_with_exemplar([1; 16], [1; 8]);
+        let now = engine.refresh();
+        assert_eq!(now.histogram(name).unwrap().sum(), took.as_nanos() * per_nanosecond);
+        assert_eq!(now.select(name, &[]).next().unwrap().exemplars().len(), 1);
+
+        // A timer around the others bounds what they can have measured.
+        let outer = wait.start();
+        wait.time(|| ());
+        drop(wait.start().lap(&wait));
+        wait.start_sampled(NonZeroU32::MIN).stop();
+        drop(wait.start_sampled(NonZeroU32::MIN));
+        let bound = outer.elapsed();
+        outer.discard();
+        let inner = engine.refresh().since(&now).histogram(name).unwrap();
+        assert_eq!(inner.count(), 5);
+        assert!(inner.sum() <= bound.as_nanos() * per_nanosecond, "{} in {bound:?}", inner.sum());
+    }
+}
+
+#[test]
+fn integers_alone_stay_in_the_declared_unit() {
+    for (name, unit) in
+        [("a_seconds", Unit::Seconds), ("a_seconds", Unit::None), ("a_ms", Unit::None)]
+    {
+        let registry = Registry::new();
+        let ages = registry.metric(name, "Ages.").unit(unit).histogram().unwrap();
+        ages.record(3);
+        group().record(&ages, u64::MAX);
+        let seen = by_hand(&registry).refresh().histogram(name).unwrap();
+        assert_eq!((seen.unit(), seen.min(), seen.max()), (unit, Some(3), Some(u64::MAX)));
+        assert_eq!((seen.quantile(0.5), seen.sum()), (Some(3), u128::from(u64::MAX) + 3));
+    }
+}
+
+#[test]
+fn integers_and_durations_add_up_in_either_order() {
+    for unit in [Unit::Seconds, Unit::None] {
+        for integer_first in [true, false] {
+            let registry = Registry::new();
+            let wait = registry.metric("wait_seconds", "Wait.").unit(unit).histogram().unwrap();
+            let engine = by_hand(&registry);
+            let mut before = engine.refresh();
+            let (mut count, mut sum) = (0, 0.0);
+            for is_integer in [integer_first, !integer_first, true, false] {
+                let value = if is_integer { 3.0 } else { 0.25 };
+                match is_integer {
+                    true => wait.record_with_exemplar(3, [1; 16], [1; 8]),
+                    false => wait.record_duration(QUARTER),
+                }
+                (count, sum) = (count + 1, sum + value);
+                let now = engine.refresh();
+                assert_eq!(totals(&now, "wait_seconds", &[]), (count, sum));
+                let delta = now.since(&before).histogram("wait_seconds").unwrap();
+                assert_eq!((delta.count(), delta.sum_exported()), (1, value));
+                before = now;
+            }
+            (0..4).for_each(|_| before = engine.refresh());
+            let all = before.histogram("wait_seconds").unwrap();
+            assert_eq!((all.unit(), all.count()), (Unit::Nanoseconds, 4));
+            assert_eq!((all.min(), all.max()), (Some(250_000_000), Some(3_000_000_000)));
+            let series = before.select("wait_seconds", &[]).next().unwrap();
+            assert_eq!(series.exemplars()[0].value, 3_000_000_000);
+        }
+    }
+}
+
+#[test]
+fn large_integers_keep_their_exact_sum_beside_durations() {
+    let registry = Registry::new();
+    let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
+    let integers: Vec<u64> = (0..2_000).map(|at| at * at + 1).collect();
+    wait.record_all(&integers);
+    wait.record_duration(QUARTER);
+    let all = by_hand(&registry).refresh().histogram("wait_seconds").unwrap();
+    assert_eq!(all.sum(), u128::from(integers.iter().sum::<u64>()) * 1_000_000_000 + 250_000_000);
+    let median = all.quantile_duration(0.5).unwrap().as_secs_f64();
+    assert!((median / 998_002.0 - 1.0).abs() < 0.012, "{median}");
+}
+
+#[test]
+fn delta_exporters_send_nothing_twice_when_the_unit_changes() {
+    let registry = Registry::new();
+    let (wait, engine) = (registry.histogram("wait_seconds", "Wait.").unwrap(), by_hand(&registry));
+    let mut statsd = StatsdEncoder::new();
+    let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
+    wait.record(3);
+    let first = engine.refresh();
+    statsd.to_vec(&first);
+    statsd.acknowledge(&first);
+    otlp.to_vec(&first);
+    otlp.commit();
+
+    wait.record_duration(QUARTER);
+    let second = engine.refresh();
+    let lines = String::from_utf8(statsd.to_vec(&second)).unwrap();
+    assert!(lines.lines().count() == 1 && lines.starts_with("wait_seconds:0.25"), "{lines}");
+    let body = String::from_utf8(otlp.to_vec(&second)).unwrap();
+    assert!(body.contains(r#""count":"1""#) && body.contains(r#""sum":0.25"#), "{body}");
+}
+
+#[test]
+fn durations_keep_a_series_from_expiring() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = by_hand_with(&registry, &clock);
+    let wait = registry.metric("wait_seconds", "Wait.").expire_after(Duration::from_secs(2));
+    let wait = wait.family::<Histogram, 1>(["side"]).unwrap();
+    let tick = || {
+        clock.advance(Duration::from_secs(1));
+        engine.refresh()
+    };
+    for count in 1..=10 {
+        wait.at(["left"]).record_duration(QUARTER);
+        assert_eq!(totals(&tick(), "wait_seconds", &[]), (count, count as f64 / 4.0));
+    }
+    (0..10).for_each(|_| drop(tick()));
+    assert!(tick().is_empty());
+    // A later series starts from zero, and in the same unit.
+    wait.at(["right"]).record(3);
+    let seen = tick().histogram("wait_seconds").unwrap();
+    assert_eq!((seen.unit(), seen.count(), seen.sum_exported()), (Unit::Nanoseconds, 1, 3.0));
+}
+
+/// A push target is still sent the last values of a series that went before the unit changed.
+#[test]
+fn a_series_that_went_is_sent_in_the_new_unit() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
+    wait.member(["left"]).record(3);
+    let (mut gone, mut last) = (Gone::default(), engine.refresh());
+    for _ in 0..5 {
+        let now = engine.refresh();
+        gone.add(&last, &now, 10);
+        last = now;
+    }
+    assert!(last.is_empty());
+    wait.at(["right"]).record_duration(QUARTER);
+    let (sent, _) = Outgoing::default().of(&engine.refresh(), &gone, false);
+    let text = String::from_utf8(tachometer::TextEncoder::new().to_vec(&sent)).unwrap();
+    let samples = page::parse(&text);
+    let left = |name, le: &[_]| page::value(&samples, name, &[le, &[("side", "left")]].concat());
+    assert_eq!(left("wait_seconds_sum", &[]), Some("3"));
+    assert_eq!(left("wait_seconds_bucket", &[("le", "2.5")]), Some("0"));
+    assert_eq!(left("wait_seconds_bucket", &[("le", "5.0")]), Some("1"));
+}
+
+#[test]
+fn what_cannot_be_converted_is_logged_once() {
+    let log = stderr_of(|| {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        let sizes = registry.metric("size_bytes", "Sizes.").unit(Unit::Bytes).histogram().unwrap();
+        let [long, mixed, plain] = ["long_microseconds", "mixed_seconds", "plain_seconds"]
+            .map(|name| registry.histogram(name, "Wait.").unwrap());
+        for _ in 0..2 {
+            sizes.record_duration(QUARTER);
+            long.record_duration(Duration::from_secs(6 * 3_600));
+            mixed.record(3);
+            mixed.record_duration(QUARTER);
+            plain.record_duration(QUARTER);
+            engine.refresh();
+        }
+    });
+    let Some(log) = log else { return };
+    let expected = ["`Unit::Bytes`", "was clamped", "\"mixed_seconds\" has both"];
+    assert_eq!(log.lines().count(), expected.len(), "{log}");
+    assert!(log.lines().zip(expected).all(|(line, part)| line.contains(part)), "{log}");
+}

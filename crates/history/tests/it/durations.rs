@@ -1,0 +1,46 @@
+//! History follows a histogram of seconds across its first duration, which changes the unit of its snapshots.
+
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Sample, Settings};
+use tachometer::{History, ManualClock, Registry};
+use test_support::by_hand_with;
+
+/// Records 3 s as an integer in each of `integers` generations, then 250 ms in each of eight. Returns the count and the sum in
+/// seconds of a window over all of that, and the latest sum that PromQL sees.
+fn after(integers: u64) -> (u64, f64, f64) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+    let engine = by_hand_with(&registry, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
+    let tick = || {
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    };
+    tick();
+    for _ in 0..integers {
+        wait.record(3);
+        tick();
+    }
+    for _ in 0..8 {
+        wait.record_duration(Duration::from_millis(250));
+        tick();
+    }
+    let window = history.window("wait_seconds", &[], Duration::from_secs(60)).unwrap();
+    let query = Query::parse("histogram_sum(wait_seconds)").unwrap();
+    let answer = query.instant(&history, history.now_ms().unwrap(), &Settings::default()).unwrap();
+    let Answer::Vector(found) = &answer else { panic!("{answer:?}") };
+    let [one] = &found[..] else { panic!("{answer:?}") };
+    let Sample::Float(latest) = one.value else { panic!("{answer:?}") };
+    (window.count().unwrap(), window.sum().unwrap() as f64 / 1e9, latest)
+}
+
+#[test]
+fn durations_are_stored_with_their_fractions() {
+    assert_eq!(after(0), (8, 2.0, 2.0));
+}
+
+/// The generation that changes the unit is the base of the later ones: windows leave out what it added.
+#[test]
+fn earlier_integers_are_not_counted_twice() {
+    assert_eq!(after(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
+}

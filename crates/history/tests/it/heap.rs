@@ -1,0 +1,58 @@
+//! A query leaves the application's heap to the application's allocator.
+//!
+//! The functions below replace the C library's for this test binary. They count the calls that Rust code makes, not those inside
+//! the C library.
+#![cfg(all(target_os = "linux", target_env = "gnu"))]
+
+use std::ffi::{c_int, c_void};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings};
+use tachometer::{History, ManualClock, Registry};
+use test_support::by_hand_with;
+
+/// All calls of `madvise`.
+static ADVICE: AtomicUsize = AtomicUsize::new(0);
+/// Calls that discard memory.
+static DISCARDS: AtomicUsize = AtomicUsize::new(0);
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn madvise(at: *mut c_void, bytes: usize, advice: c_int) -> c_int {
+    ADVICE.fetch_add(1, Relaxed);
+    if [libc::MADV_DONTNEED, libc::MADV_FREE].contains(&advice) {
+        DISCARDS.fetch_add(1, Relaxed);
+    }
+    // SAFETY: the call that the caller asked for.
+    unsafe { libc::syscall(libc::SYS_madvise, at, bytes, advice) as c_int }
+}
+
+#[unsafe(no_mangle)]
+extern "C" fn malloc_trim(_pad: usize) -> c_int {
+    DISCARDS.fetch_add(1, Relaxed);
+    0
+}
+
+/// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can zero the next block.
+#[test]
+fn a_large_query_discards_no_heap_memory() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+    for queue in 0..120 {
+        let depth = registry.metric("depth", "Depth.").label("queue", queue.to_string());
+        depth.gauge().unwrap().set(1.0);
+    }
+    let engine = by_hand_with(&registry, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    for _ in 0..3 {
+        clock.advance(Duration::from_secs(50));
+        engine.refresh();
+    }
+    // 1.2 million points: more than 16 MiB.
+    let now = history.now_ms().unwrap();
+    let query = Query::parse("depth").unwrap();
+    let answer = query.range(&history, (now - 100_000, now), 10, &Settings::default()).unwrap();
+    let Answer::Matrix(lines) = answer else { panic!("a range query returns a matrix") };
+    assert_eq!(lines.iter().map(|line| line.floats.len()).sum::<usize>(), 120 * 10_001);
+    drop(lines);
+    assert!(ADVICE.load(Relaxed) > 0, "the library's advice on its own arenas is counted");
+    assert_eq!(DISCARDS.load(Relaxed), 0);
+}
