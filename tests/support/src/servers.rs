@@ -211,7 +211,7 @@ pub fn odd_registry() -> Registry {
         let metric = registry.metric("odd_total", "Odd labels.").label("odd", *value);
         metric.counter().unwrap().add(index as u64 + 1);
     }
-    // One with a label without a value, and one without the label, which many formats cannot tell apart.
+    // An empty label and a missing label: one series, with the value 201.
     registry.metric("odd_total", "Odd labels.").label("odd", "").counter().unwrap().add(100);
     registry.metric("odd_total", "Odd labels.").counter().unwrap().add(101);
     registry

@@ -29,7 +29,7 @@ fn lines_are_plain_and_escaped() {
         "odd_total;odd=%7Bbrace=%22x%22%7D 10",
         "odd_total;odd=%20%20blanks%20%20 12",
         "odd_total;odd=a%2520b 14",
-        "odd_total 101",
+        "odd_total 201",
         "reserved_total;name_=n;time=t;value=v 7",
         "huge_total 18446744073709551615",
         "low -9223372036854775808",
@@ -147,11 +147,7 @@ fn expected(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
         let labels: Vec<_> = labels.map(|(_, value)| value.clone()).collect();
         let name = series.definition.name.clone();
         let mut put = |suffix: &str, value: f64| {
-            let labels = match series.label("odd") {
-                Some("") => vec!["*".to_owned()],
-                _ => labels.clone(),
-            };
-            assert!(all.insert((format!("{name}{suffix}"), labels), value).is_none());
+            assert!(all.insert((format!("{name}{suffix}"), labels.clone()), value).is_none());
         };
         let divisor = series.definition.unit.divisor() as f64;
         match series.value {

@@ -22,6 +22,7 @@ fn lines_are_typed_and_escaped() {
     let page = text(&mut InfluxEncoder::new().with_buckets(true), &engine.refresh());
     let time = " 1700000000000000000";
     for line in [
+        "odd_total value=201i",
         "odd_total,odd=plain value=1i",
         r"odd_total,odd=a\,b\=c\ d value=3i",
         r"odd_total,odd=ends\ in\ \_ value=4i",
@@ -133,7 +134,7 @@ fn check(
             labels.map(|(name, value)| (reserved(name), tag(value))).collect();
         let what = format!("{name}{tags:?}");
         // Of those that are alike the first keeps its name.
-        if ["", "a\\nline"].iter().any(|odd| series.label("odd") == Some(odd)) {
+        if series.label("odd") == Some("a\\nline") {
             tags.insert("collision".to_owned(), "*".to_owned());
         }
         checked += 1;

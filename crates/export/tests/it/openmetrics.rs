@@ -207,8 +207,8 @@ fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str
             Kind::Counter => name.clone(),
             _ => format!("{name}{suffix}"),
         };
-        // Where names meet: renamed, or as they were registered.
-        let names = [natural, format!("{name}_value"), name.clone()];
+        // A metric that was renamed comes first: its own name may belong to a sample of another.
+        let names = [format!("{name}_value"), natural, name.clone()];
         let labels = parser::labels(series.labels);
         let found = names.into_iter().find_map(|name| parsed.samples.get(&(name, labels.clone())));
         found.unwrap_or_else(|| panic!("{definition} {:?} is not on\n{page}", series.labels)).value

@@ -342,7 +342,7 @@ fn two_snapshots_never_have_the_same_time_and_metadata_comes_each_minute() {
 }
 
 #[test]
-fn labels_without_a_value_are_none_and_the_first_of_the_same_series_is_sent() {
+fn an_empty_label_and_a_missing_label_are_sent_as_one_series() {
     let registry = Registry::new();
     for (key, count) in [("", 1), ("x", 2)] {
         let metric = registry.metric("sent_total", "Sent.").label("key", key);
@@ -353,7 +353,7 @@ fn labels_without_a_value_are_none_and_the_first_of_the_same_series_is_sent() {
     for version in [V1, V2] {
         let series = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
         let sent: Vec<_> = series.iter().map(|s| (s.label("key"), s.samples[0].0)).collect();
-        assert_eq!(sent, [(None, 5.0), (Some("x"), 2.0)]);
+        assert_eq!(sent, [(None, 6.0), (Some("x"), 2.0)]);
     }
 }
 

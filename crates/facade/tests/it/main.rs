@@ -6,6 +6,7 @@ mod metrics_idle;
 mod openraft;
 mod opentelemetry;
 mod process;
+mod repeated;
 mod tokio;
 mod tower;
 mod trace;

@@ -82,10 +82,10 @@ fn fractions_are_kept_whatever_the_unit() {
     let sum = |name: &str| now.histogram(name).unwrap().sum_exported();
     assert_eq!(["http_request_duration", "cache_hit", "disk"].map(sum), [0.25, 1.4, 12.5]);
     assert_eq!((sum("lock_wait"), sum("spin_ns")), (1.23e-6, 30e9));
-    // As before there were fractions.
+    // Whole values do not change the unit.
     let batch = now.histogram("batch").unwrap();
-    assert_eq!((batch.unit(), batch.sum()), (tachometer::Unit::None, 307));
-    assert_eq!((batch.min(), batch.max(), batch.quantile(0.5)), (Some(7), Some(300), Some(7)));
+    assert_eq!((batch.unit(), batch.sum_exported()), (tachometer::Unit::Billionths, 307.0));
+    assert_eq!((batch.min(), batch.max()), (Some(7_000_000_000), Some(300_000_000_000)));
     let samples = parse(&page_of(&engine));
     let below = |le| value(&samples, "cache_hit_bucket", &[("le", le)]);
     assert_eq!((below("0.2"), below("0.5"), below("1.0")), (Some("0"), Some("1"), Some("2")));
@@ -201,7 +201,7 @@ fn threads_that_meet_on_new_series_lose_nothing() {
     assert!(now.counter_with("c", &[("i", "77")]).unwrap() == THREADS);
     let histogram = now.histogram("h").unwrap();
     assert_eq!(histogram.count(), THREADS * ROUNDS);
-    assert_eq!(histogram.sum(), u128::from(THREADS * (ROUNDS * (ROUNDS - 1) / 2)));
+    assert_eq!(histogram.sum_exported(), (THREADS * (ROUNDS * (ROUNDS - 1) / 2)) as f64);
     assert_eq!(now.gauge("g").unwrap(), (THREADS * ROUNDS) as f64);
     assert_eq!(now.counter("up").unwrap(), ROUNDS - 1);
 }
@@ -234,9 +234,9 @@ fn histograms_are_as_precise_as_the_registry_says() {
         let now = by_hand(&registry).refresh();
         let values = now.histogram("values").unwrap();
         assert_eq!(values.precision(), precision);
-        assert_eq!((values.count(), values.sum()), (5_000, 12_497_500));
+        assert_eq!((values.count(), values.sum_exported()), (5_000, 12_497_500.0));
         assert_eq!(values.buckets().map(|(_, _, count)| count).sum::<u64>(), 5_000);
-        assert!(values.quantile(0.5).unwrap().abs_diff(2_500) < 200);
+        assert!((values.quantile(0.5).unwrap() / 1_000_000_000).abs_diff(2_500) < 200);
         let beside = now.histogram("beside").unwrap();
         assert_eq!((beside.count(), beside.sum()), (5_000, 35_000));
     }

@@ -343,6 +343,6 @@ fn nothing_is_lost_while_series_come_and_go_under_handles() {
         add(&before, &test.engine.refresh());
         assert_eq!(values, records.into_inner());
         let sum = sum.into_inner();
-        assert_eq!((counted, spread), (sum, u128::from(sum)));
+        assert_eq!((counted, spread), (sum, u128::from(sum) * 1_000_000_000));
     });
 }

@@ -180,15 +180,15 @@ fn metrics_whose_every_series_is_beyond_the_limit_stay_apart() {
 #[test]
 fn bound_instruments_record_in_the_series_of_their_attributes() {
     let registry = Registry::new();
-    let meter = MeterProvider::new(&registry).unwrap().limit(3).meter("orders");
+    let meter = MeterProvider::new(&registry).unwrap().limit(2).meter("orders");
     let (a, b) = (KeyValue::new("a", "x"), KeyValue::new("b", 7));
     let counter = meter.u64_counter("placed").build();
     let bound = counter.bind(&[a.clone(), b.clone()]);
     bound.add(1);
     counter.add(2, &[b.clone(), a.clone()]);
     bound.clone().add(4);
-    // Beyond the limit, where each order of attributes counts: in the overflow series, as an unbound record would be.
     counter.add(8, &[]);
+    // The third distinct series is beyond the limit: it goes to the overflow series, as an unbound update would.
     counter.bind(std::slice::from_ref(&a)).add(16);
     let queue = meter.i64_up_down_counter("queue").build().bind(std::slice::from_ref(&a));
     [5, -2].iter().for_each(|&n| queue.add(n));

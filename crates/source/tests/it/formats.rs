@@ -38,18 +38,11 @@ fn check(format: PageFormat, snapshot: &Snapshot) {
     let page = encoded(format, snapshot);
     let samples = Samples::parse(format, &page)
         .unwrap_or_else(|error| panic!("{format:?}: {error}\n{}", String::from_utf8_lossy(&page)));
-    let (mut expected, mut skipped) = (0, 0);
+    let mut expected = 0;
     for series in snapshot.series() {
         let name = &series.definition.name;
         let labels: Vec<(&str, &str)> =
             series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-        // An empty label is as good as none: there, two series are one.
-        let empty = |labels: &[(String, String)]| labels.iter().any(|label| label.1.is_empty());
-        let doubtful = labels.is_empty() && snapshot.select(name, &[]).any(|one| empty(one.labels));
-        if (empty(series.labels) || doubtful) && format != PageFormat::Json {
-            skipped += 1;
-            continue;
-        }
         expected += 1;
         let families = samples.families.iter().filter(|family| family.name == *name);
         let found = families.flat_map(|family| family.series.iter().map(move |one| (family, one)));
@@ -92,7 +85,7 @@ fn check(format: PageFormat, snapshot: &Snapshot) {
             other => panic!("{format:?}: {name}: {other:?}"),
         }
     }
-    assert_eq!(samples.len(), expected + skipped, "{format:?}");
+    assert_eq!(samples.len(), expected, "{format:?}");
 }
 
 #[test]

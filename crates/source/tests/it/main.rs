@@ -3,6 +3,7 @@
 
 mod command;
 mod config;
+mod empty_labels;
 mod formats;
 mod host;
 mod hostile;

@@ -1,6 +1,7 @@
 //! The adapter for openraft around three real nodes, and a fourth that comes and goes: what is on the page fits what the nodes
 //! say of themselves.
 
+mod follow;
 #[path = "../../../../../examples/openraft/network.rs"]
 mod network;
 mod start;

@@ -1,0 +1,134 @@
+//! A label with an empty value and a missing label identify the same series.
+
+use std::time::Duration;
+use tachometer::{
+    Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, ManualClock, Registry,
+};
+use test_support::{by_hand, page_of};
+
+tachometer::labels! {
+    enum User("user") { Anonymous = "", Root = "root" }
+}
+
+fn lines(engine: &Engine) -> Vec<String> {
+    page_of(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+}
+
+#[test]
+fn builders_scopes_and_families_record_into_one_series() {
+    let routes: [fn(&Registry); 6] = [
+        |registry| registry.counter("calls_total", "Calls.").unwrap().add(1),
+        |registry| {
+            registry.metric("calls_total", "Calls.").label("user", "").counter().unwrap().add(2);
+        },
+        |registry| {
+            registry.metric("calls_total", "Calls.").label("zone", "").counter().unwrap().add(4);
+        },
+        |registry| {
+            registry
+                .scope([("zone", "")])
+                .unwrap()
+                .counter("calls_total", "Calls.")
+                .unwrap()
+                .add(8);
+        },
+        |registry| {
+            let family = registry.metric("calls_total", "Calls.").family(["user", "zone"]);
+            let family: Family<Counter, 2> = family.unwrap();
+            family.at(["", ""]).add(16);
+        },
+        |registry| {
+            let family = registry.metric("calls_total", "Calls.").label("host", "");
+            family.family::<Counter, 2>(["user", "zone"]).unwrap().handle(["", ""]).add(32);
+        },
+    ];
+    for first in 0..routes.len() {
+        let registry = Registry::new();
+        routes.iter().cycle().skip(first).take(routes.len()).for_each(|route| route(&registry));
+        assert_eq!(lines(&by_hand(&registry)), ["calls_total 63"], "starting with route {first}");
+    }
+}
+
+#[test]
+fn lookups_match_an_empty_value_against_a_missing_label() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let before = engine.refresh();
+    let calls: EnumFamily<Counter, User> =
+        registry.metric("calls_total", "Calls.").enum_family().unwrap();
+    calls.at(User::Anonymous).add(1);
+    calls.at(User::Root).add(2);
+    registry.counter("calls_total", "Calls.").unwrap().add(4);
+    assert_eq!(lines(&engine), ["calls_total 5", "calls_total{user=\"root\"} 2"]);
+    registry.histogram("size", "Sizes.").unwrap().record(10);
+    let sizes: Family<Histogram, 1> = registry.metric("size", "Sizes.").family(["user"]).unwrap();
+    sizes.at([""]).record(20);
+    sizes.at(["root"]).record(40);
+    let (now, anonymous) = (engine.refresh(), [("user", "")]);
+    assert_eq!(now.counter_with("calls_total", &anonymous), Ok(5));
+    assert_eq!(now.since(&before).counter_with("calls_total", &anonymous), Ok(5));
+    assert_eq!(now.select("size", &anonymous).count(), 1);
+    assert_eq!(now.since(&before).histogram_with("size", &anonymous).unwrap().sum(), 30);
+}
+
+#[test]
+fn an_enum_family_over_one_existing_series_is_an_error_and_no_second_line() {
+    let registry = Registry::new();
+    registry.counter("calls_total", "Calls.").unwrap().inc();
+    let family = registry.metric("calls_total", "Calls.").enum_family::<Counter, User>();
+    assert!(matches!(family, Err(Error::Conflict { .. })), "{family:?}");
+    assert_eq!(lines(&by_hand(&registry)), ["calls_total 1"]);
+}
+
+#[test]
+fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+    let level = registry.gauge("level", "Level.").unwrap();
+    registry.counter("next_total", "Next.").unwrap();
+    let family = registry.metric("level", "Level.").limit(1).expire_after(Duration::from_secs(1));
+    let family: Family<Gauge, 1> = family.family(["tank"]).unwrap();
+    level.set(1.5);
+    // The first update is a miss of the thread's cache, the second a hit.
+    (0..2).for_each(|_| family.at([""]).add(2.0));
+    // A full family resolves through another table.
+    family.at(["other"]).set(9.0);
+    std::thread::scope(|scope| drop(scope.spawn(|| family.at([""]).add(2.0))));
+    family.handle([""]).add(0.25);
+    drop(level);
+    for _ in 0..5 {
+        clock.advance(Duration::from_secs(1));
+        assert_eq!(lines(&engine), ["level 7.75", "level{overflow=\"true\"} 9", "next_total 0"]);
+    }
+}
+
+#[test]
+fn a_callback_gauge_does_not_make_a_family_full() {
+    let registry = Registry::new();
+    registry.metric("level", "Level.").gauge_from(|| 1.0).unwrap();
+    let family: Family<Gauge, 1> = registry.metric("level", "Level.").family(["tank"]).unwrap();
+    family.at([""]).set(2.0);
+    family.at(["a"]).set(3.0);
+    let expected = ["level 1", "level{overflow=\"true\"} 2", "level{tank=\"a\"} 3"];
+    assert_eq!(lines(&by_hand(&registry)), expected);
+}
+
+#[test]
+fn constant_labels_of_the_engine_fill_empty_ones_and_may_be_empty() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    registry.metric("calls_total", "Calls.").label("node", "").counter().unwrap().inc();
+    let engine = Engine::builder().registry(&registry).manual(&clock);
+    let engine = engine.label("node", "n1").label("zone", "").start().unwrap();
+    assert_eq!(lines(&engine), ["calls_total{node=\"n1\"} 1"]);
+}
+
+#[test]
+fn a_family_that_is_registered_for_each_update_stays_within_its_limit() {
+    let registry = Registry::new();
+    for call in 0..100 {
+        let family = registry.metric("calls_total", "Calls.").limit(2).family(["user"]);
+        let family: Family<Counter, 1> = family.unwrap();
+        family.at([["", "root"][call % 2]]).inc();
+    }
+    assert_eq!(lines(&by_hand(&registry)), ["calls_total 50", "calls_total{user=\"root\"} 50"]);
+}

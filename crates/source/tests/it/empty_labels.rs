@@ -1,0 +1,62 @@
+//! Series of a source that differ only in labels with an empty value are one series.
+
+use crate::Stand;
+use tachometer::source::{PageFormat, Sample, SampleKind, SampleValue, Samples, from_fn};
+use tachometer::{Encoder as _, JsonEncoder, JsonSnapshot};
+
+#[test]
+fn both_forms_in_a_text_response_are_added_up() {
+    let text = "\
+        # TYPE calls_total counter\n\
+        calls_total{user=\"\"} 1\ncalls_total{user=\"a\"} 2\ncalls_total 4\n\
+        # TYPE wait histogram\n\
+        wait_bucket{le=\"1\"} 1\nwait_bucket{le=\"+Inf\"} 2\nwait_sum 3\nwait_count 2\n\
+        wait_bucket{user=\"\",le=\"1\"} 10\nwait_bucket{user=\"\",le=\"+Inf\"} 20\n\
+        wait_sum{user=\"\"} 30\nwait_count{user=\"\"} 20\n";
+    let samples = Samples::parse(PageFormat::Text, text.as_bytes()).unwrap();
+    assert_eq!(samples.len(), 3);
+    let calls = samples.get("calls_total", &[("user", "")]).unwrap();
+    assert_eq!((calls.labels.len(), calls.as_number()), (0, Some(5.0)));
+    let SampleValue::Classic(wait) = &samples.get("wait", &[]).unwrap().value else {
+        panic!("{samples:?}");
+    };
+    assert_eq!((wait.count, wait.sum), (22.0, Some(33.0)));
+    assert_eq!(wait.buckets, [(1.0, 11.0), (f64::INFINITY, 22.0)]);
+}
+
+#[test]
+fn both_forms_of_a_custom_source_are_added_up_and_a_duplicate_is_not() {
+    let stand = Stand::new(true);
+    stand.add(from_fn("s", |_| {
+        let mut samples = Samples::new();
+        samples.family("calls_total", SampleKind::Counter, "Calls.").series.extend([
+            Sample::number([("user", "")], 1.0),
+            Sample::number([], 2.0),
+            Sample::number([("user", "")], 4.0),
+        ]);
+        Ok(samples)
+    }));
+    stand.after(0);
+    let now = stand.engine.refresh();
+    assert_eq!((now.select("calls_total", &[]).count(), now.counter("calls_total")), (1, Ok(3)));
+    let left_out = now.counter_with("tachometer_source_left_out_total", &[("reason", "twice")]);
+    assert_eq!(left_out, Ok(1));
+}
+
+#[test]
+fn a_json_snapshot_of_an_earlier_release_with_both_forms_opens() {
+    let stand = Stand::new(false);
+    for (user, value) in [("", 1), ("EMPTY", 2)] {
+        let metric = |name| stand.registry.metric(name, "Help.").label("user", user);
+        metric("calls_total").counter().unwrap().add(value);
+        metric("size").histogram().unwrap().record(value);
+    }
+    let json = String::from_utf8(JsonEncoder::new().to_vec(&stand.engine.refresh())).unwrap();
+    let json = json.replace("EMPTY", "");
+    let snapshot = JsonSnapshot::parse(json.as_bytes()).unwrap();
+    assert!(snapshot.families.iter().all(|family| family.series.len() == 2));
+    let samples = Samples::parse(PageFormat::Json, json.as_bytes()).unwrap();
+    assert_eq!(samples.len(), 2);
+    assert_eq!(samples.get("calls_total", &[]).unwrap().as_number(), Some(3.0));
+    assert_eq!(samples.get("size", &[]).unwrap().value.count(), Some(2.0));
+}
