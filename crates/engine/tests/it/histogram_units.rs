@@ -41,6 +41,8 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
     use Unit::{Billionths, Bytes, Nanoseconds, None, Ratio, Seconds};
     let units = [None, Nanoseconds, Seconds, Bytes, Ratio, Billionths];
     let agree = [(None, Seconds), (None, Bytes), (None, Ratio), (Billionths, Nanoseconds)];
+    // A series changes its unit in these ways with its first duration, so `since` converts.
+    let refined = [(Nanoseconds, Seconds), (Nanoseconds, None), (Billionths, None)];
     for (left, right) in units.iter().flat_map(|&left| units.map(|right| (left, right))) {
         let later = histogram(left, &[left.divisor(), 2 * left.divisor()]);
         let earlier = histogram(right, &[right.divisor()]);
@@ -53,7 +55,8 @@ fn every_pair_of_units_combines_correctly_or_is_refused() {
             let error = result.unwrap_err();
             assert!(matches!(error, Error::UnitMismatch { .. }), "{error}");
             assert!(error.to_string().contains(&format!("{left:?} and {right:?}")), "{error}");
-            assert_eq!((merged, since), (later, Err(error)));
+            let expected = if refined.contains(&(left, right)) { Ok(2.0) } else { Err(error) };
+            assert_eq!((merged, since.map(|since| since.sum_exported())), (later, expected));
         }
     }
 }
