@@ -299,7 +299,7 @@ impl<'a> Before<'a> {
         };
         match at {
             None => Known {
-                last: Arc::new(HistogramSnapshot::empty(definition.precision, definition.unit)),
+                last: Arc::new(HistogramSnapshot::empty_of(definition)),
                 counts: None,
                 version: None,
             },

@@ -24,12 +24,13 @@ pub(super) fn row(
 ) -> HistogramRow {
     let (precision, unit) = (family.definition.precision, family.definition.unit);
     let second = second_of_pair(slot);
-    let read = |slot, unit| {
-        let empty = Arc::new(HistogramSnapshot::empty(precision, unit));
+    let read = |slot, empty: HistogramSnapshot| {
+        let empty = Arc::new(empty);
         let Some((_, banks)) = cutter.head(slot) else { return empty };
         HistogramSnapshot::advance(&empty, banks, (cutter.all_extremes(slot), still), None)
     };
-    let (integers, mut histogram) = (read(slot, Unit::None), read(second, unit));
+    let integers = read(slot, HistogramSnapshot::empty(precision, Unit::None));
+    let mut histogram = read(second, HistogramSnapshot::empty_of(&family.definition));
     if let Some(integers) = integers.to_billionths(unit).filter(|all| !all.is_empty()) {
         let merged = Arc::make_mut(&mut histogram).merge(&integers);
         debug_assert!(merged.is_ok(), "both have the same precision and unit");

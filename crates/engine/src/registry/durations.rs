@@ -83,6 +83,15 @@ impl DurationScale {
         }
     }
 
+    /// The inverse of [`DurationScale::value`].
+    pub(crate) fn duration(self, value: u64) -> Duration {
+        let unit = TIME_UNITS.get(usize::from(self.0 & Self::UNIT));
+        let nanos =
+            unit.map_or(value.into(), |(_, unit)| u128::from(value) * unit / NANOS_PER_SECOND);
+        // The seconds fit: a unit is less than a billion of them.
+        Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32)
+    }
+
     #[cold]
     #[inline(never)]
     fn convert(self, duration: Duration) -> u64 {

@@ -7,6 +7,7 @@ mod scale;
 mod totals;
 
 use crate::Error;
+use crate::registry::durations::DurationScale;
 use crate::registry::{Definition, Precision, Unit};
 use parts::HistogramCells;
 use std::sync::Arc;
@@ -24,6 +25,8 @@ use totals::{total, whole_sum};
 pub struct HistogramSnapshot {
     precision: Precision,
     unit: Unit,
+    /// What [`Unit::Billionths`] are parts of, if the metric's name ends in a unit of time. Formats do not carry it.
+    scale: DurationScale,
     /// By ascending octave; only octaves with a count.
     blocks: Vec<Block>,
     /// The blocks' buckets, one after the other.
@@ -75,6 +78,7 @@ impl HistogramSnapshot {
         HistogramSnapshot {
             precision,
             unit,
+            scale: DurationScale::NANOSECONDS,
             blocks: Vec::new(),
             cells: Vec::new(),
             groups: Vec::new(),
@@ -82,6 +86,15 @@ impl HistogramSnapshot {
             sum: 0,
             extremes: Extremes::default(),
         }
+    }
+
+    /// An empty histogram of the metric `definition`.
+    pub(crate) fn empty_of(definition: &Definition) -> Self {
+        let mut empty = Self::empty(definition.precision, definition.unit);
+        if definition.unit == Unit::Billionths {
+            empty.scale = DurationScale::of(definition);
+        }
+        empty
     }
 
     /// The histogram whose cells, by bank, are `banks`, and whose extremes are `seen`; `last` itself if nothing was added
@@ -124,7 +137,7 @@ impl HistogramSnapshot {
         cells.reserve_exact(like.cells.len());
         self.groups.clear();
         self.groups.reserve_exact(like.cells.len() / GROUP);
-        (self.precision, self.unit) = (like.precision, like.unit);
+        (self.precision, self.unit, self.scale) = (like.precision, like.unit, like.scale);
         (self.count, self.sum) = (0, 0);
     }
 
@@ -280,9 +293,9 @@ impl HistogramSnapshot {
         self.max()
     }
 
-    /// A quantile of a histogram of nanoseconds, as a duration.
+    /// A quantile of a histogram of nanoseconds or of [durations](crate::Histogram::record_duration), as a duration.
     pub fn quantile_duration(&self, q: f64) -> Option<Duration> {
-        self.quantile(q).map(Duration::from_nanos)
+        self.quantile(q).map(|value| self.scale.duration(value))
     }
 
     /// The buckets that have counts, ascending: smallest value, largest value, count.

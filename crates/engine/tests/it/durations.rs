@@ -59,6 +59,23 @@ fn every_handle_converts_to_the_unit_of_the_name() {
 }
 
 #[test]
+fn a_quantile_is_read_back_as_the_same_duration() {
+    for name in ["wait", "wait_seconds", "wait_milliseconds", "wait_us"] {
+        for unit in [Unit::None, Unit::Billionths] {
+            let registry = Registry::new();
+            let wait = registry.metric(name, "Wait.").unit(unit).histogram().unwrap();
+            let engine = by_hand(&registry);
+            let before = engine.refresh();
+            wait.record_duration(QUARTER);
+            let now = engine.refresh();
+            let (all, added) = (now.histogram(name), now.since(&before).histogram(name));
+            assert_eq!(all.unwrap().quantile_duration(0.5), Some(QUARTER), "{name}");
+            assert_eq!(added.unwrap().quantile_duration(0.5), Some(QUARTER), "{name}");
+        }
+    }
+}
+
+#[test]
 fn statics_and_bundles_convert() {
     static SINGLE: Histogram = Histogram::new("a_seconds", "A.").unit(Unit::Seconds);
     static BY_ENUM: EnumFamily<Histogram, Side> = EnumFamily::new("b_seconds", "B.");

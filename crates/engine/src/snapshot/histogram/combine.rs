@@ -91,6 +91,7 @@ impl HistogramSnapshot {
         let mask = |h: &Self| h.blocks.iter().fold(0u64, |mask, block| mask | 1 << block.octave);
         let mut out = HistogramSnapshot::empty(self.precision, self.unit);
         out.extremes = self.extremes;
+        out.scale = if self.is_empty() { other.scale } else { self.scale };
         let zero = vec![0; shape.buckets(0)];
         for octave in octaves(mask(self) | mask(other)) {
             let (mine, theirs) = (self.octave(octave), other.octave(octave));
