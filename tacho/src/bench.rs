@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use crate::cli::RaftArgs;
 use crate::compare::{self, Build, Comparison, Cost};
@@ -40,7 +40,19 @@ pub struct Report {
     pub machine: Machine,
     pub build: Build,
     pub rounds: u32,
+    #[serde(serialize_with = "with_results")]
     pub rows: Vec<Row>,
+}
+
+/// Adds the key `met` to each row.
+fn with_results<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    struct WithResult<'a> {
+        #[serde(flatten)]
+        row: &'a Row,
+        met: bool,
+    }
+    serializer.collect_seq(rows.iter().map(|row| WithResult { row, met: row.meets_its_limit() }))
 }
 
 /// Runs all benches that `args` asks for.
@@ -97,18 +109,56 @@ impl fmt::Display for Report {
         writeln!(f, "{}\n{}", self.machine, self.build)?;
         writeln!(
             f,
-            "{:<30}{:>14}{:>14}{:>8}{:>8}{:>7}  baseline",
+            "{:<36}{:>14}{:>14}{:>9}{:>8}{:>7}  result  baseline",
             "path", "ns", "baseline ns", "ratio", "limit", "alloc"
         )?;
         for row in &self.rows {
             let allocations = row.allocations.map_or("—".to_owned(), |n| n.to_string());
-            let met = if row.meets_its_limit() { ' ' } else { '!' };
+            let result = if row.meets_its_limit() { "met" } else { "MISSED" };
             writeln!(
                 f,
-                "{:<30}{:>14.2}{:>14.2}{:>8.3}{:>8.2}{allocations:>7}{met} {}",
+                "{:<36}{:>14.2}{:>14.2}{:>9.3}{:>8.2}{allocations:>7}  {result:<8}{}",
                 row.path, row.ns, row.baseline_ns, row.ratio, row.limit, row.baseline
             )?;
         }
-        Ok(())
+        let missed = self.rows.iter().filter(|row| !row.meets_its_limit()).count();
+        writeln!(f, "{missed} of {} limits missed", self.rows.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missed_limit_is_shown_in_the_table_and_in_json() {
+        let row = |path, ratio, limit| Row {
+            path,
+            ns: ratio,
+            baseline: "b",
+            baseline_ns: 1.0,
+            ratio,
+            limit,
+            allocations: None,
+        };
+        let rows = vec![
+            row("timer", 1.1, 1.2),
+            row("timer_plain", 1.6, 1.3),
+            row("raft_compare_no_probe", 0.9, 0.99),
+        ];
+        let report = Report { machine: Machine::here(), build: Build::CURRENT, rounds: 1, rows };
+
+        let table = report.to_string();
+        let missed: Vec<bool> = table.lines().skip(3).map(|line| line.contains("MISSED")).collect();
+        assert_eq!(missed, [false, true, true, false], "{table}");
+        assert!(table.ends_with("2 of 3 limits missed\n"), "{table}");
+
+        let json = serde_json::to_value(&report).unwrap();
+        let expected = serde_json::json!({
+            "path": "timer_plain", "ns": 1.6, "baseline": "b", "baseline_ns": 1.0,
+            "ratio": 1.6, "limit": 1.3, "allocations": null, "met": false,
+        });
+        assert_eq!(json["rows"][1], expected);
+        assert_eq!(json["rows"][0]["met"], true);
     }
 }

@@ -1,10 +1,16 @@
-//! A whole generation over 64 shards, each of which has recorded since the last: cut, merge, publish.
+//! One snapshot of 64 shards, each of which has recorded since the last one: cut, merge and publish.
 //!
-//! The baseline reads as much memory once, in as many pieces: what no merge of 64 threads' cells can do without.
+//! The baseline reads memory once, in 64 pieces: the least that merging the cells of 64 threads costs.
+//!
+//! | row | series changed | the baseline reads |
+//! |---|---|---|
+//! | `cut_64_shards` | 1 % | as much as all cells |
+//! | `cut_64_shards_1_percent` | 1 % | as much as the cells of the changed series |
+//! | `cut_64_shards_all_changed` | all | as much as all cells |
 
 use std::hint::black_box;
-use std::sync::{Arc, Barrier};
-use std::time::Instant;
+use std::sync::Barrier;
+use std::time::{Duration, Instant};
 
 use tachometer::{Counter, Engine, Error, Histogram, Registry, Unit};
 
@@ -16,6 +22,15 @@ const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 100;
 /// Values that each histogram gets from each thread in each bank.
 const VALUES: usize = 500;
+/// Two untimed snapshots fill both banks; two more let the aggregator's tables grow.
+const WARM_UP: usize = 4;
+
+/// Name, baseline, percentage of series changed, percentage of memory that the baseline reads.
+const ROWS: [(&str, &str, usize, usize); 3] = [
+    ("cut_64_shards", "reading all cells once, although only 1 % changed", 1, 100),
+    ("cut_64_shards_1_percent", "reading the 1 % of cells that changed", 1, 1),
+    ("cut_64_shards_all_changed", "reading all cells once", 100, 100),
+];
 
 struct Handles {
     counters: Vec<Counter>,
@@ -37,10 +52,11 @@ impl Handles {
         })
     }
 
-    /// Touches every cell that the shard will ever have.
-    fn fill(&self) {
-        self.counters.iter().for_each(Counter::inc);
-        for histogram in &self.histograms {
+    /// Touches every cell of `percent` of the series, and different series in each round.
+    fn update(&self, percent: usize, round: usize) {
+        let stride = 100 / percent;
+        self.counters.iter().skip(round % stride).step_by(stride).for_each(Counter::inc);
+        for histogram in self.histograms.iter().skip(round % stride).step_by(stride) {
             self.latencies[..VALUES].iter().for_each(|&ns| histogram.record(ns));
         }
     }
@@ -55,69 +71,89 @@ impl Handles {
     }
 }
 
-/// Runs the bench if its name is wanted.
+/// Runs the benches whose names are wanted.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
-    if !wanted("cut_64_shards") {
-        return Ok(());
-    }
-    let registry = Registry::new();
-    let handles = Arc::new(Handles::register(&registry)?);
-    // An interval that is never over: the bench alone makes generations.
-    let day = std::time::Duration::from_secs(86_400);
-    let engine = Engine::builder().registry(&registry).interval(day).own_metrics(false).start()?;
-    let gate = Arc::new(Barrier::new(SHARDS + 1));
-    let stop = Arc::new(std::sync::atomic::AtomicBool::new(false));
-    let threads: Vec<_> = (0..SHARDS)
-        .map(|_| {
-            let (handles, gate, stop) = (handles.clone(), gate.clone(), stop.clone());
-            std::thread::spawn(move || record(&handles, &gate, &stop))
-        })
-        .collect();
-    let memory = vec![vec![1u64; handles.bytes() / 8]; SHARDS];
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
-    // Two generations fill both banks; two more let the aggregator's own tables grow.
-    for round in 0..rounds + 4 {
-        gate.wait();
-        gate.wait();
-        let start = Instant::now();
-        black_box(engine.refresh());
-        let took = start.elapsed().as_nanos() as f64;
-        let start = Instant::now();
-        black_box(black_box(&memory).iter().flatten().sum::<u64>());
-        if round >= 4 {
-            ours.push(took);
-            theirs.push(start.elapsed().as_nanos() as f64);
+    for (path, baseline, changed, read) in ROWS {
+        if wanted(path) {
+            let pair = Pair { path, baseline, limit: 3.0, calls: 1 };
+            rows.push(cuts(rounds as usize, pair, changed, read)?);
         }
     }
-    // Relaxed: the barrier orders it.
-    stop.store(true, std::sync::atomic::Ordering::Relaxed);
-    gate.wait();
-    threads.into_iter().for_each(|thread| drop(thread.join()));
-    let pair = Pair {
-        path: "cut_64_shards",
-        baseline: "reading as much memory once",
-        limit: 3.0,
-        calls: 1,
-    };
-    rows.push(pair.row(ours, theirs, None));
     Ok(())
 }
 
-/// One thread: fills its shard in both banks, then records a little between the two waits of each round.
-fn record(handles: &Handles, gate: &Barrier, stop: &std::sync::atomic::AtomicBool) {
-    for round in 0.. {
-        gate.wait();
-        // Relaxed: the barrier orders it.
-        if stop.load(std::sync::atomic::Ordering::Relaxed) {
-            return;
+fn cuts(
+    rounds: usize,
+    pair: Pair,
+    changed_percent: usize,
+    read_percent: usize,
+) -> anyhow::Result<Row> {
+    let registry = Registry::new();
+    let handles = Handles::register(&registry)?;
+    // An interval that never ends, so that only the bench takes snapshots.
+    let day = Duration::from_secs(86_400);
+    let engine = Engine::builder().registry(&registry).interval(day).own_metrics(false).start()?;
+    let percent_in = |round| if round < 2 { 100 } else { changed_percent };
+    let (gate, rounds) = (Barrier::new(SHARDS + 1), WARM_UP + rounds);
+    let memory = vec![vec![1u64; handles.bytes() / 8]; SHARDS];
+    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    std::thread::scope(|scope| {
+        for _ in 0..SHARDS {
+            scope.spawn(|| {
+                for round in 0..rounds {
+                    handles.update(percent_in(round), round);
+                    gate.wait();
+                    gate.wait();
+                }
+            });
         }
-        match round {
-            0 | 1 => handles.fill(),
-            _ => {
-                handles.counters[round % COUNTERS].inc();
-                handles.histograms[round % HISTOGRAMS].record(50_000);
-            }
+        for round in 0..rounds {
+            gate.wait();
+            let start = Instant::now();
+            black_box(engine.refresh());
+            ours.push(start.elapsed().as_nanos() as f64);
+            theirs.push(read(&memory, read_percent, round).as_nanos() as f64);
+            gate.wait();
         }
-        gate.wait();
+    });
+    let histogram = |i| format!("cut_{i}_seconds");
+    let snapshot = engine.snapshot();
+    let found = (0..HISTOGRAMS).map(|i| Ok(snapshot.histogram(&histogram(i))?.count()));
+    let found = found.sum::<Result<u64, Error>>()?;
+    let recorded = (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES * SHARDS;
+    anyhow::ensure!(found == recorded as u64, "the snapshot has {found} of {recorded} values");
+    Ok(pair.row(ours.split_off(WARM_UP), theirs.split_off(WARM_UP), None))
+}
+
+/// The time to read `percent` of each shard's memory, a different part in each round.
+fn read(memory: &[Vec<u64>], percent: usize, round: usize) -> Duration {
+    let start = Instant::now();
+    for shard in black_box(memory) {
+        let parts = 100 / percent;
+        let length = shard.len() / parts;
+        black_box(shard[round % parts * length..][..length].iter().sum::<u64>());
+    }
+    start.elapsed()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_update_changes_the_stated_share_of_series() {
+        for (percent, expected) in [(1, 101), (100, 10_100)] {
+            let registry = Registry::new();
+            let handles = Handles::register(&registry).unwrap();
+            let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+            handles.update(percent, 7);
+            let snapshot = engine.refresh();
+            let changed = snapshot.series().filter(|series| match series.value {
+                tachometer::Value::Counter(count) => count > 0,
+                tachometer::Value::Histogram(histogram) => histogram.count() > 0,
+                _ => false,
+            });
+            assert_eq!(changed.count(), expected);
+        }
     }
 }

@@ -10,4 +10,4 @@ pub mod paths;
 pub mod text;
 
 pub use machine::Machine;
-pub use measure::{CountingAllocator, Row, median};
+pub use measure::{CountingAllocator, Row, allocated, median};

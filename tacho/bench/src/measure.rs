@@ -25,7 +25,7 @@ pub struct Row {
     pub baseline: &'static str,
     pub baseline_ns: f64,
     pub ratio: f64,
-    /// What the ratio is held to: at most this, or for `raft_compare` at least.
+    /// What the ratio is held to: at most this, or at least this for the `raft_compare` rows.
     pub limit: f64,
     /// Allocations in a whole round of the path; `None` where they are not counted.
     pub allocations: Option<u64>,
@@ -34,9 +34,10 @@ pub struct Row {
 impl Row {
     /// Whether the ratio is within its limit.
     pub fn meets_its_limit(&self) -> bool {
-        match self.path {
-            "raft_compare" | "raft_compare_no_probe" => self.ratio >= self.limit,
-            _ => self.ratio <= self.limit,
+        if self.path.starts_with("raft_compare") {
+            self.ratio >= self.limit
+        } else {
+            self.ratio <= self.limit
         }
     }
 }
@@ -104,6 +105,7 @@ thread_local! {
 }
 
 /// Allocations of the calling thread so far; zero unless the program uses [`CountingAllocator`].
+#[inline]
 pub fn allocated() -> u64 {
     ALLOCATIONS.get()
 }
@@ -111,17 +113,28 @@ pub fn allocated() -> u64 {
 // SAFETY: every call goes to the system's allocator as it came; the count is a plain cell of the thread's own, without a
 // destructor, so that it can be used at any time.
 unsafe impl GlobalAlloc for CountingAllocator {
+    #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);
         // SAFETY: the caller's word is passed on.
         unsafe { System.alloc(layout) }
     }
 
+    // The default would write the zeros, and so make pages resident that the program never uses.
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        ALLOCATIONS.set(ALLOCATIONS.get() + 1);
+        // SAFETY: as above.
+        unsafe { System.alloc_zeroed(layout) }
+    }
+
+    #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: as above.
         unsafe { System.dealloc(block, layout) }
     }
 
+    #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);
         // SAFETY: as above.

@@ -2,7 +2,11 @@
 //!
 //! Each stretch goes through `black_box` on both sides alike, so that the optimizer can neither hoist a handle nor fold
 //! calls. Latencies are drawn beforehand, lognormal around 50 µs.
+//!
+//! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written record that supports a consistent
+//! cut. The row `NAME_plain` compares with code that supports none, so its ratio includes the cost of that guarantee.
 
+use std::cell::Cell;
 use std::hint::black_box;
 use std::sync::Barrier;
 
@@ -30,14 +34,17 @@ type Bench = fn(u32, &Registry) -> Row;
 /// Runs the paths whose name is wanted.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) {
     let registry = Registry::new();
-    let benches: [(&str, Bench); 9] = [
+    let benches: [(&str, Bench); 12] = [
         ("counter_64_in_turn", counter_64),
         ("counter_same", counter_same),
+        ("counter_same_plain", counter_same_plain),
         ("counter_same_2_threads", counter_two_threads),
         ("histogram_lognormal", histogram),
         ("histogram_batches_of_64", batches),
         ("group_4_counters_1_histogram", group_of_five),
+        ("group_4_counters_1_histogram_plain", group_of_five_plain),
         ("timer", timer),
+        ("timer_plain", timer_plain),
         ("family_enum", family_enum),
         ("family_dynamic_100", family_dynamic),
     ];
@@ -117,6 +124,43 @@ fn counter_same(rounds: u32, registry: &Registry) -> Row {
     )
 }
 
+thread_local! {
+    static BLOCK: Cell<*mut [u64; 64]> = const { Cell::new(std::ptr::null_mut()) };
+}
+
+/// Adds to a slot of a plain block that a thread-local points to: a per-thread counter without the engine.
+///
+/// # Safety
+///
+/// `slot` must be below 64.
+#[inline(always)]
+unsafe fn bump_block(slot: usize) {
+    let block = BLOCK.get();
+    if block.is_null() {
+        return make_block();
+    }
+    // SAFETY: `make_block` leaked 64 words for this thread alone, and the caller passes a slot below 64.
+    unsafe { *block.cast::<u64>().add(slot) += 1 };
+}
+
+#[cold]
+#[inline(never)]
+fn make_block() {
+    BLOCK.set(Box::into_raw(Box::new([0; 64])));
+}
+
+fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
+    let counters = counters(registry);
+    let pair = Pair {
+        path: "counter_same_plain",
+        baseline: "the same through a plain thread-local block",
+        limit: 1.2,
+        calls: CALLS,
+    };
+    // SAFETY: 7 is below 64.
+    pair.time(rounds, |_| black_box(&counters[0]).inc(), |_| unsafe { bump_block(black_box(7)) })
+}
+
 /// Each thread is timed by itself; both run between the same two barriers.
 fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
     let counter = &counters(registry)[0];
@@ -184,6 +228,15 @@ fn values(rounds: u32, (path, limit): (&'static str, f64), record: impl Fn(&[u64
     row
 }
 
+#[inline(always)]
+fn record_group(counters: &[Counter], histogram: &Histogram, latency: u64) {
+    let group = group();
+    for counter in counters {
+        group.add(black_box(counter), 1);
+    }
+    group.record(black_box(histogram), latency);
+}
+
 fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     let (counters, histogram) = (counters(registry), a_histogram(registry));
     let (four, latencies) = (&counters[..4], latencies());
@@ -197,18 +250,33 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     beside_cells(
         pair,
         rounds,
-        |i| {
-            let group = group();
-            for counter in four {
-                group.add(black_box(counter), 1);
-            }
-            group.record(black_box(&histogram), latencies[i & 65_535]);
-        },
+        |i| record_group(four, &histogram, latencies[i & 65_535]),
         |i| {
             announced(|bank| {
                 (0..4).for_each(|slot| bank.add(black_box(slot), 1));
                 bank.record(latencies[i & 65_535]);
             });
+        },
+    )
+}
+
+fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
+    let (counters, histogram) = (counters(registry), a_histogram(registry));
+    let (four, latencies) = (&counters[..4], latencies());
+    let pair = Pair {
+        path: "group_4_counters_1_histogram_plain",
+        baseline: "the five calls made singly",
+        limit: 0.6,
+        calls: CALLS / 4,
+    };
+    pair.time(
+        rounds,
+        |i| record_group(four, &histogram, latencies[i & 65_535]),
+        |i| {
+            for counter in four {
+                black_box(counter).inc();
+            }
+            black_box(&histogram).record(latencies[i & 65_535]);
         },
     )
 }
@@ -232,6 +300,26 @@ fn timer(rounds: u32, registry: &Registry) -> Row {
             let ticks = raw_ticks().wrapping_sub(start);
             announced(|bank| bank.record(ticks));
             black_box(ticks);
+        },
+    )
+}
+
+fn timer_plain(rounds: u32, registry: &Registry) -> Row {
+    let histogram = a_histogram(registry);
+    let pair = Pair {
+        path: "timer_plain",
+        baseline: "two raw reads of the time-stamp counter",
+        limit: 1.3,
+        calls: CALLS / 8,
+    };
+    pair.time(
+        rounds,
+        |_| {
+            black_box(black_box(&histogram).start().stop());
+        },
+        |_| {
+            let start = raw_ticks();
+            black_box(raw_ticks().wrapping_sub(start));
         },
     )
 }
@@ -323,6 +411,19 @@ mod tests {
         let all = latencies();
         let middle = median(all.iter().map(|ns| *ns as f64).collect());
         assert!((45_000.0..55_000.0).contains(&middle), "{middle}");
+    }
+
+    #[test]
+    fn the_plain_baselines_keep_their_limits() {
+        let mut rows = Vec::new();
+        run(1, &|name| name.ends_with("_plain"), &mut rows);
+        let limits: Vec<_> = rows.iter().map(|row| (row.path, row.limit)).collect();
+        let expected = [
+            ("counter_same_plain", 1.2),
+            ("group_4_counters_1_histogram_plain", 0.6),
+            ("timer_plain", 1.3),
+        ];
+        assert_eq!(limits, expected);
     }
 
     #[test]

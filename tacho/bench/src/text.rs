@@ -1,10 +1,14 @@
-//! The Prometheus page, against the least that writing its numbers costs: copies of text rendered before, and `itoa`.
+//! A Prometheus text scrape, against the least that writing its numbers costs: copying text rendered before, and `itoa`.
+//!
+//! The row `NAME` times only the encoder, on one unchanged snapshot. The rows `NAME_all_changed` and `NAME_1_percent` update
+//! series before each scrape, and time the snapshot as well as the encoder.
 
-use std::time::Duration;
+use std::hint::black_box;
+use std::time::{Duration, Instant};
 
 use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEncoder, Unit};
 
-use super::measure::{Pair, Row};
+use super::measure::{Pair, Row, allocated, stretch};
 use super::paths::latencies;
 
 /// Sixteen bounds, as the figures of other libraries have them: from 1 µs, doubling.
@@ -13,40 +17,60 @@ const BOUNDS: &[f64] = &[
     8192e-6, 16384e-6, 32768e-6,
 ];
 
+/// Scrapes in one timed round.
+const SCRAPES: usize = 20;
+
+/// Records to one series.
+type Update = Box<dyn Fn()>;
+
+/// Registers and fills the series of a page.
+type Fill = fn(&Registry) -> Result<Vec<Update>, Error>;
+
+/// Name, series, limit, and the percentage of series that change before each scrape.
+const ROWS: [(&str, Fill, f64, Option<usize>); 6] = [
+    ("text_10000_counters", fill_counters, 2.0, None),
+    ("text_10000_counters_1_percent", fill_counters, 2.0, Some(1)),
+    ("text_10000_counters_all_changed", fill_counters, 2.0, Some(100)),
+    ("text_1000_histograms", fill_histograms, 2.3, None),
+    ("text_1000_histograms_1_percent", fill_histograms, 2.3, Some(1)),
+    ("text_1000_histograms_all_changed", fill_histograms, 2.3, Some(100)),
+];
+
 /// Runs the benches whose names are wanted.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
-    let baseline = "text rendered before, and itoa";
-    if wanted("text_10000_counters") {
-        let registry = Registry::new();
-        fill_counters(&registry)?;
-        let path = "text_10000_counters";
-        rows.push(page(rounds, &registry, Pair { path, baseline, limit: 2.0, calls: 20 })?);
-    }
-    if wanted("text_1000_histograms") {
-        let registry = Registry::new();
-        fill_histograms(&registry)?;
-        let path = "text_1000_histograms";
-        rows.push(page(rounds, &registry, Pair { path, baseline, limit: 2.3, calls: 20 })?);
-    }
-    Ok(())
-}
-
-/// A hundred counters with a hundred label values each.
-fn fill_counters(registry: &Registry) -> Result<(), Error> {
-    for name in 0..100 {
-        let name = format!("text_{name}_total");
-        for instance in 0..100 {
-            let metric =
-                registry.metric(&name, "A counter.").label("instance", instance.to_string());
-            metric.counter()?.add(1_234_567 + instance);
+    for (path, fill, limit, changed_percent) in ROWS {
+        if wanted(path) {
+            let baseline = match changed_percent {
+                None => "text rendered before, and itoa; the path only encodes",
+                Some(_) => "text rendered before, and itoa",
+            };
+            let pair = Pair { path, baseline, limit, calls: SCRAPES };
+            rows.push(page(rounds, pair, fill, changed_percent)?);
         }
     }
     Ok(())
 }
 
+/// A hundred counters with a hundred label values each.
+fn fill_counters(registry: &Registry) -> Result<Vec<Update>, Error> {
+    let mut updates: Vec<Update> = Vec::new();
+    for name in 0..100 {
+        let name = format!("text_{name}_total");
+        for instance in 0..100 {
+            let metric =
+                registry.metric(&name, "A counter.").label("instance", instance.to_string());
+            let counter = metric.counter()?;
+            counter.add(1_234_567 + instance);
+            updates.push(Box::new(move || counter.inc()));
+        }
+    }
+    Ok(updates)
+}
+
 /// Ten histograms with a hundred label values each.
-fn fill_histograms(registry: &Registry) -> Result<(), Error> {
+fn fill_histograms(registry: &Registry) -> Result<Vec<Update>, Error> {
     let latencies = latencies();
+    let mut updates: Vec<Update> = Vec::new();
     for name in 0..10 {
         let name = format!("text_{name}_seconds");
         for instance in 0..100 {
@@ -57,31 +81,53 @@ fn fill_histograms(registry: &Registry) -> Result<(), Error> {
                 .label("instance", instance.to_string());
             let histogram = metric.histogram()?;
             latencies.iter().skip(instance * 100).take(1_000).for_each(|&ns| histogram.record(ns));
+            let latency = latencies[instance];
+            updates.push(Box::new(move || histogram.record(latency)));
         }
     }
-    Ok(())
+    Ok(updates)
 }
 
-fn page(rounds: u32, registry: &Registry, pair: Pair) -> Result<Row, Error> {
-    let clock = ManualClock::at(Duration::from_secs(1));
-    let engine = Engine::builder().registry(registry).manual(&clock).start()?;
+fn page(rounds: u32, pair: Pair, fill: Fill, changed_percent: Option<usize>) -> Result<Row, Error> {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
+    let updates = fill(&registry)?;
+    let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let snapshot = engine.refresh();
     let (mut encoder, mut page, mut copy) = (TextEncoder::new(), Vec::new(), Vec::new());
     let mut encode = |snapshot: &Snapshot| {
         page.clear();
         encoder.encode(snapshot, &mut page);
-        std::hint::black_box(&page);
+        black_box(&page);
     };
-    encode(&snapshot);
     let mut rendered = Vec::new();
     TextEncoder::new().encode(&snapshot, &mut rendered);
     let parts = Parts::of(&rendered);
-    let copied = |_| {
+    let mut copied = |_| {
         copy.clear();
         parts.write(&mut copy);
-        std::hint::black_box(&copy);
+        black_box(&copy);
     };
-    let row = pair.time(rounds, |_| encode(&snapshot), copied);
+    let row = if let Some(percent) = changed_percent {
+        let (stride, mut scrapes) = (100 / percent, 0);
+        let (mut ours, mut theirs, mut allocations) = (Vec::new(), Vec::new(), 0);
+        // The first round warms up.
+        for _ in 0..=rounds {
+            let (mut took, before) = (Duration::ZERO, allocated());
+            for _ in 0..SCRAPES {
+                scrapes += 1;
+                updates.iter().skip(scrapes % stride).step_by(stride).for_each(|update| update());
+                let start = Instant::now();
+                encode(&engine.refresh());
+                took += start.elapsed();
+            }
+            allocations = allocated() - before;
+            ours.push(took.as_nanos() as f64 / SCRAPES as f64);
+            theirs.push(stretch(SCRAPES, &mut copied));
+        }
+        pair.row(ours.split_off(1), theirs.split_off(1), Some(allocations))
+    } else {
+        pair.time(rounds, |_| encode(&snapshot), copied)
+    };
     assert_eq!(copy.len(), rendered.len(), "the baseline writes a page of the same length");
     Ok(row)
 }
