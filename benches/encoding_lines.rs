@@ -1,16 +1,13 @@
-//! Pages of formats by line under criterion: 10,000 counters, and 1,000 histograms of 999 values.
+//! Scrapes in the line formats: 10,000 counters, and 1,000 histograms of 999 values. Times include the snapshot.
 
+use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
-use std::sync::Arc;
-use std::time::Duration;
 use tachometer::{
-    CsvEncoder, Encoder, Engine, GraphiteEncoder, InfluxEncoder, ManualClock, Registry, Snapshot,
-    StatsdEncoder, Unit,
+    CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, Registry, StatsdEncoder, Unit,
 };
 
-/// Two snapshots of so many counters and histograms, of which the second has as much again.
-fn snapshots(counters: usize, histograms: usize) -> [Arc<Snapshot>; 2] {
+fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
         .map(|i| {
@@ -24,38 +21,41 @@ fn snapshots(counters: usize, histograms: usize) -> [Arc<Snapshot>; 2] {
             metric.unit(Unit::Nanoseconds).histogram().expect("fresh")
         })
         .collect();
-    let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("fresh");
-    std::array::from_fn(|_| {
-        counters.iter().enumerate().for_each(|(i, counter)| counter.add(i as u64 + 1));
-        histograms.iter().for_each(|h| (1..1_000).for_each(|i| h.record(i * i)));
-        engine.refresh()
-    })
+    histograms.iter().for_each(|h| (1..1_000).for_each(|i| h.record(i * i)));
+    Scrapes::new(&registry, Series { counters, histograms, ..Series::default() })
 }
 
 fn pages(c: &mut Criterion) {
     for (what, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
-        let [before, snapshot] = snapshots(counters, histograms);
-        let mut statsd = StatsdEncoder::new();
-        statsd.acknowledge(&before);
-        let mut encoders: Vec<(&str, Box<dyn Encoder>)> = vec![
-            ("influx", Box::new(InfluxEncoder::new())),
-            ("influx with buckets", Box::new(InfluxEncoder::new().with_buckets(true))),
-            ("graphite", Box::new(GraphiteEncoder::new())),
-            ("statsd", Box::new(statsd)),
-            ("csv", Box::new(CsvEncoder::new())),
-        ];
-        #[cfg(feature = "json")]
-        encoders.push(("json", Box::new(tachometer::JsonEncoder::new())));
-        let mut page = Vec::new();
-        for (name, encoder) in &mut encoders {
-            encoder.encode(&snapshot, &mut page);
-            c.bench_function(&format!("{name}, {what}"), |b| {
-                b.iter(|| {
-                    page.clear();
-                    encoder.encode(black_box(&snapshot), &mut page);
+        let (mut scrapes, mut page) = (scrapes(counters, histograms), Vec::new());
+        for change in Change::BOTH {
+            let encoders: [(&str, Box<dyn Encoder>); 5] = [
+                ("influx", Box::new(InfluxEncoder::new())),
+                ("influx with buckets", Box::new(InfluxEncoder::new().with_buckets(true))),
+                ("graphite", Box::new(GraphiteEncoder::new())),
+                ("csv", Box::new(CsvEncoder::new())),
+                ("json", Box::new(JsonEncoder::new())),
+            ];
+            for (name, mut encoder) in encoders {
+                c.bench_function(&format!("{name}, {what}, {change}"), |b| {
+                    b.iter_custom(|count| {
+                        scrapes.time(count, change, |snapshot| {
+                            page.clear();
+                            encoder.encode(snapshot, black_box(&mut page));
+                        })
+                    });
+                });
+            }
+            let mut statsd = StatsdEncoder::new();
+            c.bench_function(&format!("statsd, {what}, {change}"), |b| {
+                b.iter_custom(|count| {
+                    scrapes.time(count, change, |snapshot| {
+                        page.clear();
+                        statsd.encode(snapshot, black_box(&mut page));
+                        statsd.acknowledge(snapshot);
+                    })
                 });
             });
         }

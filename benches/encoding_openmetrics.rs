@@ -1,23 +1,20 @@
-//! OpenMetrics pages under criterion: counters, histograms of sixteen buckets, and histograms with exemplars; the Prometheus
-//! text of the same beside them.
+//! OpenMetrics and Prometheus text scrapes: counters, histograms of sixteen buckets, and histograms with exemplars. Times
+//! include the snapshot.
 
+use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
-use std::sync::Arc;
-use std::time::Duration;
-use tachometer::{
-    Encoder, Engine, ManualClock, OpenMetricsEncoder, Registry, Snapshot, TextEncoder,
-};
+use tachometer::{Encoder, OpenMetricsEncoder, Registry, TextEncoder};
 
 const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 1_000;
 
-/// A snapshot of counters and histograms, whose default bounds for plain numbers are sixteen.
-fn snapshot(counters: usize, histograms: usize, exemplars: bool) -> Arc<Snapshot> {
-    let registry = Registry::new();
+/// Counters, and histograms with the sixteen default bounds for plain numbers.
+fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
+    let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
         let metric = registry.metric(format!("c{}_total", i / 10), "A counter.");
-        metric.label("peer", (i % 10).to_string()).counter().expect("fresh").add(i as u64);
+        series.counters.push(metric.label("peer", (i % 10).to_string()).counter().expect("fresh"));
     }
     for i in 0..histograms {
         let metric = registry.metric(format!("h{}", i / 10), "A histogram.");
@@ -28,36 +25,37 @@ fn snapshot(counters: usize, histograms: usize, exemplars: bool) -> Arc<Snapshot
                 false => histogram.record(value),
             }
         }
+        series.histograms.push(histogram);
     }
-    let clock = ManualClock::at(Duration::from_millis(1_700_000_000_123));
-    let engine = Engine::builder().registry(&registry).manual(&clock).start();
-    engine.expect("a fresh registry").refresh()
+    Scrapes::new(&registry, series)
 }
 
-fn measure(c: &mut Criterion, name: &str, mut encoder: impl Encoder, snapshot: &Snapshot) {
+fn measure(c: &mut Criterion, name: &str, mut encoder: impl Encoder, scrapes: &mut Scrapes) {
     let mut page = Vec::new();
-    encoder.encode(snapshot, &mut page);
-    println!("{name}: {} bytes", page.len());
-    c.bench_function(name, |b| {
-        b.iter(|| {
-            page.clear();
-            encoder.encode(black_box(snapshot), &mut page);
+    for change in Change::BOTH {
+        c.bench_function(&format!("{name}, {change}"), |b| {
+            b.iter_custom(|count| {
+                scrapes.time(count, change, |snapshot| {
+                    page.clear();
+                    encoder.encode(snapshot, black_box(&mut page));
+                })
+            });
         });
-    });
+    }
 }
 
 fn pages(c: &mut Criterion) {
     let bare = || OpenMetricsEncoder::new().created(false);
-    let counters = snapshot(COUNTERS, 0, false);
-    measure(c, "OpenMetrics, 10,000 counters", OpenMetricsEncoder::new(), &counters);
-    measure(c, "OpenMetrics, 10,000 counters, without _created", bare(), &counters);
-    measure(c, "Prometheus text, 10,000 counters", TextEncoder::new(), &counters);
-    let histograms = snapshot(0, HISTOGRAMS, false);
-    measure(c, "OpenMetrics, 1,000 histograms", OpenMetricsEncoder::new(), &histograms);
-    measure(c, "OpenMetrics, 1,000 histograms, without _created", bare(), &histograms);
-    measure(c, "Prometheus text, 1,000 histograms", TextEncoder::new(), &histograms);
-    let traced = snapshot(0, HISTOGRAMS, true);
-    measure(c, "OpenMetrics, 1,000 histograms with exemplars", OpenMetricsEncoder::new(), &traced);
+    let counters = &mut scrapes(COUNTERS, 0, false);
+    measure(c, "OpenMetrics, 10,000 counters", OpenMetricsEncoder::new(), counters);
+    measure(c, "OpenMetrics, 10,000 counters, without _created", bare(), counters);
+    measure(c, "Prometheus text, 10,000 counters", TextEncoder::new(), counters);
+    let histograms = &mut scrapes(0, HISTOGRAMS, false);
+    measure(c, "OpenMetrics, 1,000 histograms", OpenMetricsEncoder::new(), histograms);
+    measure(c, "OpenMetrics, 1,000 histograms, without _created", bare(), histograms);
+    measure(c, "Prometheus text, 1,000 histograms", TextEncoder::new(), histograms);
+    let traced = &mut scrapes(0, HISTOGRAMS, true);
+    measure(c, "OpenMetrics, 1,000 histograms with exemplars", OpenMetricsEncoder::new(), traced);
 }
 
 /// What an exemplar adds to a record.

@@ -1,12 +1,12 @@
-//! OTLP requests under criterion: 10,000 counters, 1,000 histograms, each with everything changed since the last request, and
-//! with nothing changed.
+//! OTLP requests for 10,000 counters and for 1,000 histograms. Times include the snapshot.
 
+use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use std::time::Duration;
 use tachometer::{Encoder, Engine, ManualClock, OtlpEncoder, Registry, Temporality, Unit};
 
-fn engine(counters: usize, histograms: usize) -> (Engine, impl Fn()) {
+fn scrapes(counters: usize, histograms: usize) -> Scrapes {
     let registry = Registry::new();
     let counters: Vec<_> = (0..counters)
         .map(|at| registry.counter(&format!("c{at}_total"), "A counter.").expect("fresh"))
@@ -17,48 +17,36 @@ fn engine(counters: usize, histograms: usize) -> (Engine, impl Fn()) {
             metric.unit(Unit::Nanoseconds).histogram().expect("fresh")
         })
         .collect();
-    let clock = ManualClock::at(Duration::ZERO);
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("fresh");
-    let work = move || {
-        counters.iter().enumerate().for_each(|(at, counter)| counter.add(at as u64));
-        histograms.iter().for_each(|h| (1..1_000).for_each(|value| h.record(value * value)));
-    };
-    (engine, work)
+    histograms.iter().for_each(|h| (1..1_000).for_each(|value| h.record(value * value)));
+    Scrapes::new(&registry, Series { counters, histograms, ..Series::default() })
 }
 
 fn requests(c: &mut Criterion) {
-    for (name, counters, histograms) in
+    for (what, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
-        let (engine, work) = engine(counters, histograms);
-        let [before, now, later] = std::array::from_fn(|_| {
-            work();
-            engine.refresh()
-        });
-        let mut body = Vec::new();
-        let mut bench = |what: &str, changed: bool, mut encoder: OtlpEncoder| {
-            encoder.encode(&before, &mut body);
-            encoder.commit();
-            // Two in turn: each time everything has changed since the last.
-            let snapshots = [&now, if changed { &later } else { &now }];
-            let mut turn = 0;
-            let state = if changed { "all changed" } else { "none changed" };
-            c.bench_function(&format!("otlp {what}, {name}, {state}"), |b| {
-                b.iter(|| {
-                    turn ^= 1;
-                    body.clear();
-                    encoder.encode(black_box(snapshots[turn]), &mut body);
+        let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
+        for change in Change::BOTH {
+            for (name, mut encoder) in [
+                ("protobuf", OtlpEncoder::protobuf()),
+                ("protobuf delta", OtlpEncoder::protobuf().temporality(Temporality::Delta)),
+                ("json", OtlpEncoder::json()),
+            ] {
+                c.bench_function(&format!("otlp {name}, {what}, {change}"), |b| {
+                    b.iter_custom(|count| {
+                        scrapes.time(count, change, |snapshot| {
+                            body.clear();
+                            encoder.encode(snapshot, black_box(&mut body));
+                            encoder.commit();
+                        })
+                    });
                 });
-            });
-        };
-        bench("protobuf", true, OtlpEncoder::protobuf());
-        bench("protobuf", false, OtlpEncoder::protobuf());
-        // Since the same commit always: all of it is new.
-        bench("protobuf delta", true, OtlpEncoder::protobuf().temporality(Temporality::Delta));
-        bench("json", true, OtlpEncoder::json());
+            }
+        }
     }
 }
 
+/// The encoder alone. Two snapshots alternate, so that the histogram differs from the last request each time.
 fn exemplars(c: &mut Criterion) {
     let registry = Registry::new();
     let metric = registry.metric("wait_seconds", "A histogram.").unit(Unit::Nanoseconds);

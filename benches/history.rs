@@ -1,9 +1,9 @@
 //! What the history costs: memory, appending a generation, and reading windows.
 //!
-//! `cargo bench --bench history --features history` prints the tables of memory, of appending and of opening
-//! again from disk first. A day takes
-//! 86,400 generations: memory is measured with fifteen-second generations, which the coarse tier keeps one by one.
+//! `cargo bench --bench history --features history` prints the tables for memory, appending and reopening first. Memory is
+//! measured with generations 15 s apart, which the coarse tier keeps one by one, and each row runs in a fresh process.
 
+use bench_workloads::fresh;
 use criterion::Criterion;
 use std::hint::black_box;
 use std::path::Path;
@@ -64,104 +64,130 @@ impl Host {
         self.engine.refresh();
     }
 
-    /// A day of generations, 15 s apart; bytes for each of `series`, the most that there are while the last two blocks grow
-    /// and are packed.
-    fn day(&self, series: usize, mut each: impl FnMut(u64)) -> usize {
-        let (before, mut most) = (self.history.bytes(), 0);
+    /// Runs a day of generations, 15 s apart. Returns the peak memory while the last two blocks grow and are compressed.
+    fn day(&self, mut each: impl FnMut(u64)) -> Bytes {
+        let (before, mut peak) = (self.history.bytes(), Bytes { history: 0, resident: 0 });
         for step in 0..5_760 {
             each(step);
             self.step(Duration::from_secs(15));
-            most = most.max(if step >= 5_760 - 480 { self.history.bytes() } else { 0 });
+            if step >= 5_760 - 480 {
+                peak.history = peak.history.max(self.history.bytes() - before);
+                peak.resident = peak.resident.max(fresh::resident_bytes());
+            }
         }
-        (most - before) / series
+        peak
     }
+}
+
+struct Bytes {
+    /// What the history accounts for, without allocator overhead.
+    history: usize,
+    /// The whole process.
+    resident: u64,
 }
 
 const SERIES: usize = 20;
 
-fn counters(name: &str, random: &mut Random, mut grow: impl FnMut(&mut Random) -> f64) {
+fn counters(random: &mut Random, mut grow: impl FnMut(&mut Random) -> f64) -> Bytes {
     let host = host();
     let counter = |at: usize| {
         host.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
     };
     let all: Vec<_> = (0..SERIES).map(|at| counter(at).expect("a counter")).collect();
-    let bytes = host.day(SERIES, |_| all.iter().for_each(|one| one.add(grow(random) as u64)));
-    println!("{name:<58} {bytes:>9} bytes a series");
+    host.day(|_| all.iter().for_each(|one| one.add(grow(random) as u64)))
 }
 
-fn gauges(name: &str, random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) {
+fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) -> Bytes {
     let host = host();
     let gauge =
         |at: usize| host.registry.metric("level", "Level.").label("at", at.to_string()).gauge();
     let all: Vec<Gauge> = (0..SERIES).map(|at| gauge(at).expect("a gauge")).collect();
     let mut levels = [40.0; SERIES];
-    let bytes = host.day(SERIES, |_| {
+    host.day(|_| {
         for (one, level) in all.iter().zip(&mut levels) {
             *level = next(random, *level);
             one.set(*level);
         }
-    });
-    println!("{name:<58} {bytes:>9} bytes a series");
+    })
 }
 
 /// Of few series, what packs one of them at a time is a part of all that is seen: the more, the nearer to what each takes.
-fn histograms(series: usize, values: usize, random: &mut Random) {
+fn histograms(series: usize, values: usize, random: &mut Random) -> Bytes {
     let host = host();
     let histogram = |at: usize| {
         let metric = host.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         metric.label("at", at.to_string()).histogram()
     };
     let all: Vec<Histogram> = (0..series).map(|at| histogram(at).expect("a histogram")).collect();
-    let bytes = host.day(series, |_| {
+    host.day(|_| {
         for one in &all {
             (0..values).for_each(|_| one.record(random.latency()));
         }
-    });
-    let name = format!("histogram of latencies, {values} values in 15 s, of {series}");
-    println!("{name:<58} {bytes:>9} bytes a series");
+    })
 }
 
 /// What a small program shows: eight counters and seven gauges.
-fn fifteen(random: &mut Random) {
+fn fifteen(random: &mut Random) -> Bytes {
     let host = host();
     let counter =
         |at| host.registry.counter(&format!("work{at}_total"), "Work.").expect("a counter");
     let gauge = |at| host.registry.gauge(&format!("level{at}"), "Level.").expect("a gauge");
     let (counters, gauges): (Vec<_>, Vec<_>) =
         ((0..8).map(counter).collect(), (0..7).map(gauge).collect());
-    let bytes = host.day(1, |_| {
+    host.day(|_| {
         counters.iter().for_each(|one| one.add((1_000.0 + 32.0 * random.normal()) as u64));
         gauges.iter().for_each(|one| one.set((4_000.0 + 500.0 * random.normal()).round() / 100.0));
-    });
-    println!("{:<58} {bytes:>9} bytes", "15 series: 8 counters, 7 gauges");
+    })
 }
 
+/// A row of the memory table: 20 series, unless its name says otherwise.
+type MemoryRow = (&'static str, fn(&mut Random) -> Bytes);
+
+const MEMORY_ROWS: [MemoryRow; 19] = [
+    ("counters, 1,000 ± 32 per step", |r| counters(r, |r| 1_000.0 + 32.0 * r.normal())),
+    ("counters, 15,000 ± 122 per step", |r| counters(r, |r| 15_000.0 + 122.0 * r.normal())),
+    ("counters, 15,000 per step, exponential", |r| {
+        counters(r, |r| -15_000.0 * r.next().max(1e-9).ln())
+    }),
+    ("counters of nanoseconds, 6 s ± 0.5 s per step", |r| counters(r, |r| 6e9 + 5e8 * r.normal())),
+    ("constant counters", |r| counters(r, |_| 0.0)),
+    ("gauges, 40 ± 5 with two decimals", |r| {
+        gauges(r, |r, _| ((40.0 + 5.0 * r.normal()) * 100.0).round() / 100.0)
+    }),
+    ("gauges, integers, random walk of ± 1,000", |r| {
+        gauges(r, |r, last| last + (1_000.0 * r.normal()).round())
+    }),
+    ("gauges, bytes, random walk of ± 100 pages", |r| {
+        gauges(r, |r, last| last.floor() + (100.0 * r.normal()).round() * 4096.0)
+    }),
+    ("gauges, 53 random bits", |r| gauges(r, |r, _| 40.0 + 5.0 * r.normal())),
+    ("constant gauges", |r| gauges(r, |_, last| last)),
+    ("histograms, no values", |r| histograms(SERIES, 0, r)),
+    ("histograms, 1 value per step", |r| histograms(SERIES, 1, r)),
+    ("histograms, 5 values per step", |r| histograms(SERIES, 5, r)),
+    ("histograms, 10 values per step", |r| histograms(SERIES, 10, r)),
+    ("histograms, 25 values per step", |r| histograms(SERIES, 25, r)),
+    ("histograms, 100 values per step", |r| histograms(SERIES, 100, r)),
+    ("histograms, 1,000 values per step", |r| histograms(SERIES, 1_000, r)),
+    ("1,000 histograms, 10 values per step", |r| histograms(1_000, 10, r)),
+    ("15 series: 8 counters, 7 gauges", fifteen),
+];
+
 fn memory() {
-    println!("memory of both tiers after a day, generations 15 s apart:");
-    let random = &mut Random(88_172_645_463_325_252);
-    counters("counter, 1,000 ± 32 a step", random, |r| 1_000.0 + 32.0 * r.normal());
-    counters("counter, 15,000 ± 122 a step", random, |r| 15_000.0 + 122.0 * r.normal());
-    counters("counter, 15,000 a step, exponential", random, |r| {
-        -15_000.0 * r.next().max(1e-9).ln()
-    });
-    counters("counter of nanoseconds, 6 s ± 0.5 s a step", random, |r| 6e9 + 5e8 * r.normal());
-    counters("counter that stands still", random, |_| 0.0);
-    gauges("gauge, 40 ± 5 with two decimals", random, |r, _| {
-        ((40.0 + 5.0 * r.normal()) * 100.0).round() / 100.0
-    });
-    gauges("gauge, whole numbers, a walk of ± 1,000", random, |r, last| {
-        last + (1_000.0 * r.normal()).round()
-    });
-    gauges("gauge, pages of memory, a walk of ± 100 pages", random, |r, last| {
-        last.floor() + (100.0 * r.normal()).round() * 4096.0
-    });
-    gauges("gauge of full precision (53 random bits)", random, |r, _| 40.0 + 5.0 * r.normal());
-    gauges("gauge that stands still", random, |_, last| last);
-    for values in [0, 1, 5, 10, 25, 100, 1_000] {
-        histograms(SERIES, values, random);
+    println!(
+        "peak bytes after a day of generations 15 s apart, for {SERIES} series unless stated:"
+    );
+    println!("{:<48} {:>14} {:>28}", "", "History::bytes", "resident, with the engine");
+    for (name, _) in MEMORY_ROWS {
+        fresh::run(name).expect("the row is measured");
     }
-    histograms(1_000, 10, random);
-    fifteen(random);
+}
+
+fn memory_row(name: &str) {
+    let (_, measure) = MEMORY_ROWS.iter().find(|row| row.0 == name).expect("a row of the table");
+    let before = fresh::resident_bytes();
+    let Bytes { history, resident } = measure(&mut Random(88_172_645_463_325_252));
+    println!("{name:<48} {history:>14} {:>28}", resident.saturating_sub(before));
 }
 
 /// 10,000 scalars, half of them counters, and 1,000 histograms, all of which change.
@@ -289,7 +315,7 @@ fn reopening(directory: &Path) {
     let gauges: Vec<_> = (0..1_000).map(|at| gauge(at).expect("a gauge")).collect();
     let histograms: Vec<_> = (0..100).map(|at| histogram(at).expect("a histogram")).collect();
     let mut random = Random(23);
-    host.day(1, |step| {
+    host.day(|step| {
         counters.iter().for_each(|one| one.add((1_000.0 + 32.0 * random.normal()) as u64));
         gauges.iter().for_each(|one| one.set((4_000.0 + 500.0 * random.normal()).round() / 100.0));
         for one in &histograms {
@@ -354,7 +380,7 @@ fn reading(criterion: &mut Criterion) {
         .unit(Unit::Nanoseconds)
         .histogram()
         .expect("a histogram");
-    day.day(1, |_| (0..1_000).for_each(|_| wait.record(random.latency())));
+    day.day(|_| (0..1_000).for_each(|_| wait.record(random.latency())));
     group.bench_function("p99 of one histogram over 24 h, 1,000 values in each 15 s", |bencher| {
         let span = Duration::from_secs(86_000);
         bencher.iter(|| day.history.window("wait_seconds", &[], black_box(span))?.quantile(0.99));
@@ -379,6 +405,9 @@ fn reading(criterion: &mut Criterion) {
 }
 
 fn main() {
+    if let Some(name) = fresh::case() {
+        return memory_row(&name);
+    }
     let mut criterion = Criterion::default().configure_from_args();
     // `memory`, `append` (or of it `append-memory`, `append-disk`, `reopen`), or a part of a benchmark's name as argument:
     // nothing else.

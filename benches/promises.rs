@@ -1,19 +1,21 @@
-//! Promises that no other benchmark here shows: a cut of a million series, a snapshot of 100,000 as a page, `/metrics/aggregated`, what the state
-//! of a Raft group takes, that a million events take nothing more, and how soon an alert is told.
+//! Targets that no other benchmark covers: snapshots of a million series, scrapes of 100,000, `/metrics/aggregated`, memory per
+//! Raft group and per thread, memory growth, and alert latency.
 //!
-//! `cargo bench --bench promises --features http,history,notify,promql,rules,testing` prints them.
+//! `cargo bench --bench promises --features http,history,notify,promql,rules` runs each case in a fresh process. Name
+//! cases after `--` to run only those.
 
+use bench_workloads::application::XorShift;
+use bench_workloads::fresh::{self, resident_bytes};
+use bench_workloads::scrape::{Change, Scrapes, Series};
 use std::hint::black_box;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
-use std::sync::mpsc;
+use std::sync::{Arc, Barrier, mpsc};
 use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc};
 use tachometer::notify::{Notifier, Webhook};
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
-use tachometer::testing::ProcessMemory;
 use tachometer::{
     Counter, Encoder, Engine, Gauge, Histogram, History, Listener, ManualClock, OpenMetricsEncoder,
     ProtobufEncoder, Registry, TextEncoder, Unit,
@@ -21,27 +23,52 @@ use tachometer::{
 
 type Outcomes<T> = Result<T, Box<dyn std::error::Error>>;
 
+type Case = (&'static str, fn() -> Outcomes<()>);
+
+const CASES: [Case; 9] = [
+    ("cuts", million),
+    ("scrapes", export),
+    ("aggregated-15", || aggregated(15)),
+    ("aggregated-1000", || aggregated(1_000)),
+    ("raft-groups", || raft_groups(1)),
+    ("raft-groups-steady", || raft_groups(4)),
+    ("threads-64", || threads(64)),
+    ("events", events),
+    ("alerts", alerts),
+];
+
+/// Cases that run only when they are named. This one needs about 10 GiB.
+const LARGE_CASES: [Case; 1] = [("threads-512", || threads(512))];
+
 fn main() -> Outcomes<()> {
-    million()?;
-    export()?;
-    aggregated(15)?;
-    aggregated(1_000)?;
-    raft_groups()?;
-    events()?;
-    alerts()
+    if let Some(name) = fresh::case() {
+        let all = || CASES.iter().chain(&LARGE_CASES);
+        let Some((_, run)) = all().find(|case| case.0 == name) else {
+            let names: Vec<_> = all().map(|case| case.0).collect();
+            return Err(format!("unknown case {name}; choose from {}", names.join(", ")).into());
+        };
+        return run();
+    }
+    let mut names: Vec<String> = std::env::args().skip(1).filter(|a| !a.starts_with('-')).collect();
+    if names.is_empty() {
+        names.extend(CASES.map(|case| case.0.to_owned()));
+    }
+    Ok(names.iter().try_for_each(|name| fresh::run(name))?)
 }
 
-/// So many runs of it: the median and the longest.
+/// The median and the maximum time of `runs` calls.
 fn timed(runs: usize, mut run: impl FnMut()) -> (Duration, Duration) {
-    let mut took: Vec<Duration> = (0..runs)
-        .map(|_| {
-            let began = Instant::now();
-            run();
-            began.elapsed()
-        })
-        .collect();
-    took.sort();
-    (took[runs / 2], took[runs - 1])
+    median_and_max((0..runs).map(|_| {
+        let began = Instant::now();
+        run();
+        began.elapsed()
+    }))
+}
+
+fn median_and_max(times: impl Iterator<Item = Duration>) -> (Duration, Duration) {
+    let mut times: Vec<Duration> = times.collect();
+    times.sort();
+    (times[times.len() / 2], times[times.len() - 1])
 }
 
 fn by_hand(registry: &Registry) -> Outcomes<(Engine, ManualClock)> {
@@ -90,50 +117,34 @@ fn million() -> Outcomes<()> {
     Ok(())
 }
 
-/// Half of them counters, half gauges, three labels each.
+/// Scrapes of 50,000 counters and 50,000 gauges with three labels each, including the snapshot.
 fn export() -> Outcomes<()> {
     const SERIES: usize = 100_000;
     let registry = Registry::new();
-    let (mut counters, mut gauges): (Vec<Counter>, Vec<Gauge>) = Default::default();
+    let mut series = Series::default();
     for at in 0..SERIES / 2 {
         let of = |name: &str| {
             let metric = registry.metric(name, "Of a node's peer.");
             let metric = metric.label("group", (at / 500).to_string());
             metric.label("peer", format!("n{}", at % 500)).label("zone", ["a", "b"][at % 2])
         };
-        counters.push(of("messages_total").counter()?);
-        gauges.push(of("lag_seconds").gauge()?);
+        series.counters.push(of("messages_total").counter()?);
+        series.gauges.push(of("lag_seconds").gauge()?);
     }
-    let (engine, _clock) = by_hand(&registry)?;
-    let record = |round: usize| {
-        counters.iter().zip(0..).for_each(|(one, at)| one.add(at * 7 + round as u64));
-        gauges.iter().zip(0..).for_each(|(one, at)| one.set(f64::from(at) / 8.0 + round as f64));
-    };
-    let mut round = 0;
-    let (median, most) = timed(30, || {
-        round += 1;
-        record(round);
-        engine.refresh();
-    });
-    println!("{SERIES} series, recorded and cut:                median {median:?}, max {most:?}");
-    let mut page = Vec::new();
+    let (mut scrapes, mut page) = (Scrapes::new(&registry, series), Vec::new());
     let mut show = |name: &str, encoder: &mut dyn Encoder| {
-        let (median, most) = timed(30, || {
-            round += 1;
-            record(round);
-            let snapshot = engine.refresh();
-            page.clear();
-            encoder.encode(black_box(&snapshot), &mut page);
-        });
-        let snapshot = engine.refresh();
-        let (alone, longest) = timed(30, || {
-            page.clear();
-            encoder.encode(black_box(&snapshot), &mut page);
-        });
-        println!(
-            "{SERIES} series as {name:<11} {:>5} kB: median {alone:?}, max {longest:?}; with record and cut {median:?}, {most:?}",
-            page.len() / 1000
-        );
+        let mut scrape = |change| {
+            scrapes.time(1, change, |snapshot| {
+                page.clear();
+                encoder.encode(snapshot, black_box(&mut page));
+            })
+        };
+        // An encoder's first scrape renders the names and labels, which later ones reuse.
+        println!("{SERIES} series as {name:<11} first scrape: {:?}", scrape(Change::All));
+        for change in Change::BOTH {
+            let (median, max) = median_and_max((0..30).map(|_| scrape(change)));
+            println!("{SERIES} series as {name:<11} {change}:  median {median:?}, max {max:?}");
+        }
     };
     show("text", &mut TextEncoder::new());
     show("OpenMetrics", &mut OpenMetricsEncoder::new());
@@ -191,10 +202,6 @@ fn get(address: SocketAddr, path: &str) -> Outcomes<String> {
     if answer.starts_with("HTTP/1.1 200") { Ok(answer) } else { Err(answer.into()) }
 }
 
-fn resident() -> Outcomes<u64> {
-    Ok(ProcessMemory::read().ok_or("no /proc/self/status")?.resident_bytes)
-}
-
 /// What a group's leader records of one write.
 fn write(raft: &RaftMetrics, peers: &[PeerMetrics], at: u64) {
     raft.proposals.at(Outcome::Ok).inc();
@@ -213,13 +220,15 @@ fn write(raft: &RaftMetrics, peers: &[PeerMetrics], at: u64) {
     raft.commit_index.set(at as f64);
 }
 
-/// Groups of three, all recorded by two threads; with the last snapshot, without history.
-fn raft_groups() -> Outcomes<()> {
+/// Memory of 200 groups of three nodes, without history. Two threads record to all of them, in each of `intervals` intervals.
+///
+/// Shards are double-buffered, so a thread that records in more than one interval uses more memory.
+fn raft_groups(intervals: usize) -> Outcomes<()> {
     const GROUPS: usize = 200;
     let registry = Registry::new();
     let (engine, clock) = by_hand(&registry)?;
     engine.refresh();
-    let before = resident()?;
+    let before = resident_bytes();
     let mut groups = Vec::new();
     for group in 0..GROUPS {
         let scope = registry.scope([("group", group.to_string())])?;
@@ -232,32 +241,87 @@ fn raft_groups() -> Outcomes<()> {
             (0..1_000).for_each(|at| write(raft, peers, at));
         }
     };
-    // The threads live on, as those of a program do: a thread that ends gives its memory back.
-    let barrier = &std::sync::Barrier::new(3);
+    let snapshot = || {
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    };
+    let after = with_threads(
+        2,
+        intervals,
+        |_| work(),
+        snapshot,
+        || {
+            (0..2).for_each(|_| snapshot());
+            resident_bytes()
+        },
+    );
+    println!(
+        "{GROUPS} Raft groups of 3, {} series each, 2 threads, {intervals} interval(s): {:.1} KB per group",
+        engine.snapshot().series().count() / GROUPS,
+        after.saturating_sub(before) as f64 / GROUPS as f64 / 1000.0
+    );
+    Ok(())
+}
+
+/// Alternates `record` on each of `threads` threads with `snapshot` on this one. Calls `finish` while the threads are still alive.
+fn with_threads<T>(
+    threads: usize,
+    intervals: usize,
+    record: impl Fn(&mut XorShift) + Sync,
+    mut snapshot: impl FnMut(),
+    finish: impl FnOnce() -> T,
+) -> T {
+    let (barrier, record) = (&Barrier::new(threads + 1), &record);
     std::thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| {
-                work();
-                barrier.wait();
+        for thread in 1..=threads as u64 {
+            scope.spawn(move || {
+                let mut random = XorShift(thread.wrapping_mul(0x9E37_79B9_7F4A_7C15));
+                for _ in 0..intervals {
+                    record(&mut random);
+                    barrier.wait();
+                    barrier.wait();
+                }
                 barrier.wait();
             });
         }
-        barrier.wait();
-        for _ in 0..3 {
-            clock.advance(Duration::from_secs(1));
-            engine.refresh();
+        for _ in 0..intervals {
+            barrier.wait();
+            snapshot();
+            barrier.wait();
         }
-        let series = engine.snapshot().series().count();
-        let took = resident().map(|now| now.saturating_sub(before));
+        let result = finish();
         barrier.wait();
-        let took = took?;
-        println!(
-            "{GROUPS} Raft groups of 3, {} series each, 2 threads record all: {:.1} KB a group, handles, shards and snapshots",
-            series / GROUPS,
-            took as f64 / GROUPS as f64 / 1000.0
-        );
-        Ok(())
+        result
     })
+}
+
+/// Memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies between two snapshots, ten per histogram.
+fn threads(threads: usize) -> Outcomes<()> {
+    const INTERVALS: usize = 40;
+    let registry = Registry::new();
+    let (engine, _clock) = by_hand(&registry)?;
+    let before = resident_bytes();
+    let histogram = |at: usize| {
+        let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
+        metric.label("at", at.to_string()).histogram()
+    };
+    let histograms = (0..1_000).map(histogram).collect::<Result<Vec<_>, _>>()?;
+    let record = |random: &mut XorShift| {
+        histograms.iter().cycle().take(10_000).for_each(|one| one.record(random.latency_ns()));
+    };
+    let mut times = Vec::new();
+    let snapshot = || times.push(timed(1, || drop(engine.refresh())).0);
+    let alive = with_threads(threads, INTERVALS, record, snapshot, resident_bytes);
+    (0..4).for_each(|_| drop(engine.refresh()));
+    let mib = |bytes: u64| bytes.saturating_sub(before) >> 20;
+    let (median, max) = median_and_max(times.into_iter());
+    println!(
+        "{threads} threads, 1,000 histograms, {INTERVALS} snapshots: median {median:?}, max {max:?}; {} MiB, {} MiB after the \
+         threads ended",
+        mib(alive),
+        mib(resident_bytes())
+    );
+    Ok(())
 }
 
 /// A million events more, after a million.
@@ -278,13 +342,13 @@ fn events() -> Outcomes<()> {
         }
     };
     million();
-    let before = resident()?;
+    let before = resident_bytes();
     for _ in 0..5 {
         million();
     }
     println!(
         "five million events after the first million: {} bytes more resident",
-        resident()?.saturating_sub(before)
+        resident_bytes().saturating_sub(before)
     );
     Ok(())
 }

@@ -1,47 +1,58 @@
-//! Snapshots and pages under criterion: a refresh, a quantile, a page.
+//! Reading metrics: taking a snapshot, computing a quantile, and a Prometheus text scrape with its snapshot.
 
+use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
-use std::time::Duration;
-use tachometer::{Engine, ManualClock, Registry, TextEncoder, Unit};
+use tachometer::{Registry, TextEncoder, Unit};
 
-fn engine(counters: usize, histograms: usize) -> Engine {
-    let registry = Registry::new();
+fn scrapes(counters: usize, histograms: usize) -> Scrapes {
+    let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
-        registry.counter(&format!("c{i}_total"), "A counter.").expect("fresh").add(i as u64);
+        series
+            .counters
+            .push(registry.counter(&format!("c{i}_total"), "A counter.").expect("fresh"));
     }
     for i in 0..histograms {
         let metric =
             registry.metric(format!("h{i}_seconds"), "A histogram.").unit(Unit::Nanoseconds);
         let histogram = metric.histogram().expect("fresh");
         (1..1_000).for_each(|i| histogram.record(i * i));
+        series.histograms.push(histogram);
     }
-    let clock = ManualClock::at(Duration::ZERO);
-    Engine::builder().registry(&registry).manual(&clock).start().expect("a fresh registry")
+    Scrapes::new(&registry, series)
 }
 
 fn snapshots(c: &mut Criterion) {
-    let small = engine(100, 10);
-    c.bench_function("refresh, 100 counters and 10 histograms", |b| b.iter(|| small.refresh()));
-    let large = engine(10_000, 1_000);
-    c.bench_function("refresh, 10,000 counters and 1,000 histograms", |b| {
-        b.iter(|| large.refresh())
-    });
-    let snapshot = large.refresh();
+    let (mut small, mut large) = (scrapes(100, 100), scrapes(10_000, 1_000));
+    for (what, scrapes) in [
+        ("100 counters and 100 histograms", &mut small),
+        ("10,000 counters and 1,000 histograms", &mut large),
+    ] {
+        for change in Change::BOTH {
+            c.bench_function(&format!("refresh, {what}, {change}"), |b| {
+                b.iter_custom(|count| scrapes.time(count, change, |now| _ = black_box(now)));
+            });
+        }
+    }
+    let snapshot = large.engine().refresh();
     let histogram = snapshot.histogram("h0_seconds").expect("registered above");
     c.bench_function("quantile", |b| b.iter(|| black_box(&histogram).quantile(black_box(0.99))));
-    c.bench_function("latest snapshot", |b| b.iter(|| large.snapshot()));
+    c.bench_function("latest snapshot", |b| b.iter(|| large.engine().snapshot()));
 }
 
 fn pages(c: &mut Criterion) {
-    let (engine, mut encoder, mut page) = (engine(10_000, 1_000), TextEncoder::new(), Vec::new());
-    let snapshot = engine.refresh();
-    c.bench_function("text, 10,000 counters and 1,000 histograms", |b| {
-        b.iter(|| {
-            page.clear();
-            encoder.encode(black_box(&snapshot), &mut page);
+    let (mut scrapes, mut encoder, mut page) =
+        (scrapes(10_000, 1_000), TextEncoder::new(), Vec::new());
+    for change in Change::BOTH {
+        c.bench_function(&format!("text, 10,000 counters and 1,000 histograms, {change}"), |b| {
+            b.iter_custom(|count| {
+                scrapes.time(count, change, |snapshot| {
+                    page.clear();
+                    encoder.encode(snapshot, black_box(&mut page));
+                })
+            });
         });
-    });
+    }
 }
 
 criterion_group!(benches, snapshots, pages);

@@ -1,0 +1,54 @@
+//! One consensus step inside an application, with warm caches, cold caches and 1,000 groups.
+//!
+//! `cargo bench --bench application` prints a table with the first step, quantiles, page faults,
+//! memory and aggregator CPU, then lets criterion measure the mean step. `-- table` prints only the
+//! table; any other argument is a criterion filter. Each scenario runs in a fresh process.
+//! `rivals/` runs the same workload with other libraries.
+
+use std::io;
+
+use bench_workloads::application::{
+    self, Application, Nothing, PlainStruct, Register, SCENARIOS, Scenario, Tachometer, register,
+};
+use bench_workloads::fresh;
+use criterion::Criterion;
+
+const LIBRARIES: [(&str, Register); 3] = [
+    ("nothing", Nothing::register),
+    ("plain struct", register::<PlainStruct>),
+    ("tachometer", register::<Tachometer>),
+];
+
+fn mean_step(scenario: Scenario) {
+    let mut criterion = Criterion::default().configure_from_args();
+    for (library, register) in LIBRARIES {
+        // Created on first use, so that a benchmark that is filtered out costs nothing.
+        let mut state = None;
+        criterion.bench_function(&format!("application/{}/{library}", scenario.name), |b| {
+            let (application, metrics) = state
+                .get_or_insert_with(|| (Application::new(scenario), register(scenario.groups)));
+            b.iter_custom(|steps| application.time(&mut **metrics, steps));
+        });
+    }
+    criterion.final_summary();
+}
+
+fn main() -> io::Result<()> {
+    if let Some(case) = fresh::case() {
+        match SCENARIOS.into_iter().find(|scenario| scenario.name == case) {
+            Some(scenario) => mean_step(scenario),
+            None => application::measure_case(&case, &LIBRARIES)?,
+        }
+        return Ok(());
+    }
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let table_only = arguments.iter().any(|argument| argument == "table");
+    // Cargo passes `--bench` to a benchmark, but not when it runs one as a test.
+    if table_only || arguments == ["--bench"] {
+        application::table(&LIBRARIES, 3)?;
+    }
+    if !table_only {
+        SCENARIOS.iter().try_for_each(|scenario| fresh::run(scenario.name))?;
+    }
+    Ok(())
+}

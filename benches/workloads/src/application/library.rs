@@ -1,0 +1,229 @@
+//! What a metrics library implements to be measured, and the implementations that need no other crate.
+//!
+//! The recording methods are `#[inline]` and [`register`] is generic, so a step is compiled into the
+//! benchmark's executable, as it would be in an application.
+
+use std::array;
+
+use tachometer::{Counter, Engine, Gauge, Histogram, Registry};
+
+const COUNTERS: usize = 8;
+/// Histograms per group.
+pub const HISTOGRAMS: usize = 5;
+const GAUGES: usize = 2;
+
+/// A metrics library, used through handles that the application keeps.
+pub trait Library: Sized + 'static {
+    type Counter;
+    type Histogram;
+    type Gauge;
+
+    /// Creates the registry and starts any background threads.
+    fn start() -> Self;
+
+    fn counter(&self, group: usize, index: usize) -> Self::Counter;
+    fn histogram(&self, group: usize, index: usize) -> Self::Histogram;
+    fn gauge(&self, group: usize, index: usize) -> Self::Gauge;
+
+    fn inc(counter: &mut Self::Counter);
+    fn record(histogram: &mut Self::Histogram, ns: u64);
+    fn set(gauge: &mut Self::Gauge, value: u64);
+
+    /// How many values a reader finds in all histograms.
+    fn observations(&self, groups: &[Group<Self>]) -> u64;
+}
+
+/// The handles of one consensus group.
+#[derive(Debug)]
+pub struct Group<L: Library> {
+    counters: [L::Counter; COUNTERS],
+    histograms: [L::Histogram; HISTOGRAMS],
+    gauges: [L::Gauge; GAUGES],
+}
+
+impl<L: Library> Group<L> {
+    /// The histograms of all `groups`.
+    pub fn histograms(groups: &[Self]) -> impl Iterator<Item = &L::Histogram> {
+        groups.iter().flat_map(|group| &group.histograms)
+    }
+}
+
+/// The registered metrics of an application.
+pub trait Metrics {
+    /// Records one write of `group`.
+    fn step(&mut self, group: usize, values: &[u64]);
+
+    /// How many values a reader finds in all histograms, or `None` if nothing is recorded.
+    fn observations(&self) -> Option<u64>;
+}
+
+/// Registers the metrics of a number of groups.
+pub type Register = fn(usize) -> Box<dyn Metrics>;
+
+/// Starts `L` and registers the metrics of `groups` groups.
+pub fn register<L: Library>(groups: usize) -> Box<dyn Metrics> {
+    let library = L::start();
+    let group = |group| Group {
+        counters: array::from_fn(|index| library.counter(group, index)),
+        histograms: array::from_fn(|index| library.histogram(group, index)),
+        gauges: array::from_fn(|index| library.gauge(group, index)),
+    };
+    Box::new(Registered { groups: (0..groups).map(group).collect(), library })
+}
+
+struct Registered<L: Library> {
+    groups: Vec<Group<L>>,
+    library: L,
+}
+
+impl<L: Library> Metrics for Registered<L> {
+    fn step(&mut self, group: usize, values: &[u64]) {
+        let Group { counters, histograms, gauges } = &mut self.groups[group];
+        for counter in counters {
+            L::inc(counter);
+        }
+        for (histogram, &value) in histograms.iter_mut().zip(values) {
+            L::record(histogram, value);
+        }
+        for (gauge, &value) in gauges.iter_mut().zip(values) {
+            L::set(gauge, value);
+        }
+    }
+
+    fn observations(&self) -> Option<u64> {
+        Some(self.library.observations(&self.groups))
+    }
+}
+
+/// Records nothing: its times are the overhead that every other row includes.
+#[derive(Debug)]
+pub struct Nothing;
+
+impl Nothing {
+    /// A [`Register`] function.
+    pub fn register(_groups: usize) -> Box<dyn Metrics> {
+        Box::new(Nothing)
+    }
+}
+
+impl Metrics for Nothing {
+    fn step(&mut self, _: usize, _: &[u64]) {}
+
+    fn observations(&self) -> Option<u64> {
+        None
+    }
+}
+
+/// The lower bound: fields that no other thread can read. A histogram has its sum in element 0 and
+/// one bucket per power of two.
+#[derive(Debug)]
+pub struct PlainStruct;
+
+impl Library for PlainStruct {
+    type Counter = u64;
+    type Histogram = [u64; 32];
+    type Gauge = u64;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> u64 {
+        0
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> [u64; 32] {
+        [0; 32]
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> u64 {
+        0
+    }
+
+    #[inline]
+    fn inc(counter: &mut u64) {
+        *counter += 1;
+    }
+
+    #[inline]
+    fn record(histogram: &mut [u64; 32], ns: u64) {
+        histogram[ns.ilog2() as usize & 31] += 1;
+        histogram[0] += ns;
+    }
+
+    #[inline]
+    fn set(gauge: &mut u64, value: u64) {
+        *gauge = value;
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).flat_map(|histogram| &histogram[1..]).sum()
+    }
+}
+
+/// tachometer with its default settings: a background aggregator that takes a snapshot every second.
+#[derive(Debug)]
+pub struct Tachometer {
+    engine: Engine,
+}
+
+impl Tachometer {
+    /// The registry that the engine reads.
+    pub fn registry(&self) -> &Registry {
+        self.engine.registry()
+    }
+
+    /// How many values a fresh snapshot has in the histograms with these names.
+    pub fn observations_in(&self, name: impl Fn(usize) -> String) -> u64 {
+        let snapshot = self.engine.refresh();
+        (0..HISTOGRAMS).map(|index| snapshot.histogram(&name(index)).expect(VALID).count()).sum()
+    }
+
+    fn scope(&self, group: usize) -> Registry {
+        self.registry().scope([("group", &*group.to_string())]).expect(VALID)
+    }
+}
+
+const VALID: &str = "the names and labels are valid";
+
+impl Library for Tachometer {
+    type Counter = Counter;
+    type Histogram = Histogram;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        let engine = Engine::builder().registry(&Registry::new()).start();
+        Self { engine: engine.expect("the registry has no other engine") }
+    }
+
+    fn counter(&self, group: usize, index: usize) -> Counter {
+        self.scope(group).counter(&format!("c{index}_total"), "c").expect(VALID)
+    }
+
+    fn histogram(&self, group: usize, index: usize) -> Histogram {
+        self.scope(group).histogram(&format!("h{index}"), "h").expect(VALID)
+    }
+
+    fn gauge(&self, group: usize, index: usize) -> Gauge {
+        self.scope(group).gauge(&format!("g{index}"), "g").expect(VALID)
+    }
+
+    #[inline]
+    fn inc(counter: &mut Counter) {
+        counter.inc();
+    }
+
+    #[inline]
+    fn record(histogram: &mut Histogram, ns: u64) {
+        histogram.record(ns);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Gauge, value: u64) {
+        gauge.set(value as f64);
+    }
+
+    fn observations(&self, _: &[Group<Self>]) -> u64 {
+        self.observations_in(|index| format!("h{index}"))
+    }
+}

@@ -1,0 +1,188 @@
+//! The cost of recording inside an application whose own work evicts the metrics from the caches.
+//!
+//! One step is what a consensus loop records for one write: 8 counters, 5 histograms and 2 gauges of
+//! one group. Each step is timed on its own, with its stores drained. The library [`Nothing`]
+//! measures the overhead of that timing.
+//!
+//! This workload is the yardstick for changes to the recording core. Do not change it to meet a
+//! target.
+
+mod library;
+mod report;
+mod system;
+
+use std::hint::black_box;
+use std::time::{Duration, Instant};
+
+pub use library::{
+    Group, HISTOGRAMS, Library, Metrics, Nothing, PlainStruct, Register, Tachometer, register,
+};
+pub use report::{Figures, measure_case, table};
+use system::{Usage, ticks};
+
+/// How many groups an application has, and how much other work it does.
+#[derive(Clone, Copy, Debug)]
+pub struct Scenario {
+    pub name: &'static str,
+    /// Each step records to one of these, chosen at random.
+    pub groups: usize,
+    /// KiB of its own memory that the application writes between two steps.
+    pub work_kib: usize,
+}
+
+/// The scenarios, in the order in which they are reported.
+pub const SCENARIOS: [Scenario; 3] = [
+    Scenario { name: "warm", groups: 1, work_kib: 0 },
+    Scenario { name: "cold", groups: 1, work_kib: 2048 },
+    Scenario { name: "1000-groups", groups: 1000, work_kib: 16 },
+];
+
+/// A measurement ends after this time or after [`MAX_STEPS`].
+const DURATION: Duration = Duration::from_secs(4);
+const MAX_STEPS: usize = 400_000;
+/// Limits the application to 100,000 steps per second.
+const STEP_INTERVAL_US: u64 = 10;
+const HEAP_BYTES: usize = 256 << 20;
+const CACHE_LINE_BYTES: usize = 64;
+const LATENCIES: usize = 65_536;
+
+/// The simulated application: its memory, and the values that it records.
+#[derive(Debug)]
+pub struct Application {
+    scenario: Scenario,
+    random: XorShift,
+    latencies_ns: Vec<u64>,
+    heap: Vec<u8>,
+    position: usize,
+}
+
+impl Application {
+    /// Allocates and touches all of the application's own memory.
+    pub fn new(scenario: Scenario) -> Self {
+        let mut random = XorShift(0x9E37_79B9_7F4A_7C15);
+        let latencies_ns = (0..LATENCIES).map(|_| random.latency_ns()).collect();
+        Self { scenario, random, latencies_ns, heap: vec![1; HEAP_BYTES], position: 0 }
+    }
+
+    /// The time that `steps` steps spend recording, without the application's own work.
+    pub fn time(&mut self, metrics: &mut dyn Metrics, steps: u64) -> Duration {
+        let mut total = 0;
+        let run = self.run(metrics, steps as usize, Duration::MAX, |_, ticks| total += ticks);
+        Duration::from_secs_f64(total as f64 * run.ns_per_tick / 1e9)
+    }
+
+    /// Calls `timed` with the number of each step and the ticks that it took.
+    fn run(
+        &mut self,
+        metrics: &mut dyn Metrics,
+        max_steps: usize,
+        duration: Duration,
+        mut timed: impl FnMut(usize, u64),
+    ) -> Run {
+        let (start, first_tick, mut steps) = (Instant::now(), ticks(), 0);
+        while start.elapsed() < duration && steps < max_steps {
+            while start.elapsed() < Duration::from_micros(STEP_INTERVAL_US * steps as u64) {}
+            self.work();
+            let values: [u64; HISTOGRAMS] = black_box(std::array::from_fn(|_| {
+                self.latencies_ns[self.random.next() as usize % LATENCIES]
+            }));
+            let group = black_box(self.random.next() as usize % self.scenario.groups);
+            let before = ticks();
+            metrics.step(group, &values);
+            timed(steps, ticks() - before);
+            steps += 1;
+        }
+        let seconds = start.elapsed().as_secs_f64();
+        let ns_per_tick = seconds * 1e9 / (ticks() - first_tick) as f64;
+        black_box(&self.heap);
+        Run { steps, seconds, ns_per_tick }
+    }
+
+    /// Writes one byte in each of the next cache lines of the heap.
+    fn work(&mut self) {
+        let (heap, mut position) = (&mut self.heap[..], self.position);
+        for _ in 0..self.scenario.work_kib * 1024 / CACHE_LINE_BYTES {
+            position = (position + CACHE_LINE_BYTES) % HEAP_BYTES;
+            heap[position] = heap[position].wrapping_add(1);
+        }
+        self.position = position;
+    }
+}
+
+struct Run {
+    steps: usize,
+    seconds: f64,
+    ns_per_tick: f64,
+}
+
+/// Measures one library in one scenario. Memory and page faults are only valid in a fresh process.
+///
+/// # Panics
+///
+/// If the library's histograms do not have every value afterwards.
+fn measure(scenario: Scenario, register: Register) -> Figures {
+    let mut application = Application::new(scenario);
+    // Not zero, so that these pages are resident before memory is measured.
+    let mut step_ticks = black_box(vec![1_u32; MAX_STEPS]);
+    let peak_before_kib = Usage::of_process().peak_resident_kib;
+    let mut metrics = black_box(register(scenario.groups));
+    let faults_before = Usage::of_thread().page_faults;
+    let run = application
+        .run(&mut *metrics, MAX_STEPS, DURATION, |step, ticks| step_ticks[step] = ticks as u32);
+    let (process, thread) = (Usage::of_process(), Usage::of_thread());
+
+    if let Some(observations) = metrics.observations() {
+        assert_eq!(observations, (run.steps * HISTOGRAMS) as u64, "values in the histograms");
+    }
+    let step_ticks = &mut step_ticks[..run.steps];
+    let first_ns = f64::from(step_ticks[0]) * run.ns_per_tick;
+    step_ticks.sort_unstable();
+    let quantile =
+        |q: f64| f64::from(step_ticks[(q * run.steps as f64) as usize]) * run.ns_per_tick;
+    Figures([
+        first_ns,
+        quantile(0.5),
+        quantile(0.99),
+        quantile(0.999),
+        (thread.page_faults - faults_before) as f64,
+        (process.peak_resident_kib - peak_before_kib) as f64 / 1024.0,
+        ((process.cpu_seconds - thread.cpu_seconds) / run.seconds * 100.0).max(0.0),
+    ])
+}
+
+/// A random number generator that gives the same sequence in every run.
+#[derive(Debug)]
+pub struct XorShift(pub u64);
+
+impl XorShift {
+    fn next(&mut self) -> u64 {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        self.0
+    }
+
+    /// A lognormal latency with a median of 50 µs and a sigma of 0.8.
+    pub fn latency_ns(&mut self) -> u64 {
+        // The sum of twelve uniform numbers, minus six, approximates a standard normal one.
+        let normal = (0..12).map(|_| self.next() as f64 / u64::MAX as f64).sum::<f64>() - 6.0;
+        (50_000.0 * (0.8 * normal).exp()) as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_step_records_five_values() {
+        let scenario = Scenario { name: "small", groups: 3, work_kib: 1 };
+        let mut application = Application::new(scenario);
+        let libraries: [Register; 2] = [register::<PlainStruct>, register::<Tachometer>];
+        for register in libraries {
+            let mut metrics = register(scenario.groups);
+            application.time(&mut *metrics, 40);
+            assert_eq!(metrics.observations(), Some(200));
+        }
+    }
+}

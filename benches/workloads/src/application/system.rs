@@ -1,0 +1,60 @@
+//! The clock that times one step, and the resource usage that Linux reports.
+
+/// Reads the time-stamp counter after all earlier loads and stores have completed.
+#[cfg(target_arch = "x86_64")]
+#[inline]
+pub fn ticks() -> u64 {
+    use std::arch::x86_64::{_mm_lfence, _mm_mfence, _rdtsc};
+    // SAFETY: every x86-64 CPU has these instructions.
+    unsafe {
+        _mm_mfence();
+        _mm_lfence();
+        let now = _rdtsc();
+        _mm_lfence();
+        now
+    }
+}
+
+/// Reads the monotonic clock after a full fence.
+#[cfg(not(target_arch = "x86_64"))]
+#[inline]
+pub fn ticks() -> u64 {
+    use std::sync::LazyLock;
+    use std::sync::atomic::{Ordering, fence};
+    use std::time::Instant;
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    // SeqCst: completes the step's stores before the clock is read.
+    fence(Ordering::SeqCst);
+    START.elapsed().as_nanos() as u64
+}
+
+/// Resources used so far.
+pub struct Usage {
+    pub cpu_seconds: f64,
+    pub page_faults: u64,
+    pub peak_resident_kib: u64,
+}
+
+impl Usage {
+    pub fn of_process() -> Self {
+        Self::of(libc::RUSAGE_SELF)
+    }
+
+    pub fn of_thread() -> Self {
+        Self::of(libc::RUSAGE_THREAD)
+    }
+
+    fn of(who: libc::c_int) -> Self {
+        // SAFETY: `rusage` consists of integers, for which zero is valid.
+        let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
+        // SAFETY: the pointer is valid for writing one `rusage`.
+        let result = unsafe { libc::getrusage(who, &raw mut usage) };
+        assert_eq!(result, 0, "getrusage: {}", std::io::Error::last_os_error());
+        let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 * 1e-6;
+        Self {
+            cpu_seconds: seconds(usage.ru_utime) + seconds(usage.ru_stime),
+            page_faults: usage.ru_minflt as u64,
+            peak_resident_kib: usage.ru_maxrss as u64,
+        }
+    }
+}

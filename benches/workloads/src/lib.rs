@@ -1,0 +1,7 @@
+//! Workloads shared by the benchmarks in `benches/` and the comparison in `rivals/`.
+//!
+//! `docs/performance.md` describes the method and has the current results.
+
+pub mod application;
+pub mod fresh;
+pub mod scrape;
