@@ -1,10 +1,7 @@
 //! The least that any engine of a kind can do:
 //!
-//! - a record that a consistent cut can rely on, [by hand](by_hand);
+//! - a record that a consistent cut can rely on, [by hand](tacho_bench::by_hand);
 //! - the same cells behind the handles of `metrics`, without an announcement: what that crate's calls cost by themselves.
-
-#[path = "../../tacho/bench/src/by_hand.rs"]
-mod by_hand;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -14,9 +11,9 @@ use ::metrics::{
     Counter, CounterFn, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder,
     SharedString, Unit, counter, histogram, with_local_recorder,
 };
+use tacho_bench::by_hand::{announced, unannounced, with_cells};
 
 use crate::harness::{Recording, Rival};
-use by_hand::{announced, unannounced, with_cells};
 
 /// See the module.
 pub struct AnnouncedSlot;

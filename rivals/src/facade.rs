@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use ::metrics::{Counter, Histogram, counter, histogram, with_local_recorder};
+use ::metrics::{Counter, Gauge, Histogram, counter, gauge, histogram, with_local_recorder};
 use ::tachometer::facade::metrics::Recorder;
 use ::tachometer::{Engine, ManualClock, Registry};
+use bench_workloads::application::{Group, Library, Register, Tachometer, register};
 
 use crate::harness::{Recording, Rival};
 
@@ -70,5 +71,69 @@ impl Rival for Facade {
             },
             |(_, engine)| engine.refresh().counter("calls_total").unwrap_or(0),
         ))
+    }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<InApplication>)
+    }
+}
+
+/// A recorder whose engine has a background aggregator.
+struct InApplication {
+    tachometer: Tachometer,
+    recorder: Recorder,
+}
+
+impl Library for InApplication {
+    type Counter = Counter;
+    type Histogram = Histogram;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        let tachometer = Tachometer::start();
+        Self {
+            recorder: Recorder::new(tachometer.registry()).expect("a fresh registry"),
+            tachometer,
+        }
+    }
+
+    fn counter(&self, group: usize, index: usize) -> Self::Counter {
+        with_local_recorder(
+            &self.recorder,
+            || counter!(format!("c{index}_total"), "group" => group.to_string()),
+        )
+    }
+
+    fn histogram(&self, group: usize, index: usize) -> Self::Histogram {
+        with_local_recorder(
+            &self.recorder,
+            || histogram!(format!("h{index}_seconds"), "group" => group.to_string()),
+        )
+    }
+
+    fn gauge(&self, group: usize, index: usize) -> Self::Gauge {
+        with_local_recorder(
+            &self.recorder,
+            || gauge!(format!("g{index}"), "group" => group.to_string()),
+        )
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.increment(1);
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.record(ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.set(value as f64);
+    }
+
+    fn observations(&self, _: &[Group<Self>]) -> u64 {
+        self.tachometer.observations_in(|index| format!("h{index}_seconds"))
     }
 }

@@ -5,12 +5,16 @@
 //! known only at run time go through `DynamicCounter::inc`, whose cache of 64 entries a thread is
 //! part of what is measured.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
-use fast_telemetry::{Counter, DynamicCounter, DynamicHistogram, Histogram, PrometheusExport};
+use bench_workloads::application::{Group, Library, Register, register};
+use fast_telemetry::{
+    Counter, DynamicCounter, DynamicHistogram, Gauge, Histogram, PrometheusExport,
+};
 
 use crate::harness::workload::{
-    self, BOUNDS_NS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, label_pairs, latencies_ns,
+    self, BOUNDS_NS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, label_pair,
 };
 use crate::harness::{Recording, Rival, Scrape};
 
@@ -60,36 +64,83 @@ impl Rival for FastTelemetry {
 
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
-            let counters = DynamicCounter::new(SHARDS);
-            workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-                counters.add(&labels(rpc, peer), value as isize);
-            });
-            (format!("{}_total", workload::counter_family(family)), counters)
+            (format!("{}_total", workload::counter_family(family)), DynamicCounter::new(SHARDS))
         };
-        Some(scrape((0..COUNTER_FAMILIES).map(family).collect()))
+        Some(scrape((0..COUNTER_FAMILIES).map(family).collect(), |counters, labels, value| {
+            counters.add(labels, value as isize);
+        }))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
         let family = |family| {
-            let histograms = DynamicHistogram::new(&BOUNDS_NS, SHARDS);
-            for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-                let histogram = histograms.series(&labels(rpc, peer));
-                workload::histogram_values(family, pair)
-                    .for_each(|index| histogram.record(latencies_ns()[index]));
-            }
-            (format!("{}_nanoseconds", workload::histogram_family(family)), histograms)
+            let name = format!("{}_nanoseconds", workload::histogram_family(family));
+            (name, DynamicHistogram::new(&BOUNDS_NS, SHARDS))
         };
-        Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect()))
+        Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect(), DynamicHistogram::record))
+    }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<Self>)
     }
 }
 
-fn scrape<M: PrometheusExport + 'static>(families: Vec<(String, M)>) -> Scrape {
-    let mut page = String::new();
-    Box::new(move |deliver| {
-        page.clear();
-        for (name, metric) in &families {
-            metric.export_prometheus(&mut page, name, workload::HELP);
-        }
-        deliver(page.as_bytes());
-    })
+fn scrape<M: PrometheusExport + 'static>(
+    families: Rc<[(String, M)]>,
+    update: impl Fn(&M, &[(&str, &str)], u64) + 'static,
+) -> Scrape {
+    let (updated, mut page) = (families.clone(), String::new());
+    Scrape {
+        update: Box::new(move |family, pair, value| {
+            let (rpc, peer) = label_pair(pair);
+            update(&updated[family].1, &labels(rpc, peer), value);
+        }),
+        render: Box::new(move |deliver| {
+            page.clear();
+            for (name, metric) in &*families {
+                metric.export_prometheus(&mut page, name, workload::HELP);
+            }
+            deliver(page.as_bytes());
+        }),
+    }
+}
+
+impl Library for FastTelemetry {
+    type Counter = Counter;
+    type Histogram = Histogram;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> Self::Counter {
+        Counter::new(SHARDS)
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> Self::Histogram {
+        Histogram::new(&BOUNDS_NS, SHARDS)
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> Self::Gauge {
+        Gauge::new()
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.inc();
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.record(ns);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.set(value as i64);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).map(Histogram::count).sum()
+    }
 }

@@ -1,7 +1,7 @@
-//! Measures tachometer's workloads through the crates a user would choose instead, and prints one
-//! table, in two parts.
+//! Measures tachometer's workloads through the crates a user would choose instead, and prints the
+//! results as tables.
 //!
-//! `cargo run --release` runs everything; `-- --help` lists what else there is. The README says
+//! `cargo run --release` runs the tight loops and scrapes; `-- --help` lists the rest. The README says
 //! what each row uses of its crate and why.
 
 mod harness;
@@ -25,9 +25,14 @@ mod tachometer;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use bench_workloads::application::{self, Nothing, PlainStruct, Register, register};
+use bench_workloads::fresh;
 use harness::report::{self, Cell, Row, Run};
 use harness::workload::WORKLOADS;
 use harness::{Rival, machine, measure};
+
+#[global_allocator]
+static ALLOCATOR: tacho_bench::CountingAllocator = tacho_bench::CountingAllocator;
 
 /// The rows from top to bottom: the hardware's own limits, then the crates.
 fn rivals() -> Vec<Box<dyn Rival>> {
@@ -61,27 +66,45 @@ fn rivals() -> Vec<Box<dyn Rival>> {
 const USAGE: &str = "\
 usage: cargo run --release -- [OPTIONS]
 
+  --application    measure a consensus step inside an application, each case in a fresh process,
+                   instead of tight loops and scrapes; takes --rounds (default 3) and --only
   --quick          3 rounds with short laps: does everything run? Not for results.
   --rounds N       rounds, of which the table shows the median (default 7)
   --lap-ms N       length of a lap in milliseconds (default 100)
   --only TEXT      only rows whose name contains TEXT; may be given more than once
+  --exact          --only matches whole names
   --json FILE      write machine, versions and every sample to FILE
 ";
 
 struct Options {
+    application: bool,
     quick: bool,
-    rounds: usize,
+    rounds: Option<usize>,
     lap: Duration,
     only: Vec<String>,
+    exact: bool,
     json: Option<String>,
+}
+
+impl Options {
+    fn rounds(&self) -> usize {
+        self.rounds.unwrap_or(if self.application { 3 } else { 7 })
+    }
+
+    fn wants(&self, row: &str) -> bool {
+        let matches = |text: &String| if self.exact { row == text } else { row.contains(text) };
+        self.only.is_empty() || self.only.iter().any(matches)
+    }
 }
 
 fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
     let mut options = Options {
+        application: false,
         quick: false,
-        rounds: 7,
+        rounds: None,
         lap: Duration::from_millis(100),
         only: Vec::new(),
+        exact: false,
         json: None,
     };
     while let Some(argument) = arguments.next() {
@@ -91,17 +114,22 @@ fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, Strin
             _ => Err(format!("{text} is not a positive number")),
         };
         match argument.as_str() {
+            "--application" => options.application = true,
+            "--exact" => options.exact = true,
             "--quick" => {
                 options.quick = true;
-                options.rounds = 3;
+                options.rounds = Some(3);
                 options.lap = Duration::from_millis(5);
             }
-            "--rounds" => options.rounds = number(value()?)? as usize,
+            "--rounds" => options.rounds = Some(number(value()?)? as usize),
             "--lap-ms" => options.lap = Duration::from_millis(number(value()?)?.into()),
             "--only" => options.only.push(value()?),
             "--json" => options.json = Some(value()?),
             other => return Err(format!("unknown option {other}")),
         }
+    }
+    if options.application && (options.quick || options.json.is_some()) {
+        return Err("--application cannot be combined with --quick or --json".to_owned());
     }
     Ok(options)
 }
@@ -118,16 +146,25 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    if options.application {
+        return match in_an_application(&options) {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => {
+                eprintln!("{error}");
+                ExitCode::FAILURE
+            }
+        };
+    }
     let run = Run {
         quick: options.quick,
-        rounds: options.rounds,
+        rounds: options.rounds(),
         lap_ms: options.lap.as_secs_f64() * 1e3,
         started: machine::now(),
         load_at_start: machine::load(),
     };
     let mut rows = calibrated(&options);
-    for round in 0..options.rounds {
-        eprintln!("round {} of {}", round + 1, options.rounds);
+    for round in 0..run.rounds {
+        eprintln!("round {} of {}", round + 1, run.rounds);
         measure_round(&mut rows, round);
     }
     print!("{}", report::table(&rows));
@@ -142,21 +179,32 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
+/// Prints the table of the application workload, or measures one case of it in a child process.
+fn in_an_application(options: &Options) -> std::io::Result<()> {
+    let mut libraries: Vec<(&str, Register)> = vec![("nothing", Nothing::register)];
+    if options.wants("plain struct") {
+        libraries.push(("plain struct", register::<PlainStruct>));
+    }
+    let wanted = rivals().into_iter().filter(|rival| options.wants(rival.name()));
+    libraries.extend(wanted.filter_map(|rival| Some((rival.name(), rival.application()?))));
+    match fresh::case() {
+        Some(case) => application::measure_case(&case, &libraries),
+        None => application::table(&libraries, options.rounds()),
+    }
+}
+
 /// The rows that were asked for, each workload with its number of calls and no sample yet.
 fn calibrated(options: &Options) -> Vec<Row> {
-    let wanted = |rival: &dyn Rival| {
-        options.only.is_empty() || options.only.iter().any(|text| rival.name().contains(text))
-    };
     let calibrate = |rival: Box<dyn Rival>| {
         eprintln!("calibrating {}", rival.name());
         let cell = |workload| {
             let calls = measure::calibrate(&*rival, workload, options.lap)?;
-            Some(Cell { calls, samples: Vec::with_capacity(options.rounds) })
+            Some(Cell { calls, samples: Vec::with_capacity(options.rounds()) })
         };
         let cells = WORKLOADS.iter().map(cell).collect();
         Row { rival, cells }
     };
-    rivals().into_iter().filter(|rival| wanted(&**rival)).map(calibrate).collect()
+    rivals().into_iter().filter(|rival| options.wants(rival.name())).map(calibrate).collect()
 }
 
 /// One lap for every cell. All rivals run the same workload one after the other, and each round

@@ -3,17 +3,20 @@
 //! Label values that are known only at run time are interned by `paracord`, as in the crate's own
 //! benchmarks.
 
+use std::rc::Rc;
+
+use bench_workloads::application::{Group, Library, Register, register};
 use measured::metric::MetricFamilyEncoding;
 use measured::metric::group::Encoding;
 use measured::metric::histogram::Thresholds;
 use measured::metric::name::MetricName;
 use measured::text::BufferedTextEncoder;
-use measured::{Counter, CounterVec, Histogram, HistogramVec, LabelGroup};
+use measured::{Counter, CounterVec, Gauge, Histogram, HistogramVec, LabelGroup};
 use paracord::ParaCord;
 
 use crate::harness::workload::{
-    self, BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pairs,
-    latencies_seconds,
+    self, BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pair, label_pairs,
+    seconds,
 };
 use crate::harness::{Recording, Rival, Scrape};
 
@@ -58,12 +61,7 @@ impl Rival for Measured {
         Some(Recording::new(
             Histogram::with_metadata(thresholds()),
             |histogram, lap| lap.latencies_in_seconds(histogram, Histogram::observe),
-            |histogram| {
-                let state = histogram.get_metric();
-                let state = state.inner.read();
-                let cells = state.buckets.iter().chain([&state.inf]);
-                cells.map(|cell| cell.load(std::sync::atomic::Ordering::Relaxed)).sum()
-            },
+            observations,
         ))
     }
 
@@ -83,44 +81,98 @@ impl Rival for Measured {
 
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
-            let counters = CounterVec::with_label_set(calls());
-            workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-                counters.inc_by(Call { rpc, peer }, value);
-            });
-            (format!("{}_total", workload::counter_family(family)), counters)
+            let name = format!("{}_total", workload::counter_family(family));
+            (name, CounterVec::with_label_set(calls()))
         };
-        Some(scrape((0..COUNTER_FAMILIES).map(family).collect()))
+        Some(scrape((0..COUNTER_FAMILIES).map(family).collect(), |counters, call, value| {
+            counters.inc_by(call, value);
+        }))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
         let family = |family| {
-            let histograms = HistogramVec::with_label_set_and_metadata(calls(), thresholds());
-            for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-                workload::histogram_values(family, pair).for_each(|index| {
-                    histograms.observe(Call { rpc, peer }, latencies_seconds()[index]);
-                });
-            }
-            (format!("{}_seconds", workload::histogram_family(family)), histograms)
+            let name = format!("{}_seconds", workload::histogram_family(family));
+            (name, HistogramVec::with_label_set_and_metadata(calls(), thresholds()))
         };
-        Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect()))
+        Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect(), |histograms, call, ns| {
+            histograms.observe(call, seconds(ns));
+        }))
     }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<Self>)
+    }
+}
+
+fn observations(histogram: &Histogram<BUCKETS>) -> u64 {
+    let state = histogram.get_metric();
+    let state = state.inner.read();
+    let cells = state.buckets.iter().chain([&state.inf]);
+    cells.map(|cell| cell.load(std::sync::atomic::Ordering::Relaxed)).sum()
 }
 
 fn count_of(counter: &Counter) -> u64 {
     counter.get_metric().count.load(std::sync::atomic::Ordering::Relaxed)
 }
 
-fn scrape<M>(families: Vec<(String, M)>) -> Scrape
+fn scrape<M>(families: Rc<[(String, M)]>, update: impl Fn(&M, Call<'_>, u64) + 'static) -> Scrape
 where
     M: MetricFamilyEncoding<BufferedTextEncoder> + 'static,
 {
-    let mut encoder = BufferedTextEncoder::new();
-    Box::new(move |deliver| {
-        for (name, metric) in &families {
-            let name = MetricName::try_from_str(name).expect("a valid name");
-            encoder.write_help(name, workload::HELP).expect("the buffer grows");
-            metric.collect_family_into(name, &mut encoder).expect("the buffer grows");
-        }
-        deliver(&encoder.finish());
-    })
+    let (updated, mut encoder) = (families.clone(), BufferedTextEncoder::new());
+    Scrape {
+        update: Box::new(move |family, pair, value| {
+            let (rpc, peer) = label_pair(pair);
+            update(&updated[family].1, Call { rpc, peer }, value);
+        }),
+        render: Box::new(move |deliver| {
+            for (name, metric) in &*families {
+                let name = MetricName::try_from_str(name).expect("a valid name");
+                encoder.write_help(name, workload::HELP).expect("the buffer grows");
+                metric.collect_family_into(name, &mut encoder).expect("the buffer grows");
+            }
+            deliver(&encoder.finish());
+        }),
+    }
+}
+
+impl Library for Measured {
+    type Counter = Counter;
+    type Histogram = Histogram<BUCKETS>;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> Self::Counter {
+        Counter::new()
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> Self::Histogram {
+        Histogram::with_metadata(thresholds())
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> Self::Gauge {
+        Gauge::new()
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        Counter::inc(counter);
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        Histogram::observe(histogram, ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        Gauge::set(gauge, value as i64);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).map(observations).sum()
+    }
 }

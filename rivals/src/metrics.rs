@@ -5,16 +5,17 @@
 //! macro and the process's global recorder, as an application would install it.
 //!
 //! The exporter keeps every sample of a histogram until its upkeep runs. No upkeep runs during a
-//! lap: its time, which an application pays elsewhere, is not in the numbers.
+//! lap: its time, which an application pays elsewhere, is not in the recording columns. A page
+//! sorts the samples since the last one into buckets.
 
 use std::sync::OnceLock;
 
-use metrics::{Counter, Histogram, counter, histogram, with_local_recorder};
+use bench_workloads::application::{Group, Library, Register, register};
+use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram, with_local_recorder};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pairs,
-    latencies_seconds,
+    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
 use crate::harness::{Recording, Rival, Scrape, page};
 
@@ -81,45 +82,107 @@ impl Rival for Metrics {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
+        let name = |family| format!("{}_total", workload::counter_family(family));
         let recorder = recorder();
         with_local_recorder(&recorder, || {
             for family in 0..COUNTER_FAMILIES {
-                let name = format!("{}_total", workload::counter_family(family));
-                metrics::describe_counter!(name.clone(), workload::HELP);
-                workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-                    counter!(name.clone(), &labels(rpc, peer)).increment(value);
-                });
+                metrics::describe_counter!(name(family), workload::HELP);
             }
         });
-        Some(scrape(recorder.handle()))
+        Some(scrape(recorder, move |family, pair, value| {
+            counter!(name(family), &labels(pair)).increment(value);
+        }))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
+        let name = |family| format!("{}_seconds", workload::histogram_family(family));
         let recorder = recorder();
         with_local_recorder(&recorder, || {
             for family in 0..HISTOGRAM_FAMILIES {
-                let name = format!("{}_seconds", workload::histogram_family(family));
-                metrics::describe_histogram!(name.clone(), workload::HELP);
-                for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-                    let histogram = histogram!(name.clone(), &labels(rpc, peer));
-                    workload::histogram_values(family, pair)
-                        .for_each(|index| histogram.record(latencies_seconds()[index]));
-                }
+                metrics::describe_histogram!(name(family), workload::HELP);
             }
         });
-        Some(scrape(recorder.handle()))
+        Some(scrape(recorder, move |family, pair, ns| {
+            histogram!(name(family), &labels(pair)).record(seconds(ns));
+        }))
+    }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<InApplication>)
     }
 }
 
-fn labels(rpc: &str, peer: &str) -> [(&'static str, String); 2] {
+fn labels(pair: usize) -> [(&'static str, String); 2] {
+    let (rpc, peer) = label_pair(pair);
     [(LABEL_NAMES[0], rpc.to_owned()), (LABEL_NAMES[1], peer.to_owned())]
 }
 
-fn scrape(handle: PrometheusHandle) -> Scrape {
-    let mut page = Vec::new();
-    Box::new(move |deliver| {
-        page.clear();
-        handle.render_to_write(&mut page).expect("writing to memory");
-        deliver(&page);
-    })
+fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'static) -> Scrape {
+    let (handle, mut page) = (recorder.handle(), Vec::new());
+    Scrape {
+        update: Box::new(move |family, pair, value| {
+            with_local_recorder(&recorder, || update(family, pair, value));
+        }),
+        render: Box::new(move |deliver| {
+            page.clear();
+            handle.render_to_write(&mut page).expect("writing to memory");
+            deliver(&page);
+        }),
+    }
+}
+
+/// The exporter runs its upkeep every five seconds, and a measurement ends after four. So the
+/// samples count as memory, and there is no background CPU time.
+struct InApplication {
+    recorder: PrometheusRecorder,
+}
+
+impl Library for InApplication {
+    type Counter = Counter;
+    type Histogram = Histogram;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        Self { recorder: recorder() }
+    }
+
+    fn counter(&self, group: usize, index: usize) -> Self::Counter {
+        with_local_recorder(
+            &self.recorder,
+            || counter!(format!("c{index}_total"), "group" => group.to_string()),
+        )
+    }
+
+    fn histogram(&self, group: usize, index: usize) -> Self::Histogram {
+        with_local_recorder(
+            &self.recorder,
+            || histogram!(format!("h{index}_seconds"), "group" => group.to_string()),
+        )
+    }
+
+    fn gauge(&self, group: usize, index: usize) -> Self::Gauge {
+        with_local_recorder(
+            &self.recorder,
+            || gauge!(format!("g{index}"), "group" => group.to_string()),
+        )
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.increment(1);
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.record(ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.set(value as f64);
+    }
+
+    fn observations(&self, _: &[Group<Self>]) -> u64 {
+        page::sum_of(&self.recorder.handle().render(), "_count")
+    }
 }

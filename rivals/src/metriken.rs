@@ -1,6 +1,6 @@
 //! `metriken` with `metriken-exposition`.
 //!
-//! The sharded kinds are used throughout: they are the crate's own for many threads. A histogram is
+//! The sharded kinds are used in the tight loops and pages: they are the crate's own for many threads. A histogram is
 //! recorded with buckets 0.8 % wide, as in the crate's examples, and without a sum; the page's
 //! histograms have 16 buckets of an octave each, in microseconds, and sums that the exposition
 //! estimates.
@@ -9,16 +9,17 @@
 
 use std::collections::HashMap;
 
+use bench_workloads::application::{Group, Library, Register, register};
 use metriken::{
-    DynBoxedMetric, Metric, MetricBuilder, ShardedCounterGroup, ShardedCounterHistogram,
-    ShardedCounterHistogramGroup,
+    Counter, DynBoxedMetric, Gauge, Metric, MetricBuilder, ShardedCounterGroup,
+    ShardedCounterHistogram, ShardedCounterHistogramGroup,
 };
 use metriken_exposition::{PrometheusOptions, prometheus_text};
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, LABEL_PAIRS, label_pairs, latencies_ns,
+    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, LABEL_PAIRS, label_pairs,
 };
-use crate::harness::{Recording, Rival, Scrape};
+use crate::harness::{Recording, Rival, Scrape, Update};
 
 pub struct Metriken;
 
@@ -50,7 +51,7 @@ impl Rival for Metriken {
                     histogram.increment(ns).expect("every u64 is in range");
                 });
             },
-            |histogram| histogram.load().map_or(0, |loaded| loaded.as_slice().iter().sum()),
+            |histogram| observations(histogram),
         ))
     }
 
@@ -59,11 +60,11 @@ impl Rival for Metriken {
             let group = ShardedCounterGroup::new(LABEL_PAIRS);
             for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
                 group.set_metadata(pair, labels(rpc, peer));
-                group.add(pair, workload::counter_value(family, pair));
             }
             registered(format!("{}_total", workload::counter_family(family)), group)
         };
-        Some(scrape((0..COUNTER_FAMILIES).map(family).collect()))
+        let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
+        Some(scrape(Box::new(move |family, pair, value| _ = families[family].add(pair, value))))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
@@ -71,14 +72,22 @@ impl Rival for Metriken {
             let group = ShardedCounterHistogramGroup::new(LABEL_PAIRS, 0, 15);
             for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
                 group.set_metadata(pair, labels(rpc, peer));
-                for index in workload::histogram_values(family, pair) {
-                    group.increment(pair, latencies_ns()[index] / 1_000).expect("below 2^15 µs");
-                }
             }
             registered(format!("{}_microseconds", workload::histogram_family(family)), group)
         };
-        Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect()))
+        let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
+        Some(scrape(Box::new(move |family, pair, ns| {
+            families[family].increment(pair, ns / 1_000).expect("below 2^15 µs");
+        })))
     }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<Self>)
+    }
+}
+
+fn observations(histogram: &ShardedCounterHistogram) -> u64 {
+    histogram.load().map_or(0, |loaded| loaded.as_slice().iter().sum())
 }
 
 /// In the process's registry for as long as it lives.
@@ -90,11 +99,53 @@ fn labels(rpc: &str, peer: &str) -> HashMap<String, String> {
     LABEL_NAMES.map(str::to_owned).into_iter().zip([rpc.to_owned(), peer.to_owned()]).collect()
 }
 
-fn scrape<M: Metric>(families: Vec<DynBoxedMetric<M>>) -> Scrape {
+/// The registry is global: the page has the metrics that are alive, which `update` owns.
+fn scrape(update: Update) -> Scrape {
     let options = PrometheusOptions::default();
-    Box::new(move |deliver| {
-        // The registry is global: the page has what is alive, which is these families.
-        let _alive = &families;
-        deliver(prometheus_text(&options).as_bytes());
-    })
+    Scrape {
+        update,
+        render: Box::new(move |deliver| deliver(prometheus_text(&options).as_bytes())),
+    }
+}
+
+// Plain counters: one thread records, and a sharded one would take a cache line for each of 256 shards.
+impl Library for Metriken {
+    type Counter = Counter;
+    type Histogram = Box<ShardedCounterHistogram>;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> Self::Counter {
+        Counter::new()
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> Self::Histogram {
+        Box::new(ShardedCounterHistogram::new(7, 64))
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> Self::Gauge {
+        Gauge::new()
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.increment();
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.increment(ns).expect("every u64 is in range");
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.set(value as i64);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).map(|histogram| observations(histogram)).sum()
+    }
 }

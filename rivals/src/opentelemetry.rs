@@ -10,9 +10,10 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use bench_workloads::application::{Group, Library, Register, register};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{
-    BoundCounter, BoundHistogram, Counter, Histogram, Meter, MeterProvider,
+    BoundCounter, BoundGauge, BoundHistogram, Counter, Histogram, Meter, MeterProvider,
 };
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_sdk::error::OTelSdkResult;
@@ -25,10 +26,9 @@ use prometheus::{Registry, TextEncoder};
 use prost::Message as _;
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pairs,
-    latencies_seconds,
+    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, page};
+use crate::harness::{Format, Recording, Rival, Scrape, Update, page};
 
 pub struct Bound;
 
@@ -74,13 +74,16 @@ impl Pages {
         page::sum_of(&page, suffix)
     }
 
-    fn scrape(self) -> Scrape {
+    fn scrape(self, series: fn(&Meter) -> Update) -> Scrape {
         let mut page = String::new();
-        Box::new(move |deliver| {
-            page.clear();
-            self.render(&mut page);
-            deliver(page.as_bytes());
-        })
+        Scrape {
+            update: series(&self.meter()),
+            render: Box::new(move |deliver| {
+                page.clear();
+                self.render(&mut page);
+                deliver(page.as_bytes());
+            }),
+        }
     }
 }
 
@@ -119,41 +122,41 @@ impl MetricReader for Reader {
     }
 }
 
-/// What `fill` records, as an exporter sends it: collected, made into messages, encoded.
-fn otlp(fill: impl FnOnce(&Meter)) -> Scrape {
+/// The series as an exporter sends them: collected, converted to messages and encoded.
+fn otlp(series: fn(&Meter) -> Update) -> Scrape {
     let reader = Reader(Arc::new(ManualReader::default()));
     let provider = SdkMeterProvider::builder().with_reader(reader.clone()).build();
-    fill(&provider.meter("rivals"));
     let (mut collected, mut page) = (ResourceMetrics::default(), Vec::new());
-    Box::new(move |deliver| {
-        // Kept alive, since the reader reads it.
-        let _ = &provider;
-        reader.collect(&mut collected).expect("a pipeline");
-        page.clear();
-        let request = ExportMetricsServiceRequest::from(&collected);
-        request.encode(&mut page).expect("memory has room");
-        deliver(&page);
+    Scrape {
+        update: series(&provider.meter("rivals")),
+        render: Box::new(move |deliver| {
+            // Kept alive, since the reader reads it.
+            let _alive = &provider;
+            reader.collect(&mut collected).expect("a pipeline");
+            page.clear();
+            let request = ExportMetricsServiceRequest::from(&collected);
+            request.encode(&mut page).expect("memory has room");
+            deliver(&page);
+        }),
+    }
+}
+
+fn page_of_counters(meter: &Meter) -> Update {
+    let family = |family| counter(meter, workload::counter_family(family));
+    let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
+    Box::new(move |family, pair, value| {
+        let (rpc, peer) = label_pair(pair);
+        families[family].add(value, &attributes(rpc, peer));
     })
 }
 
-fn fill_counters(meter: &Meter) {
-    for family in 0..COUNTER_FAMILIES {
-        let counter = counter(meter, workload::counter_family(family));
-        workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-            counter.add(value, &attributes(rpc, peer));
-        });
-    }
-}
-
-fn fill_histograms(meter: &Meter) {
-    for family in 0..HISTOGRAM_FAMILIES {
-        let histogram = histogram(meter, workload::histogram_family(family));
-        for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-            let attributes = attributes(rpc, peer);
-            workload::histogram_values(family, pair)
-                .for_each(|index| histogram.record(latencies_seconds()[index], &attributes));
-        }
-    }
+fn page_of_histograms(meter: &Meter) -> Update {
+    let family = |family| histogram(meter, workload::histogram_family(family));
+    let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
+    Box::new(move |family, pair, ns| {
+        let (rpc, peer) = label_pair(pair);
+        families[family].record(seconds(ns), &attributes(rpc, peer));
+    })
 }
 
 impl Rival for Bound {
@@ -184,6 +187,10 @@ impl Rival for Bound {
             |(_, histogram), lap| lap.latencies_in_seconds(histogram, BoundHistogram::record),
             |(pipeline, _)| pipeline.sum_of("_count"),
         ))
+    }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<InApplication>)
     }
 }
 
@@ -232,26 +239,70 @@ impl Rival for Plain {
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
-        let pipeline = Pages::new();
-        fill_counters(&pipeline.meter());
-        Some(pipeline.scrape())
+        Some(Pages::new().scrape(page_of_counters))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
-        let pipeline = Pages::new();
-        fill_histograms(&pipeline.meter());
-        Some(pipeline.scrape())
+        Some(Pages::new().scrape(page_of_histograms))
     }
 
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp(fill_counters))
+        (format == Format::Otlp).then(|| otlp(page_of_counters))
     }
 
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
-        (format == Format::Otlp).then(|| otlp(fill_histograms))
+        (format == Format::Otlp).then(|| otlp(page_of_histograms))
     }
 }
 
 fn attributes(rpc: &str, peer: &str) -> [KeyValue; 2] {
     [KeyValue::new(LABEL_NAMES[0], rpc.to_owned()), KeyValue::new(LABEL_NAMES[1], peer.to_owned())]
+}
+
+/// Instruments that are bound to their group.
+struct InApplication(Pages);
+
+fn of_group(group: usize) -> [KeyValue; 1] {
+    [KeyValue::new("group", group.to_string())]
+}
+
+impl Library for InApplication {
+    type Counter = BoundCounter<u64>;
+    type Histogram = BoundHistogram<f64>;
+    type Gauge = BoundGauge<u64>;
+
+    fn start() -> Self {
+        Self(Pages::new())
+    }
+
+    fn counter(&self, group: usize, index: usize) -> Self::Counter {
+        self.0.counter(format!("c{index}")).bind(&of_group(group))
+    }
+
+    fn histogram(&self, group: usize, index: usize) -> Self::Histogram {
+        self.0.histogram(format!("h{index}")).bind(&of_group(group))
+    }
+
+    fn gauge(&self, group: usize, index: usize) -> Self::Gauge {
+        self.0.meter().u64_gauge(format!("g{index}")).build().bind(&of_group(group))
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.add(1);
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.record(ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.record(value);
+    }
+
+    fn observations(&self, _: &[Group<Self>]) -> u64 {
+        self.0.sum_of("_count")
+    }
 }

@@ -2,11 +2,12 @@
 //!
 //! The values are relaxed loads: a page of a metrics crate orders nothing either.
 
+use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::harness::workload::{
-    self, BOUNDS_NS, BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_PAIRS, label_pairs,
-    latencies_ns,
+    self, BOUNDS_NS, BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_PAIRS, label_pair,
+    label_pairs,
 };
 use crate::harness::{Rival, Scrape};
 
@@ -27,20 +28,26 @@ impl Rival for Prerendered {
         for family in 0..COUNTER_FAMILIES {
             let name = workload::counter_family(family);
             let mut heading = heading(&name, "counter");
-            workload::each_counter(family..family + 1, |_, rpc, peer, value| {
+            for (rpc, peer) in label_pairs() {
                 let heading = std::mem::take(&mut heading);
                 let prefix = format!("{heading}{name}_total{{rpc=\"{rpc}\",peer=\"{peer}\"}} ");
-                lines.push((prefix, AtomicU64::new(value)));
-            });
-        }
-        let mut page = Vec::new();
-        Some(Box::new(move |deliver| {
-            page.clear();
-            for (prefix, value) in &lines {
-                append(&mut page, prefix, value.load(Relaxed));
+                lines.push((prefix, AtomicU64::new(0)));
             }
-            deliver(&page);
-        }))
+        }
+        let lines: Rc<[_]> = lines.into();
+        let (updated, mut page) = (lines.clone(), Vec::new());
+        Some(Scrape {
+            update: Box::new(move |family, pair, value| {
+                updated[family * LABEL_PAIRS + pair].1.fetch_add(value, Relaxed);
+            }),
+            render: Box::new(move |deliver| {
+                page.clear();
+                for (prefix, value) in &*lines {
+                    append(&mut page, prefix, value.load(Relaxed));
+                }
+                deliver(&page);
+            }),
+        })
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
@@ -50,15 +57,21 @@ impl Rival for Prerendered {
             let mut heading = heading(&name, "histogram");
             for pair in 0..LABEL_PAIRS {
                 let heading = std::mem::take(&mut heading);
-                histograms.push(PrerenderedHistogram::new(&heading, &name, family, pair));
+                histograms.push(PrerenderedHistogram::new(&heading, &name, pair));
             }
         }
-        let mut page = Vec::new();
-        Some(Box::new(move |deliver| {
-            page.clear();
-            histograms.iter().for_each(|histogram| histogram.append_to(&mut page));
-            deliver(&page);
-        }))
+        let histograms: Rc<[_]> = histograms.into();
+        let (updated, mut page) = (histograms.clone(), Vec::new());
+        Some(Scrape {
+            update: Box::new(move |family, pair, ns| {
+                updated[family * LABEL_PAIRS + pair].record(ns)
+            }),
+            render: Box::new(move |deliver| {
+                page.clear();
+                histograms.iter().for_each(|histogram| histogram.append_to(&mut page));
+                deliver(&page);
+            }),
+        })
     }
 }
 
@@ -80,8 +93,8 @@ struct PrerenderedHistogram {
 }
 
 impl PrerenderedHistogram {
-    fn new(heading: &str, name: &str, family: usize, pair: usize) -> Self {
-        let (rpc, peer) = &label_pairs()[pair];
+    fn new(heading: &str, name: &str, pair: usize) -> Self {
+        let (rpc, peer) = label_pair(pair);
         let labels = format!("rpc=\"{rpc}\",peer=\"{peer}\"");
         let buckets = std::array::from_fn(|bucket| {
             let heading = if bucket == 0 { heading } else { "" };
@@ -93,14 +106,13 @@ impl PrerenderedHistogram {
             (prefix, AtomicU64::new(0))
         });
         let sum = (format!("{name}_sum{{{labels}}} "), AtomicU64::new(0));
-        let histogram = Self { buckets, sum, count: format!("{name}_count{{{labels}}} ") };
-        for index in workload::histogram_values(family, pair) {
-            let ns = latencies_ns()[index];
-            let bucket = BOUNDS_NS.partition_point(|&bound| bound < ns);
-            histogram.buckets[bucket].1.fetch_add(1, Relaxed);
-            histogram.sum.1.fetch_add(ns, Relaxed);
-        }
-        histogram
+        Self { buckets, sum, count: format!("{name}_count{{{labels}}} ") }
+    }
+
+    fn record(&self, ns: u64) {
+        let bucket = BOUNDS_NS.partition_point(|&bound| bound < ns);
+        self.buckets[bucket].1.fetch_add(1, Relaxed);
+        self.sum.1.fetch_add(ns, Relaxed);
     }
 
     fn append_to(&self, page: &mut Vec<u8>) {

@@ -5,17 +5,17 @@
 
 use std::sync::Arc;
 
+use bench_workloads::application::{Group, Library, Register, register};
 use prometheus::core::Collector;
 use prometheus::{
-    Encoder, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts,
+    Encoder, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts,
     ProtobufEncoder, Registry, TextEncoder,
 };
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pairs,
-    latencies_seconds,
+    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape};
+use crate::harness::{Format, Recording, Rival, Scrape, Update};
 
 pub struct Shared;
 
@@ -98,52 +98,107 @@ impl Rival for Shared {
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
         (format == Format::Protobuf).then(|| protobuf(page_of_histograms()))
     }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<Self>)
+    }
 }
 
-fn page_of_counters() -> Registry {
+fn page_of_counters() -> (Registry, Update) {
     let registry = Registry::new();
-    for family in 0..COUNTER_FAMILIES {
+    let family = |family| {
         let counters = counter_vec(format!("{}_total", workload::counter_family(family)));
-        workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-            counters.with_label_values(&[rpc, peer]).inc_by(value);
-        });
-        registry.register(Box::new(counters)).expect("a fresh name");
-    }
-    registry
+        registry.register(Box::new(counters.clone())).expect("a fresh name");
+        counters
+    };
+    let families: Vec<IntCounterVec> = (0..COUNTER_FAMILIES).map(family).collect();
+    let update = move |family: usize, pair, value| {
+        let (rpc, peer) = label_pair(pair);
+        families[family].with_label_values(&[rpc, peer]).inc_by(value);
+    };
+    (registry, Box::new(update))
 }
 
-fn page_of_histograms() -> Registry {
+fn page_of_histograms() -> (Registry, Update) {
     let registry = Registry::new();
-    for family in 0..HISTOGRAM_FAMILIES {
+    let family = |family| {
         let name = format!("{}_seconds", workload::histogram_family(family));
-        let histograms = HistogramVec::new(histogram_options(&name), &LABEL_NAMES);
-        let histograms = histograms.expect("valid");
-        for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-            let histogram = histograms.with_label_values(&[rpc, peer]);
-            workload::histogram_values(family, pair)
-                .for_each(|index| histogram.observe(latencies_seconds()[index]));
-        }
-        registry.register(Box::new(histograms)).expect("a fresh name");
-    }
-    registry
+        let histograms = HistogramVec::new(histogram_options(&name), &LABEL_NAMES).expect("valid");
+        registry.register(Box::new(histograms.clone())).expect("a fresh name");
+        histograms
+    };
+    let families: Vec<HistogramVec> = (0..HISTOGRAM_FAMILIES).map(family).collect();
+    let update = move |family: usize, pair, ns| {
+        let (rpc, peer) = label_pair(pair);
+        families[family].with_label_values(&[rpc, peer]).observe(seconds(ns));
+    };
+    (registry, Box::new(update))
 }
 
-fn protobuf(registry: Registry) -> Scrape {
+fn protobuf((registry, update): (Registry, Update)) -> Scrape {
     let mut page = Vec::new();
-    Box::new(move |deliver| {
-        page.clear();
-        ProtobufEncoder::new().encode(&registry.gather(), &mut page).expect("valid families");
-        deliver(&page);
-    })
+    Scrape {
+        update,
+        render: Box::new(move |deliver| {
+            page.clear();
+            ProtobufEncoder::new().encode(&registry.gather(), &mut page).expect("valid families");
+            deliver(&page);
+        }),
+    }
 }
 
-fn scrape(registry: Registry) -> Scrape {
+fn scrape((registry, update): (Registry, Update)) -> Scrape {
     let mut page = String::new();
-    Box::new(move |deliver| {
-        page.clear();
-        TextEncoder::new().encode_utf8(&registry.gather(), &mut page).expect("valid families");
-        deliver(page.as_bytes());
-    })
+    Scrape {
+        update,
+        render: Box::new(move |deliver| {
+            page.clear();
+            TextEncoder::new().encode_utf8(&registry.gather(), &mut page).expect("valid families");
+            deliver(page.as_bytes());
+        }),
+    }
+}
+
+impl Library for Shared {
+    type Counter = IntCounter;
+    type Histogram = Histogram;
+    type Gauge = IntGauge;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> Self::Counter {
+        IntCounter::new("c", "c").expect("valid")
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> Self::Histogram {
+        let options = HistogramOpts::new("h", "h").buckets(bounds_seconds().to_vec());
+        Histogram::with_opts(options).expect("valid")
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> Self::Gauge {
+        IntGauge::new("g", "g").expect("valid")
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.inc();
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.observe(ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.set(value as i64);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).map(Histogram::get_sample_count).sum()
+    }
 }
 
 impl Rival for Local {

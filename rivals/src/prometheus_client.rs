@@ -3,16 +3,18 @@
 //! Label sets are typed, as the crate recommends for speed. A family is looked up by a reference to
 //! the label set that it stores, so values that the caller only borrows are copied into one first.
 
+use bench_workloads::application::{Group, Library, Register, register};
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pairs, latencies_seconds,
+    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, page};
+use crate::harness::{Format, Recording, Rival, Scrape, Update, page};
 
 pub struct PrometheusClient;
 
@@ -25,6 +27,11 @@ struct Call {
 impl Call {
     fn new(rpc: &str, peer: &str) -> Self {
         Self { rpc: rpc.to_owned(), peer: peer.to_owned() }
+    }
+
+    fn of_pair(pair: usize) -> Self {
+        let (rpc, peer) = label_pair(pair);
+        Self::new(rpc, peer)
     }
 }
 
@@ -82,29 +89,31 @@ impl Rival for PrometheusClient {
 
     fn scrape_counters(&self) -> Option<Scrape> {
         let mut registry = Registry::default();
-        for family in 0..COUNTER_FAMILIES {
+        let family = |family| {
             let counters = Family::<Call, Counter>::default();
-            workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-                counters.get_or_create(&Call::new(rpc, peer)).inc_by(value);
-            });
-            registry.register(workload::counter_family(family), workload::HELP, counters);
-        }
-        Some(scrape(registry))
+            registry.register(workload::counter_family(family), workload::HELP, counters.clone());
+            counters
+        };
+        let families: Vec<_> = (0..COUNTER_FAMILIES).map(family).collect();
+        let update = move |family: usize, pair, value| {
+            families[family].get_or_create(&Call::of_pair(pair)).inc_by(value);
+        };
+        Some(scrape(registry, Box::new(update)))
     }
 
     fn scrape_histograms(&self) -> Option<Scrape> {
         let mut registry = Registry::default();
-        for family in 0..HISTOGRAM_FAMILIES {
+        let family = |family| {
             let histograms = Family::<Call, Histogram>::new_with_constructor(histogram);
-            for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-                let histogram = histograms.get_or_create_owned(&Call::new(rpc, peer));
-                workload::histogram_values(family, pair)
-                    .for_each(|index| histogram.observe(latencies_seconds()[index]));
-            }
             let name = workload::histogram_family(family);
-            registry.register_with_unit(name, workload::HELP, Unit::Seconds, histograms);
-        }
-        Some(scrape(registry))
+            registry.register_with_unit(name, workload::HELP, Unit::Seconds, histograms.clone());
+            histograms
+        };
+        let families: Vec<_> = (0..HISTOGRAM_FAMILIES).map(family).collect();
+        let update = move |family: usize, pair, ns| {
+            families[family].get_or_create(&Call::of_pair(pair)).observe(seconds(ns));
+        };
+        Some(scrape(registry, Box::new(update)))
     }
 
     /// The crate's text is OpenMetrics, which Prometheus text's readers take too.
@@ -115,13 +124,65 @@ impl Rival for PrometheusClient {
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
         (format == Format::OpenMetrics).then(|| self.scrape_histograms()).flatten()
     }
+
+    fn application(&self) -> Option<Register> {
+        Some(register::<Self>)
+    }
 }
 
-fn scrape(registry: Registry) -> Scrape {
+fn scrape(registry: Registry, update: Update) -> Scrape {
     let mut page = String::new();
-    Box::new(move |deliver| {
-        page.clear();
-        text::encode(&mut page, &registry).expect("writing to memory");
-        deliver(page.as_bytes());
-    })
+    Scrape {
+        update,
+        render: Box::new(move |deliver| {
+            page.clear();
+            text::encode(&mut page, &registry).expect("writing to memory");
+            deliver(page.as_bytes());
+        }),
+    }
+}
+
+impl Library for PrometheusClient {
+    type Counter = Counter;
+    type Histogram = Histogram;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> Self::Counter {
+        Counter::default()
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> Self::Histogram {
+        histogram()
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> Self::Gauge {
+        Gauge::default()
+    }
+
+    #[inline]
+    fn inc(counter: &mut Self::Counter) {
+        counter.inc();
+    }
+
+    #[inline]
+    fn record(histogram: &mut Self::Histogram, ns: u64) {
+        histogram.observe(ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Self::Gauge, value: u64) {
+        gauge.set(value as i64);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        let mut registry = Registry::default();
+        for histogram in Group::histograms(groups) {
+            registry.register("h", workload::HELP, histogram.clone());
+        }
+        page::sum_of(&render(&registry), "_count")
+    }
 }

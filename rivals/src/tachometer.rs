@@ -9,12 +9,12 @@ use ::tachometer::{
     Buckets, Counter, Encoder, Engine, Family, Histogram, ManualClock, OpenMetricsEncoder,
     OtlpEncoder, ProtobufEncoder, Registry, TextEncoder, Unit,
 };
+use bench_workloads::application::{self, Register, register};
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pairs,
-    latencies_ns,
+    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair,
 };
-use crate::harness::{Format, Recording, Rival, Scrape};
+use crate::harness::{Format, Recording, Rival, Scrape, Update};
 
 pub struct Tachometer;
 
@@ -90,52 +90,59 @@ impl Rival for Tachometer {
     fn encode_histograms(&self, format: Format) -> Option<Scrape> {
         Some(encode(page_of_histograms(), format))
     }
-}
 
-fn page_of_counters() -> Registry {
-    let registry = Registry::new();
-    for family in 0..COUNTER_FAMILIES {
-        let name = format!("{}_total", workload::counter_family(family));
-        let metric = registry.metric(name, workload::HELP);
-        let counters: Family<Counter, 2> = metric.family(LABEL_NAMES).expect("valid");
-        workload::each_counter(family..family + 1, |_, rpc, peer, value| {
-            counters.at([rpc, peer]).add(value);
-        });
+    fn application(&self) -> Option<Register> {
+        Some(register::<application::Tachometer>)
     }
-    registry
 }
 
-fn page_of_histograms() -> Registry {
+fn page_of_counters() -> (Registry, Update) {
+    let registry = Registry::new();
+    let family = |family| {
+        let name = format!("{}_total", workload::counter_family(family));
+        registry.metric(name, workload::HELP).family(LABEL_NAMES).expect("valid")
+    };
+    let families: Vec<Family<Counter, 2>> = (0..COUNTER_FAMILIES).map(family).collect();
+    let update = move |family: usize, pair, value| {
+        let (rpc, peer) = label_pair(pair);
+        families[family].at([rpc, peer]).add(value);
+    };
+    (registry, Box::new(update))
+}
+
+fn page_of_histograms() -> (Registry, Update) {
     let registry = Registry::new();
     let bounds: &'static [f64] = bounds_seconds().to_vec().leak();
-    for family in 0..HISTOGRAM_FAMILIES {
+    let family = |family| {
         let name = format!("{}_seconds", workload::histogram_family(family));
         let metric = registry.metric(name, workload::HELP).unit(Unit::Nanoseconds);
-        let metric = metric.buckets(Buckets::Fixed(bounds));
-        let histograms: Family<Histogram, 2> = metric.family(LABEL_NAMES).expect("valid");
-        for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-            let histogram = histograms.handle([rpc, peer]);
-            workload::histogram_values(family, pair)
-                .for_each(|index| histogram.record(latencies_ns()[index]));
-        }
-    }
-    registry
+        metric.buckets(Buckets::Fixed(bounds)).family(LABEL_NAMES).expect("valid")
+    };
+    let families: Vec<Family<Histogram, 2>> = (0..HISTOGRAM_FAMILIES).map(family).collect();
+    let update = move |family: usize, pair, ns| {
+        let (rpc, peer) = label_pair(pair);
+        families[family].at([rpc, peer]).record(ns);
+    };
+    (registry, Box::new(update))
 }
 
-fn encode(registry: Registry, format: Format) -> Scrape {
+fn encode(series: (Registry, Update), format: Format) -> Scrape {
     match format {
         // Without `_created`, which the others leave out.
-        Format::OpenMetrics => scrape(registry, OpenMetricsEncoder::new().created(false)),
-        Format::Protobuf => scrape(registry, ProtobufEncoder::new()),
-        Format::Otlp => scrape(registry, OtlpEncoder::protobuf()),
+        Format::OpenMetrics => scrape(series, OpenMetricsEncoder::new().created(false)),
+        Format::Protobuf => scrape(series, ProtobufEncoder::new()),
+        Format::Otlp => scrape(series, OtlpEncoder::protobuf()),
     }
 }
 
-fn scrape(registry: Registry, mut encoder: impl Encoder + 'static) -> Scrape {
+fn scrape((registry, update): (Registry, Update), mut encoder: impl Encoder + 'static) -> Scrape {
     let (engine, mut page) = (engine(&registry), Vec::new());
-    Box::new(move |deliver| {
-        page.clear();
-        encoder.encode(&engine.refresh(), &mut page);
-        deliver(&page);
-    })
+    Scrape {
+        update,
+        render: Box::new(move |deliver| {
+            page.clear();
+            encoder.encode(&engine.refresh(), &mut page);
+            deliver(&page);
+        }),
+    }
 }

@@ -11,8 +11,10 @@ use std::sync::Barrier;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use tacho_bench::allocated;
+
+use super::processor;
 use super::workload::{LABEL_PAIRS, LATENCIES, label_pairs, latencies_ns, latencies_seconds};
-use super::{allocations, processor};
 
 /// Untimed calls before the start: they touch memory, fill caches and create a thread's first-use
 /// state.
@@ -108,12 +110,12 @@ impl<'a> Lap<'a> {
     fn run(&mut self, mut call: impl FnMut(usize)) {
         call = repeat(call, WARM_UP_CALLS);
         self.course.start.wait();
-        let (allocations, preemptions) = (allocations::count(), processor::preemptions());
+        let (allocations, preemptions) = (allocated(), processor::preemptions());
         let started = Instant::now();
         call = repeat(call, self.calls);
         let elapsed = started.elapsed();
         let preemptions = processor::preemptions() - preemptions;
-        let allocations = allocations::count() - allocations;
+        let allocations = allocated() - allocations;
         let mut all_calls = WARM_UP_CALLS + self.calls;
         // Relaxed: the count only says when to stop; the threads are joined before anything is
         // read.

@@ -1,12 +1,12 @@
 //! One cell of the table: how many calls a lap has, and what one lap costs.
 
-use std::hint::black_box;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::lap::{Course, Time};
+use super::scrape::Scraper;
 use super::workload::{Kind, Workload};
-use super::{Lap, Recording, Rival, Scrape, allocations, messages, page, processor};
+use super::{Lap, Recording, Rival, processor};
 
 /// What one round measured in one cell.
 pub struct Sample {
@@ -28,7 +28,7 @@ impl Sample {
 /// What a rival has built for a workload.
 enum Subject {
     Recording(Recording),
-    Scrape(Scrape),
+    Scrape(Scraper),
 }
 
 fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
@@ -36,25 +36,16 @@ fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
         Kind::Counters { count } => rival.counters(count).map(Subject::Recording),
         Kind::Histogram => rival.histogram().map(Subject::Recording),
         Kind::Labels => rival.labels().map(Subject::Recording),
-        Kind::ScrapeCounters => rival.scrape_counters().map(Subject::Scrape),
-        Kind::ScrapeHistograms => rival.scrape_histograms().map(Subject::Scrape),
-        Kind::EncodeCounters(format) => rival.encode_counters(format).map(Subject::Scrape),
-        Kind::EncodeHistograms(format) => rival.encode_histograms(format).map(Subject::Scrape),
+        Kind::Scrape { page, format, change } => {
+            Scraper::new(rival, page, format, change).map(Subject::Scrape)
+        }
     }
 }
 
 /// How many calls fill a lap of `length`; `None` if the rival does not offer the workload. Also
-/// checks, for a page, that it says what it should.
+/// checks, for a page, that it has the latest values.
 pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Option<usize> {
     let mut subject = subject(rival, workload)?;
-    if let Subject::Scrape(scrape) = &mut subject {
-        scrape(&mut |bytes| match workload.kind {
-            Kind::ScrapeCounters => page::check_counters(bytes),
-            Kind::EncodeCounters(format) => messages::check_counters(format, bytes),
-            Kind::EncodeHistograms(format) => messages::check_histograms(format, bytes),
-            _ => page::check_histograms(bytes),
-        });
-    }
     // Long enough for the clock and the first page faults not to matter, short enough to be
     // repeated.
     let trial = length / 8;
@@ -62,6 +53,9 @@ pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Op
     loop {
         let elapsed_ns = time(&mut subject, workload, calls).mean_ns() * calls as f64;
         if elapsed_ns >= trial.as_nanos() as f64 {
+            if let Subject::Scrape(scraper) = &mut subject {
+                scraper.check();
+            }
             let wanted = length.as_nanos() as f64 / elapsed_ns * calls as f64;
             return Some((wanted as usize).max(1));
         }
@@ -78,7 +72,7 @@ pub fn measure(rival: &dyn Rival, workload: &Workload, calls: usize) -> Sample {
 fn time(subject: &mut Subject, workload: &Workload, calls: usize) -> Sample {
     match subject {
         Subject::Recording(recording) => time_recording(recording, workload.threads, calls),
-        Subject::Scrape(scrape) => time_scrape(scrape, calls),
+        Subject::Scrape(scraper) => scraper.time(calls),
     }
 }
 
@@ -108,23 +102,5 @@ fn time_recording(recording: &Recording, threads: usize, calls: usize) -> Sample
         ns: times.iter().map(|time| time.elapsed.as_nanos() as f64 / calls as f64).collect(),
         allocations: allocations as f64 / (calls * threads) as f64,
         preemptions: times.iter().map(|time| time.preemptions).sum(),
-    }
-}
-
-fn time_scrape(scrape: &mut Scrape, pages: usize) -> Sample {
-    // One page untimed: buffers that are kept from page to page get their size.
-    scrape(&mut |bytes| _ = black_box(bytes));
-    let (allocations, preemptions) = (allocations::count(), processor::preemptions());
-    let started = Instant::now();
-    for _ in 0..pages {
-        scrape(&mut |bytes| _ = black_box(bytes));
-    }
-    let elapsed = started.elapsed();
-    let preemptions = processor::preemptions() - preemptions;
-    let allocations = allocations::count() - allocations;
-    Sample {
-        ns: vec![elapsed.as_nanos() as f64 / pages as f64],
-        allocations: allocations as f64 / pages as f64,
-        preemptions,
     }
 }

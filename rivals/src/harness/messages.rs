@@ -1,5 +1,4 @@
-//! Reads a page in a format other than the Prometheus text just far enough to check that it says
-//! what it should.
+//! Reads a page in any format just far enough to check that it has every series and value.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
@@ -7,42 +6,25 @@ use opentelemetry_proto::tonic::metrics::v1::number_data_point::Value;
 use prometheus::proto::{Metric, MetricFamily};
 use prost::Message as _;
 
-use super::workload::{
-    COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_PAIRS, VALUES_PER_HISTOGRAM, each_counter,
-};
+use super::workload::Page;
 use super::{Format, page};
 
 /// How many series there are, and the sum of their values, or of their histograms' counts.
 type Found = (usize, u64);
 
-/// Panics unless the page has all 10,000 counters with their values.
-pub fn check_counters(format: Format, bytes: &[u8]) {
-    let mut wanted: Found = (0, 0);
-    each_counter(0..COUNTER_FAMILIES, |_, _, _, value| {
-        wanted = (wanted.0 + 1, wanted.1 + value);
-    });
-    match format {
-        Format::OpenMetrics => page::check_counters(bytes),
-        Format::Protobuf => {
-            let value = |metric: &Metric| metric.get_counter().value() as u64;
-            assert_eq!(found(prometheus_series(bytes).iter().map(value)), wanted);
-        }
-        Format::Otlp => assert_eq!(found(otlp_series(bytes).into_iter()), wanted),
-    }
-}
-
-/// Panics unless the page has all 1,000 histograms with all their values.
-pub fn check_histograms(format: Format, bytes: &[u8]) {
-    let histograms = HISTOGRAM_FAMILIES * LABEL_PAIRS;
-    let wanted: Found = (histograms, (histograms * VALUES_PER_HISTOGRAM) as u64);
-    match format {
-        Format::OpenMetrics => page::check_histograms(bytes),
-        Format::Protobuf => {
-            let count = |metric: &Metric| metric.get_histogram().sample_count();
-            assert_eq!(found(prometheus_series(bytes).iter().map(count)), wanted);
-        }
-        Format::Otlp => assert_eq!(found(otlp_series(bytes).into_iter()), wanted),
-    }
+/// Panics unless the page has all of its series, and their values or counts add up to `total`.
+pub fn check(page: Page, format: Option<Format>, bytes: &[u8], total: u64) {
+    let value = |metric: &Metric| match page {
+        Page::Counters => metric.get_counter().value() as u64,
+        Page::Histograms => metric.get_histogram().sample_count(),
+    };
+    let found = match (format, page) {
+        (None | Some(Format::OpenMetrics), Page::Counters) => page::counters(bytes),
+        (None | Some(Format::OpenMetrics), Page::Histograms) => page::histograms(bytes),
+        (Some(Format::Protobuf), _) => found(prometheus_series(bytes).iter().map(value)),
+        (Some(Format::Otlp), _) => found(otlp_series(bytes).into_iter()),
+    };
+    assert_eq!(found, (page.series(), total), "series, and the sum of their values or counts");
 }
 
 fn found(values: impl Iterator<Item = u64>) -> Found {

@@ -1,8 +1,6 @@
 //! The measuring side, which knows no crate: the contract a rival fulfils, the timed loop, the
-//! allocator that counts, the plan of a run and its report.
+//! plan of a run and its report.
 
-#[path = "../../../tests/common/counting.rs"]
-pub mod allocations;
 pub mod lap;
 pub mod machine;
 pub mod measure;
@@ -11,7 +9,8 @@ pub mod page;
 mod processor;
 pub mod report;
 pub mod rival;
+mod scrape;
 pub mod workload;
 
 pub use lap::Lap;
-pub use rival::{Format, Recording, Rival, Scrape};
+pub use rival::{Format, Recording, Rival, Scrape, Update};

@@ -1,8 +1,6 @@
 //! Reads a page of Prometheus text just far enough to check that it says what it should.
 
-use super::workload::{
-    BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_PAIRS, VALUES_PER_HISTOGRAM, each_counter,
-};
+use super::workload::BUCKETS;
 
 /// One line of a page: the name, the labels between braces, the value.
 struct Sample<'a> {
@@ -31,26 +29,20 @@ fn labelled(page: &str, suffix: &str) -> (usize, u64) {
         .fold((0, 0), |(count, sum), sample| (count + 1, sum + sample.value as u64))
 }
 
-/// Panics unless the page has all 10,000 counters with their values.
-pub fn check_counters(page: &[u8]) {
-    let page = std::str::from_utf8(page).expect("UTF-8");
-    let mut expected = (0, 0);
-    each_counter(0..COUNTER_FAMILIES, |_, _, _, value| {
-        expected = (expected.0 + 1, expected.1 + value);
-    });
-    assert_eq!(labelled(page, ""), expected, "series, and the sum of their values");
+/// The number of counters on a page, and the sum of their values.
+pub fn counters(page: &[u8]) -> (usize, u64) {
+    labelled(std::str::from_utf8(page).expect("UTF-8"), "")
 }
 
-/// Panics unless the page has all 1,000 histograms, each with at least 16 buckets and all its
-/// values.
-pub fn check_histograms(page: &[u8]) {
+/// The number of histograms on a page, and the sum of their counts. Panics unless they have sums and
+/// at least 16 buckets each.
+pub fn histograms(page: &[u8]) -> (usize, u64) {
     let page = std::str::from_utf8(page).expect("UTF-8");
-    let histograms = HISTOGRAM_FAMILIES * LABEL_PAIRS;
-    let values = (histograms * VALUES_PER_HISTOGRAM) as u64;
-    assert_eq!(labelled(page, "_count"), (histograms, values), "histograms, and values in them");
+    let (histograms, values) = labelled(page, "_count");
     let (buckets, _) = labelled(page, "_bucket");
     assert!(buckets >= histograms * BUCKETS, "{buckets} bucket lines");
     assert_eq!(labelled(page, "_sum").0, histograms, "sums");
+    (histograms, values)
 }
 
 #[cfg(test)]

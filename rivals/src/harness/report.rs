@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use bench_workloads::scrape::Change;
 use serde_json::{Map, Value, json};
 
 use super::measure::Sample;
@@ -47,12 +48,15 @@ pub struct Run {
     pub load_at_start: String,
 }
 
-/// The table, in Markdown, in two parts: calls and pages. A rival stands in the parts that it has
-/// something of.
+/// The tables, in Markdown: calls, then pages for each share of changed series. A table lists the
+/// rivals that offer any of its workloads.
 pub fn table(rows: &[Row]) -> String {
-    let calls = part(rows, |workload| !workload.is_scrape());
-    let pages = part(rows, Workload::is_scrape);
-    format!("{calls}\n{pages}")
+    let mut tables = format!("Recording, ns:\n\n{}", part(rows, |workload| !workload.is_scrape()));
+    for change in Change::BOTH {
+        let pages = part(rows, |workload| workload.change() == Some(change));
+        _ = write!(tables, "\nScrapes of 10k counters or 1k histograms, {change}, ms:\n\n{pages}");
+    }
+    tables
 }
 
 fn part(rows: &[Row], is_in_it: impl Fn(&Workload) -> bool) -> String {

@@ -3,6 +3,8 @@
 //! A rival builds what a workload needs afresh each time it is asked, so that no measurement
 //! inherits the state of another and the luck of one memory layout does not decide a row.
 
+use bench_workloads::application::Register;
+
 use super::Lap;
 
 /// One row of the table: a crate, used in one of the ways its documentation recommends.
@@ -32,12 +34,13 @@ pub trait Rival {
         None
     }
 
-    /// 100 counter families of 100 series each, with the values of `workload::counter_value`.
+    /// 100 counter families of 100 series each. An update adds its value.
     fn scrape_counters(&self) -> Option<Scrape> {
         None
     }
 
-    /// 10 histogram families of 100 series and 16 buckets each, with `workload::histogram_values`.
+    /// 10 histogram families of 100 series and 16 buckets each. An update records its value, in
+    /// nanoseconds.
     fn scrape_histograms(&self) -> Option<Scrape> {
         None
     }
@@ -50,6 +53,11 @@ pub trait Rival {
     /// As `scrape_histograms`, in another format. Formats that have exponential histograms may have
     /// the crate's own buckets instead of the 16.
     fn encode_histograms(&self, _format: Format) -> Option<Scrape> {
+        None
+    }
+
+    /// Counters, histograms and gauges inside an application.
+    fn application(&self) -> Option<Register> {
         None
     }
 }
@@ -65,9 +73,18 @@ pub enum Format {
     Otlp,
 }
 
-/// Renders a page and hands its bytes to the caller's function. It may keep
-/// buffers from one page to the next.
-pub type Scrape = Box<dyn FnMut(&mut dyn FnMut(&[u8]))>;
+/// The series of a page. They start empty, and the harness updates them.
+pub struct Scrape {
+    pub update: Update,
+    pub render: Render,
+}
+
+/// Records to one series. The arguments are the family, the index of the label pair and the value.
+pub type Update = Box<dyn Fn(usize, usize, u64)>;
+
+/// Does everything needed to get the current values onto a page, and passes the page to the
+/// caller's function. It may keep buffers from one page to the next.
+pub type Render = Box<dyn FnMut(&mut dyn FnMut(&[u8]))>;
 
 /// What a workload records into: state that threads share, what each thread does with it, and how a
 /// reader sees afterwards that all of it arrived.

@@ -2,7 +2,10 @@
 
 use std::sync::LazyLock;
 
+use bench_workloads::scrape::Change::{self, All, OnePercent};
+
 use super::Format::{self, OpenMetrics, Otlp, Protobuf};
+use Page::{Counters, Histograms};
 
 /// How many latencies the histogram workloads go through; a power of two.
 pub const LATENCIES: usize = 1 << 16;
@@ -19,7 +22,7 @@ pub const COUNTER_FAMILIES: usize = 100;
 /// How many families the page of histograms has: 100 series each, 1,000 in all.
 pub const HISTOGRAM_FAMILIES: usize = 10;
 
-/// How many values each histogram of the page of histograms holds.
+/// How many values each histogram of the page of histograms starts with.
 pub const VALUES_PER_HISTOGRAM: usize = 64;
 
 /// What a column measures.
@@ -31,14 +34,27 @@ pub enum Kind {
     Histogram,
     /// Adding one to the counter of two label values that the caller borrows.
     Labels,
-    /// Rendering 10,000 counters as Prometheus text.
-    ScrapeCounters,
-    /// Rendering 1,000 histograms of 16 buckets as Prometheus text.
-    ScrapeHistograms,
-    /// Rendering the counters in another format.
-    EncodeCounters(Format),
-    /// Rendering the histograms in another format.
-    EncodeHistograms(Format),
+    /// Updating series and rendering them: as Prometheus text, unless there is a format.
+    Scrape { page: Page, format: Option<Format>, change: Change },
+}
+
+/// The series on a page.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Page {
+    /// 10,000 counters.
+    Counters,
+    /// 1,000 histograms of 16 buckets.
+    Histograms,
+}
+
+impl Page {
+    pub fn series(self) -> usize {
+        LABEL_PAIRS
+            * match self {
+                Page::Counters => COUNTER_FAMILIES,
+                Page::Histograms => HISTOGRAM_FAMILIES,
+            }
+    }
 }
 
 /// One column of the table.
@@ -55,7 +71,15 @@ pub struct Workload {
 impl Workload {
     /// Whether the column is a page in milliseconds and not a call in nanoseconds.
     pub fn is_scrape(&self) -> bool {
-        !matches!(self.kind, Kind::Counters { .. } | Kind::Histogram | Kind::Labels)
+        self.change().is_some()
+    }
+
+    /// How many series change between two pages; `None` if the column is not a page.
+    pub fn change(&self) -> Option<Change> {
+        match self.kind {
+            Kind::Scrape { change, .. } => Some(change),
+            _ => None,
+        }
     }
 }
 
@@ -63,12 +87,18 @@ const fn column(id: &'static str, title: &'static str, kind: Kind, threads: usiz
     Workload { id, title, kind, threads }
 }
 
-const fn encoding(id: &'static str, title: &'static str, kind: Kind) -> Workload {
-    column(id, title, kind, 1)
+const fn scrape(
+    id: &'static str,
+    title: &'static str,
+    page: Page,
+    format: Option<Format>,
+    change: Change,
+) -> Workload {
+    column(id, title, Kind::Scrape { page, format, change }, 1)
 }
 
 /// The columns from left to right.
-pub const WORKLOADS: [Workload; 16] = [
+pub const WORKLOADS: [Workload; 24] = [
     column("counter_1t_same", "counter 1T same", Kind::Counters { count: 1 }, 1),
     column("counter_1t_16", "counter 1T 16", Kind::Counters { count: 16 }, 1),
     column("counter_1t_64", "counter 1T 64", Kind::Counters { count: 64 }, 1),
@@ -77,14 +107,46 @@ pub const WORKLOADS: [Workload; 16] = [
     column("histogram_2t", "histogram 2T", Kind::Histogram, 2),
     column("labels_1t", "labels 1T", Kind::Labels, 1),
     column("labels_2t", "labels 2T", Kind::Labels, 2),
-    column("scrape_counters", "10k counters, ms", Kind::ScrapeCounters, 1),
-    column("scrape_histograms", "1k histograms, ms", Kind::ScrapeHistograms, 1),
-    encoding("openmetrics_counters", "OpenMetrics, 10k", Kind::EncodeCounters(OpenMetrics)),
-    encoding("openmetrics_histograms", "OpenMetrics, 1k", Kind::EncodeHistograms(OpenMetrics)),
-    encoding("protobuf_counters", "protobuf, 10k", Kind::EncodeCounters(Protobuf)),
-    encoding("protobuf_histograms", "protobuf, 1k", Kind::EncodeHistograms(Protobuf)),
-    encoding("otlp_counters", "OTLP, 10k", Kind::EncodeCounters(Otlp)),
-    encoding("otlp_histograms", "OTLP, 1k", Kind::EncodeHistograms(Otlp)),
+    scrape("scrape_counters_all_changed", "text, 10k", Counters, None, All),
+    scrape("scrape_histograms_all_changed", "text, 1k", Histograms, None, All),
+    scrape(
+        "openmetrics_counters_all_changed",
+        "OpenMetrics, 10k",
+        Counters,
+        Some(OpenMetrics),
+        All,
+    ),
+    scrape(
+        "openmetrics_histograms_all_changed",
+        "OpenMetrics, 1k",
+        Histograms,
+        Some(OpenMetrics),
+        All,
+    ),
+    scrape("protobuf_counters_all_changed", "protobuf, 10k", Counters, Some(Protobuf), All),
+    scrape("protobuf_histograms_all_changed", "protobuf, 1k", Histograms, Some(Protobuf), All),
+    scrape("otlp_counters_all_changed", "OTLP, 10k", Counters, Some(Otlp), All),
+    scrape("otlp_histograms_all_changed", "OTLP, 1k", Histograms, Some(Otlp), All),
+    scrape("scrape_counters_1_percent", "text, 10k", Counters, None, OnePercent),
+    scrape("scrape_histograms_1_percent", "text, 1k", Histograms, None, OnePercent),
+    scrape(
+        "openmetrics_counters_1_percent",
+        "OpenMetrics, 10k",
+        Counters,
+        Some(OpenMetrics),
+        OnePercent,
+    ),
+    scrape(
+        "openmetrics_histograms_1_percent",
+        "OpenMetrics, 1k",
+        Histograms,
+        Some(OpenMetrics),
+        OnePercent,
+    ),
+    scrape("protobuf_counters_1_percent", "protobuf, 10k", Counters, Some(Protobuf), OnePercent),
+    scrape("protobuf_histograms_1_percent", "protobuf, 1k", Histograms, Some(Protobuf), OnePercent),
+    scrape("otlp_counters_1_percent", "OTLP, 10k", Counters, Some(Otlp), OnePercent),
+    scrape("otlp_histograms_1_percent", "OTLP, 1k", Histograms, Some(Otlp), OnePercent),
 ];
 
 /// Lognormal latencies in nanoseconds: median 50 µs, sigma 0.8, the same sequence in every run.
@@ -108,10 +170,15 @@ pub fn latencies_ns() -> &'static [u64; LATENCIES] {
     &TABLE
 }
 
+/// Nanoseconds as seconds.
+pub fn seconds(ns: u64) -> f64 {
+    ns as f64 / 1e9
+}
+
 /// The same latencies in seconds, for crates that record floating-point seconds.
 pub fn latencies_seconds() -> &'static [f64; LATENCIES] {
     static TABLE: LazyLock<Box<[f64; LATENCIES]>> = LazyLock::new(|| {
-        let values: Vec<f64> = latencies_ns().iter().map(|&ns| ns as f64 / 1e9).collect();
+        let values: Vec<f64> = latencies_ns().iter().copied().map(seconds).collect();
         values.try_into().expect("LATENCIES values")
     });
     &TABLE
@@ -130,7 +197,7 @@ pub const BOUNDS_NS: [u64; BUCKETS] = {
 
 /// The same bounds in seconds.
 pub fn bounds_seconds() -> [f64; BUCKETS] {
-    BOUNDS_NS.map(|ns| ns as f64 / 1e9)
+    BOUNDS_NS.map(seconds)
 }
 
 /// The names of the two labels.
@@ -172,24 +239,8 @@ pub fn histogram_family(family: usize) -> String {
 /// The help text of every family.
 pub const HELP: &str = "Requests by procedure and peer";
 
-/// What the counter of `pair` in `family` holds: numbers of one to eight digits.
-pub fn counter_value(family: usize, pair: usize) -> u64 {
-    let series = (family * LABEL_PAIRS + pair) as u64;
-    1 + series * 7_919 % 10_u64.pow(1 + (series % 8) as u32)
-}
-
-/// What the histogram of `pair` in `family` holds: `VALUES_PER_HISTOGRAM` indices into the
-/// latencies.
-pub fn histogram_values(family: usize, pair: usize) -> impl Iterator<Item = usize> {
-    let first = (family * LABEL_PAIRS + pair) * VALUES_PER_HISTOGRAM;
-    (first..first + VALUES_PER_HISTOGRAM).map(|i| i % LATENCIES)
-}
-
-/// Calls `set` for every series of the page of counters: family, pair, its labels and its value.
-pub fn each_counter(families: std::ops::Range<usize>, mut set: impl FnMut(usize, &str, &str, u64)) {
-    for family in families {
-        for (pair, (rpc, peer)) in label_pairs().iter().enumerate() {
-            set(family, rpc, peer, counter_value(family, pair));
-        }
-    }
+/// The values of the label pair number `pair`.
+pub fn label_pair(pair: usize) -> (&'static str, &'static str) {
+    let (rpc, peer) = &label_pairs()[pair];
+    (rpc, peer)
 }
