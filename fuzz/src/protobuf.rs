@@ -79,7 +79,7 @@ fn same(seen: f64, wanted: f64) {
 }
 
 fn check_page(page: &[u8], snapshot: &Snapshot) {
-    let families = test_support::protobuf::families(page).expect("a page that can be read");
+    let families = protobuf::families(page).expect("a page that can be read");
     let mut metrics = families.iter().flat_map(|f| f.metrics.iter().map(move |m| (f, m)));
     for series in snapshot.series() {
         let (family, metric) = metrics.next().expect("as many metrics as series");
@@ -113,7 +113,7 @@ fn check_page(page: &[u8], snapshot: &Snapshot) {
 
 /// These are the exemplars of a series, by value, at these times.
 fn check_exemplars(
-    seen: &[decoder::Exemplar],
+    seen: &[protobuf::Exemplar],
     series: &SeriesView<'_>,
     times: impl Iterator<Item = u64>,
 ) {
@@ -137,7 +137,7 @@ fn check_bound(bound: f64, value: f64) {
 }
 
 /// Everything is counted, once, and no value more than a bucket away from where it belongs.
-fn check_histogram(seen: &decoder::Histogram, values: &HistogramSnapshot) {
+fn check_histogram(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(seen.count, values.count());
     same(seen.sum, values.sum_exported());
     let counted: u64 = seen.native.iter().map(|bucket| bucket.1).sum();
@@ -308,8 +308,8 @@ fn check_remote_write(
 
 fn read(version: RemoteWriteVersion, message: &[u8]) -> Request {
     match version {
-        RemoteWriteVersion::V1 => decoder::request_v1(message),
-        RemoteWriteVersion::V2 => decoder::request_v2(message),
+        RemoteWriteVersion::V1 => protobuf::request_v1(message),
+        RemoteWriteVersion::V2 => protobuf::request_v2(message),
     }
     .expect("a request that can be read")
 }

@@ -1,6 +1,12 @@
 //! Helpers shared by tachometer's tests, benchmarks and fuzz targets.
 
-#![allow(missing_debug_implementations, clippy::new_without_default, reason = "test fixtures")]
+#![allow(
+    missing_debug_implementations,
+    clippy::len_without_is_empty,
+    clippy::new_without_default,
+    clippy::should_implement_trait,
+    reason = "test fixtures"
+)]
 
 pub mod causality;
 pub mod conservation;
