@@ -123,6 +123,9 @@ impl fmt::Display for Error {
                 "histograms of {left} and {right} significant figures cannot be combined: register both with the same \
                  precision"
             ),
+            Error::UnitMismatch { left, right } if left == right => f.write_str(
+                "histograms whose names end in different units of time cannot be combined: use the same suffix for both",
+            ),
             Error::UnitMismatch { left, right } => write!(
                 f,
                 "histograms with the units {left:?} and {right:?} cannot be combined: register both with the same unit"

@@ -290,8 +290,15 @@ impl History {
         let mut found: Vec<_> = named().filter(carries).filter_map(read).collect();
         // With an upgrade a metric may have become another: then it is what it was last.
         if let Some((last, _)) = found.iter().max_by_key(|(one, _)| (one.live, one.seen)) {
-            let of = last.key.definition.clone();
+            let mut of = last.key.definition.clone();
             found.retain(|(series, _)| series.key.definition.kind == of.kind);
+            // After a restart a histogram is in whole units until its first duration. Earlier durations must keep their fractions.
+            if of.kind == tachometer_engine::Kind::Histogram {
+                let mut all = found.iter().map(|(series, _)| &series.key.definition);
+                if let Some(finer) = all.find(|other| other.unit.divisor() > of.unit.divisor()) {
+                    Arc::make_mut(&mut of).unit = finer.unit;
+                }
+            }
             let series = found.into_iter().map(|(_, reading)| reading).collect();
             return Ok(Window { of, rows, series });
         }

@@ -168,7 +168,9 @@ impl<'a> WindowSeries<'a> {
         self.check("histogram", |kind| kind == Kind::Histogram)?;
         let (is, gained) = (self.definition(), self.0.gained(self.0.rows.after, i64::MAX));
         let same = (is.precision, is.unit) == (of.precision, of.unit);
-        Ok(if same { gained.histogram(of) } else { gained.converted(is, of).histogram(of) })
+        let mut histogram = if same { gained } else { gained.converted(is, of) }.histogram(of);
+        histogram.set_time_unit(&of.name);
+        Ok(histogram)
     }
 
     /// See [`Window::increase`].

@@ -160,12 +160,15 @@ fn write_distribution(
     found: [Option<&HistogramSnapshot>; 2],
     unit: Unit,
 ) -> fmt::Result {
+    let counts = found.map(|histogram| histogram.map(|one| one.count() as f64));
+    row(out, &format!("{name}, count"), counts, |count| grouped(count as u64))?;
+    // The runs may have different units, for example if only one of them recorded durations.
+    let units = found.into_iter().flatten().map(HistogramSnapshot::unit);
+    let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
     let figure = |of: &dyn Fn(&HistogramSnapshot) -> Option<u64>| {
-        found.map(|histogram| histogram.and_then(of).map(|value| value as f64))
+        let factor = |one: &HistogramSnapshot| (unit.divisor() / one.unit().divisor()) as f64;
+        found.map(|histogram| histogram.and_then(|one| Some(of(one)? as f64 * factor(one))))
     };
-    row(out, &format!("{name}, count"), figure(&|one| Some(one.count())), |count| {
-        grouped(count as u64)
-    })?;
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
         row(out, &title, figure(&|one| one.quantile(q)), |value| shown(value as u64, unit))?;

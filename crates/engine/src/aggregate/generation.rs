@@ -171,7 +171,10 @@ impl Generations {
                     let version = paired::version(cutter, *slot);
                     let row = spare.next().filter(|same| same.version == version);
                     let when = (cut.is_complete(), moment.unix);
-                    all.push(row.unwrap_or_else(|| paired::row(cutter, family, *slot, when)));
+                    all.push(row.unwrap_or_else(|| {
+                        let last = before.histogram(&family.definition, series).last;
+                        paired::row(cutter, family, (*slot, last), when)
+                    }));
                     gains.iter_mut().for_each(Gains::skip);
                     continue;
                 }

@@ -19,18 +19,22 @@ pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
 pub(super) fn row(
     cutter: &mut Cutter,
     family: &FamilyLayout,
-    slot: usize,
+    (slot, last): (usize, Arc<HistogramSnapshot>),
     (still, now): (bool, Duration),
 ) -> HistogramRow {
     let (precision, unit) = (family.definition.precision, family.definition.unit);
     let second = second_of_pair(slot);
-    let read = |slot, empty: HistogramSnapshot| {
-        let empty = Arc::new(empty);
-        let Some((_, banks)) = cutter.head(slot) else { return empty };
-        HistogramSnapshot::advance(&empty, banks, (cutter.all_extremes(slot), still), None)
+    let read = |slot, base: Arc<HistogramSnapshot>| {
+        let Some((_, banks)) = cutter.head(slot) else { return base };
+        HistogramSnapshot::advance(&base, banks, (cutter.all_extremes(slot), still), None)
     };
-    let integers = read(slot, HistogramSnapshot::empty(precision, Unit::None));
-    let mut histogram = read(second, HistogramSnapshot::empty_of(&family.definition));
+    let integers = read(slot, Arc::new(HistogramSnapshot::empty(precision, Unit::None)));
+    // Cells keep sums modulo 2⁶⁴, so an exact sum goes on from the last snapshot, if that had durations alone.
+    let base = match integers.is_empty() && last.unit() == unit {
+        true => last,
+        false => Arc::new(HistogramSnapshot::empty_of(&family.definition)),
+    };
+    let mut histogram = read(second, base);
     if let Some(integers) = integers.to_billionths(unit).filter(|all| !all.is_empty()) {
         let merged = Arc::make_mut(&mut histogram).merge(&integers);
         debug_assert!(merged.is_ok(), "both have the same precision and unit");

@@ -61,6 +61,11 @@ impl DurationScale {
         self.0 & Self::PAIRED != 0
     }
 
+    /// Whether a stored value is the same length of time on both scales.
+    pub(crate) fn has_time_unit_of(self, other: DurationScale) -> bool {
+        self.0 & Self::UNIT == other.0 & Self::UNIT
+    }
+
     /// The number of slots of one series.
     #[inline(always)]
     pub(crate) fn width(self) -> usize {

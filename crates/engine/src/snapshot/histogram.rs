@@ -88,6 +88,21 @@ impl HistogramSnapshot {
         }
     }
 
+    /// Takes the unit of time that [`Unit::Billionths`] are parts of from the metric's `name`.
+    #[doc(hidden)]
+    pub fn set_time_unit(&mut self, name: &str) {
+        if self.unit == Unit::Billionths {
+            self.scale = DurationScale::of(&Definition {
+                name: name.to_owned(),
+                help: String::new(),
+                kind: crate::Kind::Histogram,
+                unit: self.unit,
+                precision: self.precision,
+                buckets: crate::Buckets::Auto,
+            });
+        }
+    }
+
     /// An empty histogram of the metric `definition`.
     pub(crate) fn empty_of(definition: &Definition) -> Self {
         let mut empty = Self::empty(definition.precision, definition.unit);

@@ -6,6 +6,7 @@ use tachometer::{
     Buckets, Encoder, EnumFamily, Family, Histogram, ManualClock, OtlpEncoder, Precision, Registry,
     Snapshot, StatsdEncoder, Temporality, Unit, group,
 };
+use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
 use tachometer_engine::inside::{Gone, Outgoing};
 use test_support::process::stderr_of;
 use test_support::{by_hand, by_hand_with, own_process, page, page_of};
@@ -285,4 +286,56 @@ fn what_cannot_be_converted_is_logged_once() {
     let expected = ["`Unit::Bytes`", "was clamped", "\"mixed_seconds\" has both"];
     assert_eq!(log.lines().count(), expected.len(), "{log}");
     assert!(log.lines().zip(expected).all(|(line, part)| line.contains(part)), "{log}");
+}
+
+#[test]
+fn otlp_does_not_end_a_series_at_its_first_duration() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
+    let mut encoder = OtlpEncoder::json();
+    encoder.to_vec(&engine.refresh());
+    encoder.commit();
+    wait.record_duration(QUARTER);
+    let request = String::from_utf8(encoder.to_vec(&engine.refresh())).unwrap();
+    assert_eq!(request.matches("\"timeUnixNano\"").count(), 1, "{request}");
+    assert!(request.contains("\"sum\":0.25"), "{request}");
+}
+
+#[test]
+fn statsd_and_json_keep_milliseconds() {
+    let registry = Registry::new();
+    registry.histogram("wait_ms", "Wait.").unwrap().record_duration(QUARTER);
+    let now = by_hand(&registry).refresh();
+    assert_eq!(StatsdEncoder::plain().to_vec(&now), b"wait_ms:250|ms\n");
+    let read = JsonSnapshot::parse(&JsonEncoder::new().to_vec(&now)).unwrap();
+    let JsonValue::Histogram(wait) = &read.families[0].series[0].value else { panic!("{read:?}") };
+    assert_eq!(wait.quantile_duration(0.5), Some(QUARTER));
+}
+
+#[test]
+fn different_units_of_time_are_not_merged() {
+    let registry = Registry::new();
+    let names = ["wait_ms", "wait_us"];
+    for name in names {
+        registry.histogram(name, "Wait.").unwrap().record_duration(QUARTER);
+    }
+    let now = by_hand(&registry).refresh();
+    let [millis, micros] = names.map(|name| now.histogram(name).unwrap());
+    let error = (*millis).clone().merge(&micros).unwrap_err();
+    assert!(error.to_string().contains("different units of time"), "{error}");
+    assert!(millis.since(&micros).is_err());
+}
+
+#[test]
+fn the_sum_of_durations_stays_exact_beyond_64_bits() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let wait = registry.histogram("wait_us", "Wait.").unwrap();
+    // 20 s are 2e16 billionths of a microsecond, so 1,000 of them exceed 64 bits.
+    for round in 1..=2_600 {
+        (0..500).for_each(|_| wait.record_duration(Duration::from_secs(20)));
+        let sum = engine.refresh().histogram("wait_us").unwrap().sum();
+        assert_eq!(sum, round * 500 * 20_000_000_000_000_000, "round {round}");
+    }
 }

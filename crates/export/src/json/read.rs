@@ -157,7 +157,10 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
     let help = node.field("help")?.text()?.to_owned();
     let mut all = Vec::new();
     for node in node.field("series")?.items()? {
-        let series = series(&node, kind, unit, allowance)?;
+        let mut series = series(&node, kind, unit, allowance)?;
+        if let JsonValue::Histogram(histogram) = &mut series.value {
+            histogram.set_time_unit(&name);
+        }
         take(allowance, series_bytes(&name, &series.labels), &node)?;
         if allowance.used() <= keep_bytes {
             all.push(series);

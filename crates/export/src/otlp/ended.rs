@@ -42,7 +42,9 @@ pub(super) struct Ended {
 type Stream<'a> = (&'a str, Kind, Unit, &'a Labels);
 
 fn stream<'a>(definition: &'a Definition, series: &'a SeriesLayout) -> Stream<'a> {
-    (&definition.name, definition.kind, definition.unit, &series.labels)
+    // A histogram's first duration changes its unit, and its series go on.
+    let unit = if definition.kind == Kind::Histogram { Unit::None } else { definition.unit };
+    (&definition.name, definition.kind, unit, &series.labels)
 }
 
 impl Ended {

@@ -15,7 +15,7 @@ use super::rows::{Named, Row, Rows, rejected};
 use super::{Encoder, Sink, number};
 use std::io;
 use std::sync::Arc;
-use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot};
+use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 
 /// Writes what was recorded since the last acknowledged snapshot as StatsD lines. Keep one for each receiver: it remembers
@@ -226,8 +226,10 @@ impl StatsdEncoder {
     ) {
         let Some(extremes) = now.min().zip(now.max()) else { return };
         // Plain timers are in milliseconds.
-        let divisor = now.unit().divisor();
-        let divisor = if self.plain { divisor.min(1_000_000) } else { divisor };
+        let divisor = match now.unit() {
+            Unit::Nanoseconds if self.plain => 1_000_000,
+            unit => unit.divisor(),
+        };
         let (mut lines, mut len) = ([(0, 0); MAX_STATSD_LINES], 0);
         let keep = |value: u64, count| {
             lines[len] = (value, count);

@@ -4,6 +4,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{History, ManualClock, Registry};
 use test_support::by_hand_with;
+use test_support::loopback::PATIENCE;
 
 /// Records 3 s as an integer in each of `integers` generations, then 250 ms in each of eight. Returns the count and the sum in
 /// seconds of a window over all of that, and the latest sum that PromQL sees.
@@ -43,4 +44,31 @@ fn durations_are_stored_with_their_fractions() {
 #[test]
 fn earlier_integers_are_not_counted_twice() {
     assert_eq!(after(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
+}
+
+#[test]
+fn stored_durations_keep_their_length_after_a_restart() {
+    let folder = test_support::http::tools::folder("history-durations");
+    let quarter = Duration::from_millis(250);
+    for (began, records) in [(1_700_000_000, true), (1_700_000_020, false)] {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(began)));
+        let engine = by_hand_with(&registry, &clock);
+        let names = ["wait_seconds", "wait_ms"];
+        let waits = names.map(|name| registry.histogram(name, "Wait.").unwrap());
+        let history = History::builder().directory(&folder).start(&engine).unwrap();
+        history.loaded(PATIENCE).unwrap();
+        for _ in 0..10 {
+            waits.iter().filter(|_| records).for_each(|wait| wait.record_duration(quarter));
+            clock.advance(Duration::from_secs(1));
+            engine.refresh();
+        }
+        for (name, sum) in names.into_iter().zip([2.5, 2_500.0]) {
+            let window = history.window(name, &[], Duration::from_secs(60)).unwrap();
+            let all = window.histogram().unwrap();
+            assert_eq!((all.count(), all.sum_exported()), (10, sum), "{name} at {began}");
+            let median = all.quantile_duration(0.5).unwrap();
+            assert!(median.abs_diff(quarter) < quarter / 100, "{name} at {began}: {median:?}");
+        }
+        history.sync(PATIENCE).unwrap();
+    }
 }

@@ -75,7 +75,11 @@ impl HistogramSnapshot {
         if left != right {
             return Err(Error::ShapeMismatch { left, right });
         }
-        if !(self.is_blank() || other.is_blank() || units_agree(self.unit, other.unit)) {
+        // Billionths of a millisecond are not billionths of a microsecond.
+        let same_time_unit =
+            self.is_empty() || other.is_empty() || self.scale.has_time_unit_of(other.scale);
+        let agree = units_agree(self.unit, other.unit) && same_time_unit;
+        if !(self.is_blank() || other.is_blank() || agree) {
             return Err(Error::UnitMismatch { left: self.unit, right: other.unit });
         }
         Ok(())
