@@ -29,7 +29,7 @@ impl TraceContext {
     /// Reads a `traceparent` header strictly by <https://www.w3.org/TR/trace-context/#traceparent-header>: lower-case digits only, no
     /// blanks, nothing behind version 00; a later version may have more behind a `-`.
     ///
-    /// The span is the sender's. Cost: some tens of nanoseconds, no allocation.
+    /// The span is the sender's. Parsing does not allocate.
     pub fn from_traceparent(header: impl AsRef<[u8]>) -> Option<TraceContext> {
         let mut fields = header.as_ref().split(|&byte| byte == b'-');
         let [version] = hex_small(fields.next()?)?;

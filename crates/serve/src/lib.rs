@@ -128,7 +128,7 @@ impl fmt::Display for Address {
 
 /// Serves an engine's snapshots over HTTP, at `/metrics`, on a thread of its own. Feature `http`.
 ///
-/// A scrape gets a fresh snapshot, with every record that happened-before the request, in the
+/// A scrape gets a fresh snapshot (see [`Engine::refresh`](tachometer_engine::Engine::refresh)), in the
 /// format and content coding (gzip; zstd with that feature) that its `Accept` and `Accept-Encoding`
 /// weigh most, or else in the Prometheus text format. Three headers tell about it:
 /// `X-Tachometer-Generation`, `X-Tachometer-Age-Seconds` (how long ago the cut was made, on the
@@ -139,7 +139,7 @@ impl fmt::Display for Address {
 /// answered with 503. Dropping the listener stops it.
 ///
 /// Cost: nothing to recording threads; a scrape costs the listener's thread a cut (some
-/// microseconds to milliseconds) and about 20 ns a line of the page. Everything that a client can
+/// microseconds to milliseconds) and the encoding. Everything that a client can
 /// make it spend has a limit: see `HTTP` in [`limits`](tachometer_limits). Callbacks of gauges run on
 /// the listener's thread during a scrape; one that blocks makes all clients wait.
 ///

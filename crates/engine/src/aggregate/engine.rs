@@ -121,12 +121,12 @@ impl Engine {
         }
     }
 
-    /// The latest snapshot. Never blocks; costs some nanoseconds.
+    /// The latest snapshot. Does not block.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         self.core.publisher.latest()
     }
 
-    /// A snapshot that has every record that happened-before this call.
+    /// Takes a snapshot. If it is complete, it contains every update that happened before this call.
     ///
     /// Made on the calling thread (some microseconds to milliseconds, with the number of series and shards), unless
     /// another thread's, begun after this call, can serve. On an engine that was stopped, or that belongs to the parent
@@ -162,8 +162,9 @@ impl Engine {
         !self.core.is_stopped() && !self.core.is_foreign()
     }
 
-    /// Stops: joins the thread, makes a last snapshot, and returns it. It has every record that happened-before this
-    /// call. Stopping again returns the same snapshot.
+    /// Stops: joins the thread, makes a last snapshot, and returns it. If it is complete, it contains every update that
+    /// happened before this call. Stop recording threads first: updates that it misses are not reported later.
+    /// Stopping again returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
         self.thread.stop(|| self.core.ask_to_stop());
         if self.thread.is_foreign() || self.thread.is_current() {

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 /// A moment on the clock of timers: one word, to be carried through a request and read where it ends.
 ///
-/// Cost: about 10 ns to take, one multiplication to read. Means something in this process only.
+/// It is meaningful only in the process that took it.
 ///
 /// ```
 /// use tachometer::{Histogram, Stamp, Unit};

@@ -9,9 +9,8 @@ use tachometer_kernel::shard::{DOMAIN, entry};
 scalar_handle! {
     /// A count that only rises: requests, bytes, errors.
     ///
-    /// Cost: about a nanosecond from any thread, from a `static`, a struct or a clone alike; no lock, no atomic
-    /// read-modify-write, no allocation. Visible: in every snapshot whose cut comes after the call. Wraps at 2⁶⁴, which a
-    /// count of one a nanosecond reaches after 584 years.
+    /// The fast path takes no lock, uses no atomic read-modify-write and does not allocate. An update is in every complete
+    /// snapshot taken after it. The count wraps at 2⁶⁴.
     ///
     /// ```
     /// use tachometer::Counter;

@@ -1,4 +1,4 @@
-//! `Group`: several records that are in one snapshot whole, or not at all.
+//! `Group`: updates that a complete snapshot contains together or not at all.
 
 use super::counter::CounterRef;
 use super::histogram::HistogramRef;
@@ -12,7 +12,10 @@ use tachometer_kernel::shard::local::{
 use tachometer_kernel::shard::marks::add_own;
 use tachometer_kernel::shard::octave;
 
-/// Several records that are in one snapshot whole, or not at all. Made by [`group`].
+/// Updates that a complete snapshot contains together or not at all. Created by [`group`].
+///
+/// Gauges are not part of a group. Receive messages before opening a group: a snapshot can contain the group without an update
+/// that the thread learned of while the group was open.
 ///
 /// It costs about as much as the same records singly. Keep it short: a cut waits for an open group, at most its time limit
 /// (10 ms by default), then publishes a generation that says it is incomplete. Groups nest: the inner joins the outer. A plain record made on the same thread while a group is open becomes part of
@@ -28,7 +31,7 @@ use tachometer_kernel::shard::octave;
 /// let group = group();
 /// group.add(&BATCHES, 1);
 /// group.record(&SIZES, 17);
-/// drop(group); // every snapshot has both or neither
+/// drop(group); // a complete snapshot has both or neither
 /// ```
 #[derive(Debug)]
 #[must_use = "the group closes when the guard is dropped"]

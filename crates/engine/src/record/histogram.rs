@@ -20,10 +20,10 @@ use tachometer_kernel::shard::{DOMAIN, entry, octave};
 ///
 /// Records integers of a base unit over the whole 64-bit range, without clamping, in the bucket layout of the
 /// `hdrhistogram` crate at 1 to 3 significant figures ([`Precision`]; by default buckets at most 0.8 % wide). Count, sum,
-/// minimum and maximum are exact, and belong together in every snapshot.
+/// minimum and maximum are exact, and belong together in every complete snapshot.
 ///
-/// Cost: about two nanoseconds; a thread's first value in each octave (factor of two) allots that octave's buckets from
-/// memory that the thread's shard already reserved. Visible: in every snapshot whose cut comes after the call.
+/// A thread's first value in each power-of-two range takes buckets from the thread's shard, which can require a system call.
+/// A value is in every complete snapshot taken after it.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -186,7 +186,7 @@ impl Histogram {
     /// Records `value` once, and keeps the trace and span it came from as an [exemplar](crate::Exemplar).
     ///
     /// Of each thread's values the last one in each factor of two is kept for the next snapshot. A trace of all zeros is
-    /// none: only the value is recorded. Cost: some nanoseconds more than [`Histogram::record`], no lock and no allocation;
+    /// none: only the value is recorded. It takes no lock and does not allocate on the heap;
     /// a thread's first exemplar of a histogram takes 2 KiB in each bank of memory that its shard already reserved. Where
     /// there is no room, or the thread has no shard of its own, the value is recorded and the exemplar dropped, which
     /// `tachometer_dropped_exemplars_total` counts.

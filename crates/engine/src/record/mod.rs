@@ -3,7 +3,7 @@
 //! A handle is a slot: where in each thread's shard its cells stand. `static` handles learn theirs on first use, in the
 //! global registry; handles from a [`Registry`](crate::Registry) are born with it. Either way a record is the same few
 //! instructions: the thread's pointer, the entry, one bump, the end of the entry (see [`tachometer_kernel::shard`] for why that is
-//! enough). Recording never fails, blocks, panics, or (after a thread's first record) allocates.
+//! enough). Recording returns no errors and does not panic. The documentation of `tachometer` lists the paths that allocate or block.
 //!
 //! # Safety
 //!

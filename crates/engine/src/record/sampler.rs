@@ -12,7 +12,7 @@ use std::num::NonZeroU32;
 /// Gaps are drawn at random, uniform from 1 to 2N − 1, the first one as if many events had gone before, so that a workload
 /// with a period of its own is not sampled in step with it: counts and sums of what is drawn, with its weight, are
 /// unbiased estimates of all. Whoever draws keeps the sampler: a task, a connection, a thread. One is 16 bytes, without
-/// lock or allocation; an event that is not drawn costs about a nanosecond.
+/// lock or allocation.
 ///
 /// ```
 /// use std::num::NonZeroU32;

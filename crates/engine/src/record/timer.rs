@@ -13,7 +13,7 @@ use tachometer_kernel::sync::Ordering;
 
 /// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or dropped.
 ///
-/// Cost: two reads of the time-stamp counter and a record, about 20 ns.
+/// Cost: two reads of the time-stamp counter and a record.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -112,7 +112,7 @@ impl Drop for Timer<'_> {
 /// Which calls are timed is drawn at random (gaps uniform from 1 to 2N − 1, the first one as if many calls had gone
 /// before), separately for each histogram and thread, so that a workload with a period of its own is not sampled in step
 /// with it. Count and sum are unbiased estimates of what timing every call would give, for a timer that is rarely started
-/// too; the draw costs about a nanosecond a call. A thread without a shard of its own times every call. An N above
+/// too. A thread without a shard of its own times every call. An N above
 /// [`MAX_SAMPLE_EVERY`] is taken as that.
 #[derive(Debug)]
 #[must_use = "a timer that is dropped at once measures nothing"]

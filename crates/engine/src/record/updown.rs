@@ -6,8 +6,8 @@ use super::handle::scalar_handle;
 scalar_handle! {
     /// A count that threads add to and subtract from: connections, queued items, bytes in use.
     ///
-    /// Sharded like a [`Counter`](crate::Counter) and as cheap; one thread may add what another subtracts, and since
-    /// every snapshot is a causal cut, a count that the program never lets fall below zero is never seen below zero.
+    /// Sharded like a [`Counter`](crate::Counter) and as cheap; one thread may add what another subtracts. A
+    /// complete snapshot does not show a decrement without the increment that happened before it.
     /// Exported as a gauge.
     ///
     /// ```

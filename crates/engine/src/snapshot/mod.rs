@@ -1,4 +1,4 @@
-//! What all threads recorded up to one moment: immutable, cheap to share, and a causal cut.
+//! What all threads recorded up to one moment: immutable, cheap to share and, if complete, a consistent cut.
 //!
 //! See the chapter on consistency in the crate's documentation for what a snapshot may and may not show.
 
@@ -37,7 +37,8 @@ use std::time::Duration;
 ///
 /// Every record that happened-before the call that made it is in it ([`Engine::refresh`](crate::Engine::refresh)), and if
 /// one record happens-before another, the later is never in it without the earlier, unless it says that it is
-/// incomplete. Gauges are read right after the cut and have no part in that order.
+/// incomplete. Gauges are read right after the cut and have no part in that order, and neither has a message that is received
+/// inside a [`Group`](crate::Group).
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) generation: u64,
@@ -95,8 +96,9 @@ impl Snapshot {
         self.moment.elapsed
     }
 
-    /// Whether this is a causal cut. If not, [`Snapshot::moving_shards`] threads were stopped inside a record for longer
-    /// than the cut waits ([`Snapshot::stragglers`] has their names); nothing is lost, but their records may be in it in part.
+    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads stayed inside an update for longer than the
+    /// cut timeout ([`Snapshot::stragglers`] names them). Values may then disagree, and finished updates may be missing until the
+    /// next complete snapshot.
     pub fn is_complete(&self) -> bool {
         self.fenced && self.moving == 0
     }

@@ -27,7 +27,8 @@
 //! load of `state` acquires that store or a later one.
 //!
 //! *Claim 3: the cut is causal.* If record X happens-before record Y, Y's load of the epoch is coherence-ordered after
-//! X's, so Y's bank is never older than X's. A group loads the epoch once, so it lands in one bank whole.
+//! X's, so Y's bank is never older than X's. A group loads the epoch once, so it lands in one bank whole. The claim
+//! therefore does not hold if Y is in a group that was opened before X.
 //!
 //! *Claim 4: nothing is lost or doubled.* Cells are never reset: a total is the still bank now plus the other bank as it
 //! stood at the previous cut, which nobody wrote until this flip.

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicU8, Ordering, compiler_fence};
 pub enum Mode {
     /// `membarrier(PRIVATE_EXPEDITED)` in the cut, nothing but a compiler fence in a record.
     Membarrier,
-    /// A sequentially consistent fence in every record; about 5–20 ns dearer.
+    /// A sequentially consistent fence in every record, which is slower.
     Fence,
 }
 

@@ -26,8 +26,8 @@ use tachometer_kernel::sync::held::Busy;
 
 /// A family with `N` labels whose values are only known at run time: peers, topics, tenants.
 ///
-/// [`Family::at`] looks the values up in a table of the calling thread: no lock and no allocation on a hit, about ten
-/// nanoseconds. A caller that can keep the handle of one series ([`Family::handle`]) pays nothing.
+/// [`Family::at`] looks the values up in a table of the calling thread. It takes a lock for values that are new to the
+/// thread, and again after any series of the family has expired. A handle from [`Family::handle`] avoids the lookup.
 ///
 /// A family has a limit of series ([`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT) unless set). Values past
 /// it, and values longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), go to one series labelled
