@@ -91,6 +91,7 @@
 //! | [`DEFAULT_QUERY_POINTS`], [`MAX_QUERY_STEPS`], [`MAX_QUERY_SUBSTEPS`] of an evaluation | the same | the error |
 //! | [`MAX_RULE_FILES`] of a configuration | it is refused | the error |
 //! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] of a rule file (feature `rules`, as all of the following) | it is refused | the error |
+//! | [`MAX_RULE_FILES_EXPANDED_BYTES`] of all rule files of a configuration | the configuration is refused | the error |
 //! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] of a template's expansion | the text is the error, in its place | the text itself |
 //! | [`MAX_RULE_ALERTS`] of one alerting rule | as at its group's `limit`, the alerts that are there stay, new ones are left out, and the rule counts as failed | `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
 //! | [`MAX_RECORDED_SERIES`] of all rules together | further series are not kept for later rules; the caller still gets them | `Rules::dropped` |

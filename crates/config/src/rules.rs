@@ -11,10 +11,10 @@ use {
     super::{Config, error::given, files::files},
     tachometer_engine::Error,
     tachometer_input::{
-        read_file,
+        Allowance, read_file,
         text::{decoded, typographic},
     },
-    tachometer_limits::MAX_RULE_FILE_BYTES,
+    tachometer_limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILES_EXPANDED_BYTES},
     tachometer_rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings},
 };
 
@@ -83,7 +83,16 @@ impl RulesConfig {
             none if none.is_empty() => vec![path.clone()],
             found => found,
         });
-        all.map(read).collect()
+        let allowance = Allowance::new(MAX_RULE_FILES_EXPANDED_BYTES);
+        let within_limit = |file: RuleFile| match allowance.take(file.expanded_bytes()) {
+            Ok(()) => Ok(file),
+            Err(_) => Err(wrong(format!(
+                "with {}, the rule files expand to more than {MAX_RULE_FILES_EXPANDED_BYTES} bytes; \
+                 use fewer aliases or simpler regular expressions",
+                file.name()
+            ))),
+        };
+        all.map(|path| read(path).and_then(within_limit)).collect()
     }
 
     /// The rules in all files.

@@ -314,6 +314,8 @@ pub const MAX_RULE_FILE_NODES: usize = 100_000;
 pub const MAX_RULE_FILE_EXPANDED_BYTES: usize = 16 << 20;
 /// Bytes of a rule file's compiled regular expressions. Each counts as at least 16 KiB.
 pub const MAX_RULE_FILE_REGEX_BYTES: usize = 256 << 20;
+/// Bytes of expanded text and compiled regular expressions in all rule files of one configuration.
+pub const MAX_RULE_FILES_EXPANDED_BYTES: usize = 512 << 20;
 /// How deep a rule file's YAML may nest; rules need six levels.
 pub const MAX_RULE_FILE_DEPTH: usize = 32;
 /// How deep actions and parentheses of a template may nest.

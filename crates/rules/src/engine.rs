@@ -149,7 +149,7 @@ impl GroupState {
         files: impl IntoIterator<Item = RuleFile>,
         settings: &RuleSettings,
     ) -> Vec<GroupState> {
-        let of_file = |RuleFile { name, groups }: RuleFile| {
+        let of_file = |RuleFile { name, groups, .. }: RuleFile| {
             groups.into_iter().map(move |group| GroupState {
                 file: name.clone(),
                 interval: group.interval.unwrap_or(settings.interval),

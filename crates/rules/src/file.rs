@@ -33,6 +33,7 @@ use tachometer_query::{Labels, METRIC_NAME, Query};
 pub struct RuleFile {
     pub(crate) name: String,
     pub(crate) groups: Vec<Group>,
+    pub(crate) expanded_bytes: usize,
 }
 
 /// Rules that are evaluated together, one after the other.
@@ -81,6 +82,12 @@ impl RuleFile {
     /// Its groups, in the file's order.
     pub fn groups(&self) -> &[Group] {
         &self.groups
+    }
+
+    /// What parsing counted towards the limits on expanded text and regular expressions.
+    #[doc(hidden)]
+    pub fn expanded_bytes(&self) -> usize {
+        self.expanded_bytes
     }
 }
 

@@ -32,8 +32,9 @@ pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
             Vec::new()
         }
     };
+    let expanded_bytes = reader.texts.used() + reader.regexes.used();
     match reader.errors.is_empty() {
-        true => Ok(RuleFile { name: name.to_owned(), groups }),
+        true => Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes }),
         false => Err(RuleErrors(reader.errors)),
     }
 }

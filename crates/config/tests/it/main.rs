@@ -4,5 +4,6 @@ mod budget;
 mod keys;
 mod listener;
 mod queries;
+mod rule_files;
 mod targets;
 mod written;

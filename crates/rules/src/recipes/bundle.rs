@@ -73,7 +73,7 @@ impl RuleFile {
                 groups.push(Group::new(name, rules));
             }
         }
-        Ok(RuleFile { name: name.to_owned(), groups })
+        Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })
     }
 }
 

@@ -139,7 +139,7 @@ impl RuleFile {
                 setting: "group".to_owned(),
                 reason: "a group needs a name".to_owned(),
             }),
-            false => Ok(RuleFile { name: name.to_owned(), groups }),
+            false => Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 }),
         }
     }
 }

@@ -1,0 +1,24 @@
+//! The limit on what all rule files of a configuration expand to.
+
+use tachometer::config::Config;
+use test_support::http::tools::folder;
+
+#[test]
+fn rule_files_within_their_own_limits_share_one() {
+    // 100 KB with 100 aliases: about 10 MB when expanded.
+    let rule = format!("{{alert: A, expr: up, annotations: {{text: {}}}}}", "x".repeat(100_000));
+    let text = format!("groups:\n- name: g\n  rules:\n  - &r {rule}\n{}", "  - *r\n".repeat(100));
+    let path = folder("config-rule-files").join("rules.yml");
+    std::fs::write(&path, text).unwrap();
+    let load = |copies| {
+        let mut config = Config::default();
+        config.rules.files = vec![path.clone(); copies];
+        config.rules.load().map(|files| files.len()).map_err(|error| error.to_string())
+    };
+    assert_eq!(load(3), Ok(3));
+    let error = load(100).unwrap_err();
+    assert!(
+        error.contains("rules.yml, the rule files expand to more than 536870912 bytes"),
+        "{error}"
+    );
+}
