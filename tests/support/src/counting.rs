@@ -54,6 +54,7 @@ pub fn count() -> u64 {
 /// # Panics
 /// Panics if [`Counting`] is not the global allocator, because the result would always be zero.
 pub fn allocations(work: impl FnOnce()) -> u64 {
+    drop(std::hint::black_box(Box::new(0)));
     assert!(count() > 0, "`Counting` is not the global allocator");
     let before = count();
     work();

@@ -3,8 +3,8 @@
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Set in the child process of [`own_process`].
-const VARIABLE: &str = "TACHOMETER_TEST_PROCESS";
+/// Set in the child process of [`own_process`]. A `TACHOMETER_` prefix would make it a configuration setting.
+const VARIABLE: &str = "TEST_SUPPORT_CHILD";
 /// A child process that runs longer than this counts as hung.
 const HANG: Duration = Duration::from_secs(240);
 

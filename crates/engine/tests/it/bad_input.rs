@@ -277,10 +277,12 @@ fn strange_label_values_and_helps_are_escaped() {
     let samples = page::parse(&text);
     for (index, text) in strange_texts().iter().enumerate() {
         let labels = [("text", text.as_str()), ("again", text.as_str())];
+        // A label with an empty value is not exported.
+        let (both, first) =
+            if text.is_empty() { (&[][..], &[][..]) } else { (&labels[..], &labels[..1]) };
         let count = (index + 1).to_string();
-        assert_eq!(page::value(&samples, "texts_total", &labels), Some(&*count), "{text:?}");
-        let labels = [("text", text.as_str())];
-        assert_eq!(page::value(&samples, &format!("helped_{index}"), &labels), Some("0.5"));
+        assert_eq!(page::value(&samples, "texts_total", both), Some(&*count), "{text:?}");
+        assert_eq!(page::value(&samples, &format!("helped_{index}"), first), Some("0.5"));
     }
     assert_eq!(samples.len(), 2 * strange_texts().len(), "nothing else crept in");
     // Values that only differ in where they are cut are different series.

@@ -170,48 +170,52 @@ fn of_several_threads_the_largest_value_stays() {
 /// Threads record without a pause, some of them short-lived, while snapshots are taken: nothing is torn or made up.
 #[test]
 fn nothing_is_torn() {
-    let registry = Registry::new();
-    let engine = by_hand(&registry);
-    let histogram = registry.histogram("values", "Values.").unwrap();
-    let stop = AtomicBool::new(false);
-    let mut seen = 0;
-    std::thread::scope(|scope| {
-        let _stop = SetOnDrop(&stop);
-        for thread in 0..3u64 {
-            let (histogram, stop) = (&histogram, &stop);
-            scope.spawn(move || {
-                let mut random = Random::new(thread + 1);
-                while !stop.load(Ordering::Relaxed) {
-                    std::thread::scope(|lives| {
-                        let seed = random.next();
-                        lives.spawn(move || {
-                            let mut random = Random::new(seed);
-                            for _ in 0..2_000 {
-                                let bits = random.below(64);
-                                record(histogram, random.next() >> bits, random.next());
-                            }
+    own_process(|| {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        let histogram = registry.histogram("values", "Values.").unwrap();
+        let stop = AtomicBool::new(false);
+        let mut seen = 0;
+        std::thread::scope(|scope| {
+            let _stop = SetOnDrop(&stop);
+            for thread in 0..3u64 {
+                let (histogram, stop) = (&histogram, &stop);
+                scope.spawn(move || {
+                    let mut random = Random::new(thread + 1);
+                    while !stop.load(Ordering::Relaxed) {
+                        std::thread::scope(|lives| {
+                            let seed = random.next();
+                            lives.spawn(move || {
+                                let mut random = Random::new(seed);
+                                for _ in 0..2_000 {
+                                    let bits = random.below(64);
+                                    record(histogram, random.next() >> bits, random.next());
+                                }
+                            });
                         });
-                    });
-                }
-            });
-        }
-        let began = Instant::now();
-        let mut known = BTreeMap::new();
-        while began.elapsed() < stress_time() {
-            let now = engine.refresh();
-            let values = now.histogram("values").unwrap();
-            let exemplars = exemplars_of(&now, "values");
-            assert!(exemplars.len() <= 64 && exemplars.is_sorted_by_key(|e| e.value));
-            for exemplar in exemplars {
-                check_whole(exemplar);
-                let octave = (exemplar.value | 1).ilog2();
-                let is_new = known.insert(octave, exemplar.trace_id) != Some(exemplar.trace_id);
-                seen += usize::from(is_new);
-                assert!((values.min().unwrap()..=values.max().unwrap()).contains(&exemplar.value));
+                    }
+                });
             }
-        }
+            let began = Instant::now();
+            let mut known = BTreeMap::new();
+            while began.elapsed() < stress_time() {
+                let now = engine.refresh();
+                let values = now.histogram("values").unwrap();
+                let exemplars = exemplars_of(&now, "values");
+                assert!(exemplars.len() <= 64 && exemplars.is_sorted_by_key(|e| e.value));
+                for exemplar in exemplars {
+                    check_whole(exemplar);
+                    let octave = (exemplar.value | 1).ilog2();
+                    let is_new = known.insert(octave, exemplar.trace_id) != Some(exemplar.trace_id);
+                    seen += usize::from(is_new);
+                    assert!(
+                        (values.min().unwrap()..=values.max().unwrap()).contains(&exemplar.value)
+                    );
+                }
+            }
+        });
+        assert!(seen > 100, "only {seen} exemplars in all");
     });
-    assert!(seen > 100, "only {seen} exemplars in all");
 }
 
 /// A thread that stands in the middle of a record keeps its exemplar to itself until a cut is complete.

@@ -13,6 +13,7 @@ use tachometer::{
     OpenMetricsEncoder, OtlpEncoder, Precision, ProtobufEncoder, Registry, Sampler, SeriesView,
     Snapshot, Stamp, StatsdEncoder, Temporality, TextEncoder, Unit, Value, group,
 };
+use test_support::own_process;
 use test_support::random::Random;
 use test_support::{by_hand, page, page_of};
 
@@ -65,22 +66,24 @@ fn a_batch_is_as_many_single_values() {
 
 #[test]
 fn a_batch_is_in_a_snapshot_whole_or_not_at_all() {
-    let registry = Registry::new();
-    let engine = by_hand(&registry);
-    let histogram = registry.histogram("values", "Values.").unwrap();
-    let (values, done) = ([3, 70_000, 5, 9, 1 << 33], AtomicBool::new(false));
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            (0..200_000).for_each(|_| histogram.record_all(&values));
-            done.store(true, Ordering::Release);
+    own_process(|| {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        let histogram = registry.histogram("values", "Values.").unwrap();
+        let (values, done) = ([3, 70_000, 5, 9, 1 << 33], AtomicBool::new(false));
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                (0..200_000).for_each(|_| histogram.record_all(&values));
+                done.store(true, Ordering::Release);
+            });
+            while !done.load(Ordering::Acquire) {
+                let now = engine.refresh();
+                let count = now.histogram("values").map_or(0, |values| values.count());
+                assert!(count.is_multiple_of(5) || !now.is_complete(), "{count}");
+            }
         });
-        while !done.load(Ordering::Acquire) {
-            let now = engine.refresh();
-            let count = now.histogram("values").map_or(0, |values| values.count());
-            assert!(count.is_multiple_of(5) || !now.is_complete(), "{count}");
-        }
+        assert_eq!(engine.refresh().histogram("values").unwrap().count(), 1_000_000);
     });
-    assert_eq!(engine.refresh().histogram("values").unwrap().count(), 1_000_000);
 }
 
 #[test]

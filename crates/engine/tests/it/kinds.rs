@@ -72,22 +72,24 @@ fn state_sets_of_different_labels_are_different() {
 /// While it is set without a pause, no snapshot has two states, or none.
 #[test]
 fn every_snapshot_has_exactly_one_state() {
-    let registry = Registry::new();
-    let engine = by_hand(&registry);
-    let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
-    let stop = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while !stop.load(Ordering::Relaxed) {
-                for state in [Role::Leader, Role::Follower, Role::Candidate] {
-                    role.set(state);
+    own_process(|| {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
+        let stop = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while !stop.load(Ordering::Relaxed) {
+                    for state in [Role::Leader, Role::Follower, Role::Candidate] {
+                        role.set(state);
+                    }
                 }
-            }
+            });
+            let counts: Vec<usize> =
+                (0..2_000).map(|_| holding(&engine.refresh(), "raft_role").len()).collect();
+            stop.store(true, Ordering::Relaxed);
+            assert!(counts.iter().all(|&count| count == 1), "{counts:?}");
         });
-        let counts: Vec<usize> =
-            (0..2_000).map(|_| holding(&engine.refresh(), "raft_role").len()).collect();
-        stop.store(true, Ordering::Relaxed);
-        assert!(counts.iter().all(|&count| count == 1), "{counts:?}");
     });
 }
 

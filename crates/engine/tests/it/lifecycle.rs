@@ -7,6 +7,7 @@ use std::sync::{Arc, Barrier, OnceLock, mpsc};
 use std::time::Duration;
 use tachometer::{Engine, Error, Histogram, ManualClock, Registry, TextEncoder, Unit};
 use tachometer_engine::inside::OwnThread;
+use test_support::own_process;
 use test_support::process::{thread_id, wait_until_blocked};
 use test_support::{by_hand, by_hand_with};
 
@@ -138,38 +139,41 @@ fn the_last_snapshot_has_everything() {
 
 #[test]
 fn threads_go_on_recording_when_an_engine_is_dropped() {
-    let registry = Registry::new();
-    let counter = registry.counter("count_total", "Counted.").unwrap();
-    let histogram = registry.histogram("values", "Values.").unwrap();
-    let (done, recorded) = (AtomicBool::new(false), AtomicU64::new(0));
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..3)
-            .map(|_| {
-                scope.spawn(|| {
-                    while !done.load(Ordering::Relaxed) {
-                        counter.inc();
-                        histogram.record(100);
-                        recorded.fetch_add(1, Ordering::Release);
-                    }
+    own_process(|| {
+        let registry = Registry::new();
+        let counter = registry.counter("count_total", "Counted.").unwrap();
+        let histogram = registry.histogram("values", "Values.").unwrap();
+        let (done, recorded) = (AtomicBool::new(false), AtomicU64::new(0));
+        std::thread::scope(|scope| {
+            let threads: Vec<_> = (0..3)
+                .map(|_| {
+                    scope.spawn(|| {
+                        while !done.load(Ordering::Relaxed) {
+                            counter.inc();
+                            histogram.record(100);
+                            recorded.fetch_add(1, Ordering::Release);
+                        }
+                    })
                 })
-            })
-            .collect();
-        let mut seen = 0;
-        for _ in 0..30 {
-            let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
-            let engine = builder.start().unwrap();
-            let least = recorded.load(Ordering::Acquire);
-            let now = engine.refresh().counter("count_total").unwrap();
-            assert!(now >= least && now >= seen, "{now} after {seen}, of at least {least}");
-            seen = now;
-            drop(engine);
-        }
-        done.store(true, Ordering::Relaxed);
-        threads.into_iter().for_each(|thread| thread.join().expect("recording never panics"));
+                .collect();
+            let mut seen = 0;
+            for _ in 0..30 {
+                let builder =
+                    Engine::builder().registry(&registry).interval(Duration::from_millis(1));
+                let engine = builder.start().unwrap();
+                let least = recorded.load(Ordering::Acquire);
+                let now = engine.refresh().counter("count_total").unwrap();
+                assert!(now >= least && now >= seen, "{now} after {seen}, of at least {least}");
+                seen = now;
+                drop(engine);
+            }
+            done.store(true, Ordering::Relaxed);
+            threads.into_iter().for_each(|thread| thread.join().expect("recording never panics"));
+        });
+        let last = Engine::builder().registry(&registry).start().unwrap().stop();
+        assert_eq!(last.counter("count_total").unwrap(), recorded.load(Ordering::Relaxed));
+        assert_eq!(last.histogram("values").unwrap().count(), recorded.into_inner());
     });
-    let last = Engine::builder().registry(&registry).start().unwrap().stop();
-    assert_eq!(last.counter("count_total").unwrap(), recorded.load(Ordering::Relaxed));
-    assert_eq!(last.histogram("values").unwrap().count(), recorded.into_inner());
 }
 
 /// The cells of threads that rest are not read again and again, neither when others record nor when they go on.

@@ -288,15 +288,15 @@ fn a_wrong_expectation_is_reported() {
     assert_eq!(ask(&case(3)).1.len(), 1);
 }
 
-/// Runs `promql/promqltest/testdata` of Prometheus v3.14.0, from the directory that `TACHOMETER_PROMQL_SUITE` names. Exactly the cases
+/// Runs `promql/promqltest/testdata` of Prometheus v3.14.0, from the directory that `PROMQL_SUITE` names. Exactly the cases
 /// listed in `questions/known_failures.txt` must fail, so both a regression and a fix fail this test.
 #[test]
 #[ignore = "needs the test files of Prometheus v3.14.0"]
 fn the_prometheus_suite_passes_except_for_known_failures() {
     own_process(|| {
-        let folder = std::env::var_os("TACHOMETER_PROMQL_SUITE");
-        let folder = folder
-            .expect("set TACHOMETER_PROMQL_SUITE to the directory with Prometheus's test files");
+        let folder = std::env::var_os("PROMQL_SUITE");
+        let folder =
+            folder.expect("set PROMQL_SUITE to the directory with Prometheus's test files");
         Language { experimental: true, ..Language::default() }.apply();
         let known = include_str!("questions/known_failures.txt").lines();
         for expected in known.filter(|line| !line.starts_with('#')) {
