@@ -16,7 +16,7 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
     let run = |name: &dyn std::fmt::Display, bytes: &[u8]| {
         // As libFuzzer's glue does it.
         if let Ok(plan) = P::arbitrary_take_rest(Unstructured::new(bytes)) {
-            println!("{name}");
+            eprintln!("{name}");
             run(&plan);
         }
     };
@@ -36,9 +36,13 @@ fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
     target.to_owned()
 }
 
-// One test: `operations` makes settings of the process, which must come before the first record.
 #[test]
 fn every_input_that_was_kept_agrees_with_its_oracle() {
+    // `operations` applies process-wide settings, which must come before the first record.
+    test_support::own_process(replay_all);
+}
+
+fn replay_all() {
     let replayed = [
         replay("operations", operations::run),
         replay("histogram", histogram::run),

@@ -380,6 +380,10 @@ fn nothing_is_lost_while_series_come_and_go() {
                     while !done.load(Ordering::Relaxed) {
                         churn.record(&mut random);
                         (0..random.below(200)).for_each(|_| std::hint::spin_loop());
+                        // With fewer CPUs than threads, each cut would otherwise wait for whole time slices.
+                        if random.below(16) == 0 {
+                            std::thread::yield_now();
+                        }
                     }
                 });
             }
