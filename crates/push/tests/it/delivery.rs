@@ -66,18 +66,16 @@ fn of_an_engine_with_its_own_thread_each_snapshot_arrives_at_most_once_and_the_l
     let first = engine();
     let server = Fake::good("127.0.0.1:0");
     let pusher = Pusher::builder(&first).target("t", eager(server.url())).start().unwrap();
-    let writers: Vec<_> = (0..4)
-        .map(|_| {
-            let count = count.clone();
-            std::thread::spawn(move || {
-                for _ in 0..50 {
-                    count.add(3);
-                    std::thread::yield_now();
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                for round in 1..=5 {
+                    (0..10).for_each(|_| count.add(3));
+                    server.wait_for(round);
                 }
-            })
-        })
-        .collect();
-    writers.into_iter().for_each(|writer| writer.join().unwrap());
+            });
+        }
+    });
     // The pusher keeps neither the engine nor the registry from others.
     drop(first);
     let second = engine();

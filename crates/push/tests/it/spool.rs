@@ -204,7 +204,6 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
     (1..=3).for_each(|_| node.step(&pusher));
     // Each has looked for the folder, and none will find it half made.
     wait_until("three that wait", || pusher.status()[0].waiting == 3);
-    assert!(node.failures("t", "spool") >= 3);
     // The disk comes back with what an earlier process had left.
     std::fs::create_dir(&away).unwrap();
     let left = Payload::new(b"n_total 77\n".to_vec(), "text/plain");
@@ -214,6 +213,8 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
     // Killed, for all that a copy knows.
     let copy = folder.0.join("copy");
     std::fs::copy(&file, &copy).unwrap();
+    // Only after the copy, because this takes a snapshot, which is pushed too.
+    assert!(node.failures("t", "spool") >= 3);
     drop(pusher);
     let server = Fake::good(&address.to_string());
     let next = Node::new();

@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixListener;
 use std::time::Duration;
+use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::serve::{Address, Network};
 use tachometer::{Engine, Error, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::client::{Answer, Client, get};
 use test_support::http::tools;
-use test_support::loopback::NEVER;
 
 fn engine() -> Engine {
     let registry = Registry::new();
@@ -263,7 +263,7 @@ fn what_is_no_network_is_told_what_would_be() {
 #[test]
 fn the_request_timeout_can_be_longer_than_the_default() {
     let engine = engine();
-    let (_patient, patient) = bind(&engine, Listener::builder().request_time(NEVER));
+    let (_patient, patient) = bind(&engine, Listener::builder().request_time(HTTP_IDLE_TIMEOUT));
     let (_usual, usual) = bind(&engine, Listener::builder());
     let [mut first, mut second] = [patient, usual].map(|address| {
         let mut client = Client::connect(address);

@@ -38,7 +38,7 @@ fn connections_that_are_cut_leave_nothing_behind() {
 #[test]
 fn slow_clients_do_not_stop_an_honest_scraper() {
     let _alone = many_descriptors();
-    let stand = Stand::without_timeout();
+    let stand = Stand::with_long_timeout();
     let mut slow: Vec<_> = (0..200)
         .map(|_| {
             let mut client = stand.connect();

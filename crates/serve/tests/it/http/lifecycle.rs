@@ -37,7 +37,7 @@ fn an_address_that_cannot_be_is_an_error_that_says_what_could() {
 
 #[test]
 fn stopping_closes_everything_at_once_and_frees_the_port() {
-    let stand = Stand::without_timeout();
+    let stand = Stand::with_long_timeout();
     let address = stand.address();
     let mut idle = stand.connect();
     idle.get("/");

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::{Counter, Engine, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::client::{Answer, Client, get};
-use test_support::loopback::NEVER;
 
 /// A scrape, as a connection that stays open makes it.
 pub const SCRAPE: &str = "GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n";
@@ -27,9 +27,9 @@ impl Stand {
         Stand::of(Listener::builder(), own_metrics)
     }
 
-    /// A listener that never times out an unfinished request.
-    pub fn without_timeout() -> Stand {
-        Stand::of(Listener::builder().request_time(NEVER), false)
+    /// A listener with the longest request timeout that can be set.
+    pub fn with_long_timeout() -> Stand {
+        Stand::of(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
     }
 
     fn of(builder: ListenerBuilder, own_metrics: bool) -> Stand {
