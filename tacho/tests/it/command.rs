@@ -39,7 +39,8 @@ fn the_summary_can_be_json() {
 fn a_measured_run_has_figures_in_its_summary() {
     let line = "--clients 8 --log memory --for 1500ms --listen off --json";
     let began = std::time::Instant::now();
-    let (output, out, err) = output(tacho(line));
+    // With the default timeout, a preempted thread would make a cut incomplete.
+    let (output, out, err) = output(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"));
     let ran = began.elapsed();
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");

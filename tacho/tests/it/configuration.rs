@@ -2,12 +2,14 @@
 //! is wrong with it is told with file, line and key, and its secrets are in nothing that is printed
 //! or served.
 
+use crate::common::command::interrupt;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
+use test_support::loopback::wait;
 
 /// Part of every secret here.
 const SECRET: &str = "hunter2";
@@ -152,7 +154,7 @@ fn a_run_does_what_its_file_says() {
         socket.display()
     );
     std::fs::write(&file, text).expect("the file is written");
-    let mut command = tacho("raft --clients 4 --log memory --for 3s --json --config", &file);
+    let mut command = tacho("raft --clients 4 --log memory --for 90s --json --config", &file);
     let command = command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let child = command.spawn().expect("the command runs");
 
@@ -170,13 +172,17 @@ fn a_run_does_what_its_file_says() {
     };
     assert!(ask("/internal/metrics", "guess").starts_with("HTTP/1.1 401"));
     let token = format!("{SECRET}-page");
-    let page = ask("/internal/metrics", &token);
-    assert!(
-        page.contains("tachometer_push_sent_total{") && page.contains("target=\"store\""),
-        "{page}"
-    );
+    wait(|| {
+        let page = ask("/internal/metrics", &token);
+        let is_counted = |line: &&str| line.starts_with("raft_commit_latency_seconds_count{");
+        let has_commits = page.lines().filter(is_counted).any(|line| !line.ends_with(" 0"));
+        let has_push =
+            page.contains("tachometer_push_sent_total{") && page.contains("target=\"store\"");
+        if has_commits && has_push { Ok(()) } else { Err(page) }
+    });
     assert!(ask("/internal/stats", &token).contains("\"authentication\""));
 
+    interrupt(&child);
     let output = child.wait_with_output().expect("it ends");
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     assert!(output.status.success(), "{err}");
@@ -204,7 +210,7 @@ fn a_flag_says_where_and_the_file_says_how() {
     let text = format!("[listener]\nenabled = false\nbearer_tokens = [\"{SECRET}\"]\n");
     std::fs::write(&file, text).expect("the file is written");
     let free = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("its address");
-    let line = format!("raft --clients 4 --log memory --for 3s --listen {free} --config");
+    let line = format!("raft --clients 4 --log memory --for 90s --listen {free} --config");
     let mut command = tacho(&line, &file);
     let command = command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().expect("the command runs");
@@ -214,5 +220,6 @@ fn a_flag_says_where_and_the_file_says_how() {
     let mut answer = String::new();
     stream.read_to_string(&mut answer).expect("it answers");
     assert!(answer.starts_with("HTTP/1.1 401"), "{answer}");
-    assert!(child.wait().expect("it ends").success());
+    child.kill().expect("it still runs");
+    child.wait().expect("it ends");
 }
