@@ -86,8 +86,8 @@ fn answers_that_are_none() {
         let pusher = start(&node, eager(server.url()));
         node.step(&pusher);
         wait_until("its answer", || pusher.status()[0].sent == 1);
-        assert_eq!(node.failures("t", reason), 1, "{answer:?}");
         assert_eq!(server.values("n_total"), [1, 1]);
+        assert_eq!(node.failures("t", reason), 1, "{answer:?}");
     }
 }
 

@@ -42,8 +42,9 @@ fn lines_to_a_peer_that_goes_away_or_keeps_silent_are_sent_again() {
     let pusher = start(&node, target.time_limit(Duration::from_millis(300)));
     node.step(&pusher);
     wait_until("the confirmation", || pusher.status()[0].sent == 1);
-    assert_eq!((node.failures("t", "closed"), node.failures("t", "timeout")), (1, 1));
     assert_eq!(server.values("n_total"), [1, 1]);
+    // Last, because reading a counter takes a snapshot, which is pushed too.
+    assert_eq!((node.failures("t", "closed"), node.failures("t", "timeout")), (1, 1));
 }
 
 #[test]
