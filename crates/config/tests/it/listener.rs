@@ -219,6 +219,7 @@ fn prometheus_scrapes_what_a_file_has_encrypted_and_locked() {
 
 /// As people join them with `cat`, and as Windows saves them.
 #[test]
+#[ignore = "needs openssl"]
 fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {
     let folder = tools::folder("certificates");
     let [(one, one_key), (two, _)] = ["one", "two"].map(|name| tools::certificate(&folder, name));

@@ -83,15 +83,12 @@ fn what_is_reserved_cannot_be_written() {
 
 /// Before the engine, or after it: what is locked is resident, as much of it as can be written.
 #[test]
+#[ignore = "needs permission to lock memory"]
 fn a_host_that_locks_its_memory() {
     let lock = || {
         // SAFETY: changes how memory is kept, not what is in it.
         let locked = unsafe { libc::mlockall(libc::MCL_CURRENT | libc::MCL_FUTURE) };
-        let error = std::io::Error::last_os_error();
-        // SAFETY: asks for a number.
-        let is_root = unsafe { libc::geteuid() } == 0;
-        // Without the right to lock memory there is no such host; the test above holds all the same.
-        assert!(locked == 0 || !is_root, "{error}");
+        assert_eq!(locked, 0, "mlockall: {}", std::io::Error::last_os_error());
     };
     own_process(|| {
         lock();
