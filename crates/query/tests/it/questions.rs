@@ -299,13 +299,15 @@ fn the_prometheus_suite_passes_except_for_known_failures() {
             folder.expect("set PROMQL_SUITE to the directory with Prometheus's test files");
         Language { experimental: true, ..Language::default() }.apply();
         let known = include_str!("questions/known_failures.txt").lines();
-        for expected in known.filter(|line| !line.starts_with('#')) {
+        let known: Vec<_> = known.filter(|line| !line.starts_with('#')).collect();
+        let run = |expected: &&str| {
             let (name, _) = expected.split_once(' ').unwrap();
             let path = std::path::Path::new(&folder).join(name);
             let (count, wrong) = ask(&std::fs::read_to_string(path).expect(name));
+            wrong.iter().for_each(|one| eprintln!("{name}:{one:.900}"));
             let lines = wrong.iter().map(|one| format!(" {}", one.split_once(':').unwrap().0));
-            let found = format!("{name} {count}:{}", lines.collect::<String>());
-            assert_eq!(found, expected, "{}", wrong.join("\n"));
-        }
+            format!("{name} {count}:{}", lines.collect::<String>())
+        };
+        assert_eq!(known.iter().map(run).collect::<Vec<_>>(), known);
     });
 }
