@@ -16,18 +16,23 @@ pub(super) struct Trust {
     pub(super) unread: bool,
 }
 
-/// TLS, for `https://` URLs. Feature `tls`; without it, such a URL is refused when the pusher starts.
+/// TLS settings for `https://` URLs. Requires the `tls` feature; without it, starting a pusher with
+/// such a URL fails.
 ///
-/// The server's certificate is always verified, against its name in the URL, the time, and the authorities that are
-/// trusted: the system's, or those of [`ca_file`](Target::ca_file). There is no way to turn that off: to push to a server
-/// whose certificate nobody vouches for, name that very certificate as the authority.
+/// The server's certificate is always verified against the hostname in the URL, the current time
+/// and the trusted certificate authorities: the system's, or those in [`ca_file`](Target::ca_file).
+/// Verification cannot be disabled. To push to a server with a self-signed certificate, use that
+/// certificate as the authority.
 ///
-/// Files are read when the pusher starts, and not again. TLS 1.2 and 1.3 are spoken. The handshake is a part of the attempt
-/// and of its [time limit](Target::time_limit); one that fails is tried again like everything else, and counted in
-/// `tachometer_push_failures_total{reason="tls"}`. Cost: the arithmetic of a handshake on the pusher's thread for each attempt;
-/// sessions are resumed where the server allows it, which saves most of it.
+/// Certificate and key files are read once, when the pusher starts. TLS 1.2 and 1.3 are supported.
+/// The handshake counts toward the attempt's [timeout](Target::time_limit). A failed handshake is
+/// retried like any other failure, and counted in `tachometer_push_failures_total{reason="tls"}`.
+///
+/// Each attempt performs a handshake on the pusher's thread. Sessions are resumed if the server
+/// allows it, which avoids most of the CPU cost.
 impl Target {
-    /// Trusts the certificate authorities in a PEM file, and no others; those of the system if it is not called.
+    /// Trusts only the certificate authorities in the given PEM file. By default, the system's
+    /// authorities are trusted.
     ///
     /// ```
     /// use tachometer::{Engine, Pusher, Registry, Target};
@@ -46,8 +51,10 @@ impl Target {
         self
     }
 
-    /// Shows a certificate to a server that asks for one (mutual TLS): PEM files of the certificate, with those that vouch
-    /// for it behind it, and of its key.
+    /// Sets the client certificate to present when the server requests one (mutual TLS).
+    ///
+    /// Both arguments are paths to PEM files. `certificate` contains the client certificate
+    /// followed by its chain, and `key` contains the private key.
     pub fn client_certificate(
         mut self,
         certificate: impl Into<PathBuf>,

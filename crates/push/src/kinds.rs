@@ -132,15 +132,22 @@ impl Endpoint {
 }
 
 impl Target {
-    /// Pushes OTLP over HTTP to the receiver at `url` (`http://host:4318`; `/v1/metrics` is added to it): protobuf, and
-    /// cumulative, unless set otherwise with [`json`](Target::json) and [`temporality`](Target::temporality). Name the
-    /// service with [`resource`](Target::resource). Its `service.instance.id` is host and process, unless that says otherwise.
+    /// Creates a target that pushes OTLP over HTTP to the receiver at `url`, such as
+    /// `http://host:4318`. The path `/v1/metrics` is appended.
     ///
-    /// Points that the receiver rejects out of a request that it takes are counted
-    /// (`tachometer_push_rejected_points_total`), and [`TargetStatus`](super::TargetStatus) has its words. With deltas
-    /// each request is prepared when the one before it was answered or given up, so nothing is lost however long the
-    /// receiver is away; a request whose answer was lost on the way is sent again as it was, and a receiver that does
-    /// not look at start times counts it twice.
+    /// The defaults are protobuf encoding and cumulative temporality; change them with
+    /// [`json`](Target::json) and [`temporality`](Target::temporality). Set the service name with
+    /// [`resource`](Target::resource). The `service.instance.id` attribute defaults to the hostname
+    /// and process ID.
+    ///
+    /// If the receiver accepts a request but rejects some of its points, they are counted in
+    /// `tachometer_push_rejected_points_total`, and [`TargetStatus`](super::TargetStatus) holds the
+    /// receiver's message.
+    ///
+    /// With delta temporality, a request is prepared only after the previous one was acknowledged
+    /// or dropped, so no data is lost however long the receiver is unavailable. If a response is
+    /// lost, the same request is sent again, and a receiver that ignores start times counts it
+    /// twice.
     ///
     /// ```
     /// use tachometer::{Target, Temporality};
@@ -154,17 +161,25 @@ impl Target {
         Self::web(url, place, Format::Otlp(Otlp::default()))
     }
 
-    /// Pushes Prometheus remote write to `url`, all of it: `http://host:9090/api/v1/write` for Prometheus (started with
-    /// `--web.enable-remote-write-receiver`) and VictoriaMetrics. Feature `remote-write`.
+    /// Creates a target that pushes to `url` with Prometheus remote write. Requires the
+    /// `remote-write` feature.
     ///
-    /// Version 1.0, which every receiver takes, unless set otherwise with [`version`](Target::version). Histograms are
-    /// native ones, and classic ones from the moment on when a receiver says that it takes no others, as Prometheus does up to 3.7
-    /// unless it was started with `--enable-feature=native-histograms`; what waits then is translated. VictoriaMetrics does not
-    /// say it: set [`classic_histograms`](Target::classic_histograms). A series that goes is
-    /// ended by a staleness marker, and so are all when the pusher stops ([`end_series`](Target::end_series)). A
-    /// marker, or what a family is, that was in a request that was given up is sent again with the next snapshot.
+    /// `url` must be the full URL: `http://host:9090/api/v1/write` for Prometheus (started with
+    /// `--web.enable-remote-write-receiver`) and VictoriaMetrics. The default protocol version is
+    /// 1.0, which every receiver accepts; change it with [`version`](Target::version).
     ///
-    /// A snapshot of more than 2,000 series is several requests, and each is a payload in the [spool](Target::spool).
+    /// Histograms are sent as native histograms. If the receiver responds that it accepts only
+    /// classic histograms, the target switches to those and converts the queued payloads.
+    /// Prometheus up to 3.7 responds this way unless it was started with
+    /// `--enable-feature=native-histograms`. VictoriaMetrics does not report it, so set
+    /// [`classic_histograms`](Target::classic_histograms) explicitly.
+    ///
+    /// A series that disappears is ended with a staleness marker, as are all series when the pusher
+    /// stops (see [`end_series`](Target::end_series)). If a request is dropped, its staleness
+    /// markers and metadata are sent again with the next snapshot.
+    ///
+    /// A snapshot with more than 2,000 series is split into several requests. Each counts as one
+    /// payload in the [spool](Target::spool).
     ///
     /// ```
     /// use tachometer::{RemoteWriteVersion, Target};
@@ -178,14 +193,24 @@ impl Target {
         Self::web(url, Place::Page(Method::Post), Format::RemoteWrite(remote)).with_instance()
     }
 
-    /// Pushes OTLP over gRPC to the receiver at `url` (`http://host:4317`, or `https://`, without a path): like
-    /// [`Target::otlp`], but for [JSON](Target::json). Feature `grpc`.
+    /// Creates a target that pushes OTLP over gRPC to the receiver at `url`. Requires the `grpc`
+    /// feature.
     ///
-    /// Each request is a call on a connection of its own, and the attempt's [time limit](Target::time_limit) is its deadline.
-    /// Delivered is what was answered with the status OK; CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE
-    /// and DATA_LOSS, and RESOURCE_EXHAUSTED if the receiver says when it will have room (`RetryInfo`), are tried again, no
-    /// sooner than it says; all others end a request. [Headers](Target::header) are sent as metadata. With
-    /// [`gzip`](Target::gzip) messages are packed.
+    /// `url` has no path: `http://host:4317`, or the same with `https://`. The target behaves like
+    /// [`Target::otlp`], except that it does not support [JSON](Target::json).
+    ///
+    /// Each request is one call on a new connection, with the attempt's
+    /// [timeout](Target::time_limit) as its deadline. The response's status determines the outcome:
+    ///
+    /// - `OK`: the request is delivered.
+    /// - `CANCELLED`, `DEADLINE_EXCEEDED`, `ABORTED`, `OUT_OF_RANGE`, `UNAVAILABLE` or `DATA_LOSS`:
+    ///   the request is retried, no sooner than the receiver specifies.
+    /// - `RESOURCE_EXHAUSTED`: the request is retried only if the receiver specifies a delay in
+    ///   `RetryInfo`.
+    /// - Any other status: the request is dropped.
+    ///
+    /// [Headers](Target::header) are sent as metadata, and [`gzip`](Target::gzip) enables message
+    /// compression.
     ///
     /// ```
     /// use std::time::Duration;
@@ -204,17 +229,19 @@ impl Target {
         Self::web(url, Place::Grpc, Format::Otlp(Otlp::default()))
     }
 
-    /// Pushes the InfluxDB line protocol to InfluxDB 1.x, or what understands it, at `url` (`http://host:8086`), for
-    /// `database`: to `/write`, packed with gzip unless [set otherwise](Target::gzip).
+    /// Creates a target that pushes the InfluxDB line protocol to `database` on an InfluxDB 1.x or
+    /// compatible server at `url`, such as `http://host:8086`.
     ///
-    /// For other quantiles, or buckets, push an [`InfluxEncoder`] of your own with [`Target::http`].
+    /// Requests go to `/write` and are compressed with gzip unless you [disable it](Target::gzip).
+    /// To send other quantiles, or buckets, configure an [`InfluxEncoder`] and pass it to
+    /// [`Target::http`].
     pub fn influx(url: impl Into<String>, database: &str) -> Target {
         let endpoint = Endpoint::new("/write", &[("db", database), ("precision", "ns")]);
         Self::influx_at(url, endpoint)
     }
 
-    /// As [`Target::influx`], to InfluxDB 2.x: to `bucket` of `org`, at `/api/v2/write`, with a
-    /// [`token`](Target::token).
+    /// Like [`Target::influx`], but for InfluxDB 2.x. Writes to `bucket` in `org` through
+    /// `/api/v2/write`. Authenticate with [`token`](Target::token).
     pub fn influx_v2(url: impl Into<String>, org: &str, bucket: &str) -> Target {
         let parameters = [("org", org), ("bucket", bucket), ("precision", "ns")];
         Self::influx_at(url, Endpoint::new("/api/v2/write", &parameters))
@@ -225,25 +252,32 @@ impl Target {
         Self::web(url, Place::Endpoint(endpoint), format).gzip(true).with_instance()
     }
 
-    /// Sends Graphite's plaintext with tags to the carbon at `address` (`host:2003`), as [`Target::lines`] does:
-    /// counters as they stand, so nothing is lost or counted twice if carbon gets a line twice or never.
+    /// Creates a target that sends Graphite's tagged plaintext format to the Carbon server at
+    /// `address`, such as `host:2003`.
+    ///
+    /// Delivery works as in [`Target::lines`]. Counters are sent as cumulative totals, so a
+    /// duplicated or missing line does not cause counts to be doubled or lost.
     pub fn graphite(address: impl Into<String>) -> Target {
         Self::lines(address, GraphiteEncoder::new())
     }
 
-    /// Sends DogStatsD's datagrams to `address` (`host:8125`), or those of [plain](Target::plain) StatsD: what counters
-    /// and histograms rose by.
+    /// Creates a target that sends DogStatsD or [plain](Target::plain) StatsD datagrams to
+    /// `address`, such as `host:8125`. Counters and histograms are sent as deltas.
     ///
-    /// What was handed to the system counts as sent, since nobody answers; what was not, because the host's name has no
-    /// address or the network is away, is in the next datagrams. So nothing is counted twice, and what is lost is what
-    /// the network loses, or what is sent while nobody listens.
+    /// StatsD has no acknowledgments, so a datagram counts as sent once the operating system
+    /// accepts it. If sending fails, because the hostname does not resolve or the network is down,
+    /// the data is included in later datagrams. Nothing is counted twice. Data is lost if the
+    /// network drops a datagram or no server is listening.
     pub fn statsd(address: impl Into<String>) -> Target {
         let at = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
         Self::of(at, Format::Statsd(Dialect::default()))
     }
 
-    /// As [`Target::statsd`], for the input `statsd` of a Telegraf, with `datadog_extensions = true` unless it is
-    /// [plain](Target::plain). Counters go in [whole numbers](StatsdEncoder::whole_counters), as it cuts fractions off.
+    /// Like [`Target::statsd`], but for Telegraf's `statsd` input.
+    ///
+    /// Set `datadog_extensions = true` in Telegraf unless the target is [plain](Target::plain).
+    /// Counters are sent as [whole numbers](StatsdEncoder::whole_counters), because Telegraf
+    /// truncates fractions.
     pub fn telegraf(address: impl Into<String>) -> Target {
         let at = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
         Self::of(at, Format::Statsd(Dialect { plain: false, whole_counters: true }))
@@ -266,36 +300,42 @@ macro_rules! options {
 
 impl Target {
     options! { Otlp, "only OTLP has it":
-        /// Sends [OTLP](Target::otlp) as JSON, or as protobuf.
+        /// Sets whether [OTLP](Target::otlp) is encoded as JSON instead of protobuf.
         json(json: bool) => |otlp| otlp.json = json;
-        /// From when on counters and histograms of [OTLP](Target::otlp) count.
+        /// Sets whether [OTLP](Target::otlp) counters and histograms are cumulative or deltas.
         temporality(temporality: Temporality) => |otlp| otlp.temporality = temporality;
-        /// Sets an attribute of [OTLP](Target::otlp)'s resource, the process that is measured: `service.name`,
-        /// `service.instance.id`.
+        /// Sets an attribute of the [OTLP](Target::otlp) resource, which describes the monitored
+        /// process. Examples are `service.name` and `service.instance.id`.
         resource(key: impl Into<String>, value: impl Into<String>) => |otlp| otlp.resource.push((key.into(), value.into()));
     }
 
     #[cfg(feature = "remote-write")]
     options! { RemoteWrite, "only remote write has it":
-        /// In which version [remote write](Target::remote_write) begins. A receiver that turns out not to know 2.0 (it
-        /// answers 400 or 415, or does not say how much it wrote) gets the same as 1.0, and from then on nothing else.
+        /// Sets the [remote write](Target::remote_write) version to try first.
+        ///
+        /// If the receiver does not support 2.0 (it responds with 400 or 415, or does not report
+        /// how much it wrote), the target resends the data as 1.0 and uses 1.0 from then on.
         version(version: RemoteWriteVersion) => |remote| remote.version = version;
-        /// Sends histograms by [remote write](Target::remote_write) as classic ones, for receivers that know no native
-        /// histograms.
+        /// Sets whether [remote write](Target::remote_write) sends classic histograms, for
+        /// receivers that do not support native histograms.
         classic_histograms(classic: bool) => |remote| remote.classic = classic;
-        /// Whether all series of [remote write](Target::remote_write) are ended when the pusher stops, as the specification
-        /// wants it; they are unless this says otherwise. Then queries for the present find nothing from that moment on:
-        /// set it to false for a short job whose last values are to be seen for the five minutes of the receiver's
-        /// lookback.
+        /// Sets whether [remote write](Target::remote_write) marks all series as stale when the
+        /// pusher stops. The default is `true`, as the specification requires.
+        ///
+        /// Instant queries stop returning a series once it is stale. Set this to `false` for a
+        /// short-lived job whose final values should stay visible for the receiver's five-minute
+        /// lookback period.
         end_series(end: bool) => |remote| remote.ends = end;
     }
 
     options! { Statsd, "only StatsD has it":
-        /// Sends plain [StatsD](Target::statsd), which has no tags: labels go behind the name.
+        /// Sends plain [StatsD](Target::statsd), which has no tags. Labels are appended to the
+        /// metric name.
         plain() => |dialect| dialect.plain = true;
     }
 
-    /// The token of [InfluxDB 2](Target::influx_v2), as an `Authorization` header. It appears in no message.
+    /// Sets the [InfluxDB 2](Target::influx_v2) API token, which is sent in the `Authorization`
+    /// header. The token never appears in log or error messages.
     pub fn token(mut self, token: &str) -> Target {
         match &self.at {
             Address::Web(_, Place::Endpoint(endpoint)) if endpoint.path == "/api/v2/write" => {
@@ -308,9 +348,11 @@ impl Target {
         }
     }
 
-    /// Packs bodies with gzip, or not; off by default, but for [InfluxDB](Target::influx). For targets over HTTP.
+    /// Sets whether request bodies are compressed with gzip. Applies to HTTP targets only.
     ///
-    /// Cost: some milliseconds a megabyte, and a tenth of the bytes on the wire and in the spool.
+    /// Compression is off by default, except for [InfluxDB](Target::influx). It takes a few
+    /// milliseconds per megabyte, and reduces payloads to about a tenth of their size on the wire
+    /// and in the spool.
     pub fn gzip(mut self, gzip: bool) -> Target {
         if !matches!(self.at, Address::Web(..)) {
             self.misused = Some(("gzip", "only HTTP has packed bodies"));

@@ -1,17 +1,22 @@
-//! Sends snapshots to many targets from one thread. Programs use it as `tachometer::Pusher` and `tachometer::push`, feature
-//! `push`.
+//! Pushes snapshots to multiple targets from a single background thread.
 //!
-//! The way of a snapshot: at each target's interval the `worker` gives the engine's latest one to the target's `lane`;
-//! its `protocol` makes payloads of it; they wait in the `spool`, in order; an `attempt` delivers the first of them, over a
-//! `stream` (`tls` or not) in an `exchange` of `http` or of lines, in a `grpc` call, or in `datagrams`; and what came of it
-//! decides whether the next one follows, the same one is tried again after a pause, or it is given up. `own` counts all of it.
+//! Available as `tachometer::Pusher` and `tachometer::push` with the `push` feature.
 //!
-//! A format is a [`Protocol`]: [`Page`] for any [`Encoder`](tachometer_export::Encoder); `otlp`, `remote_write` and `statsd` for those
-//! in which something hangs on what the target has. `kinds` makes targets of them.
+//! At each target's interval, the pusher takes the engine's latest snapshot and encodes it into
+//! payloads. The payloads wait in order in the target's spool, a bounded queue. The pusher sends
+//! the oldest payload over HTTP, gRPC or plain TCP, or as UDP datagrams. HTTP and gRPC can use TLS.
+//! Depending on the outcome, it moves on to the next payload, retries after a backoff, or drops the
+//! payload. The pusher's own metrics count each of these outcomes.
 //!
-//! Sockets do not block and names are looked up on other threads (`resolve`), so a target that is down, slow, silent or
-//! misbehaving does not delay the others. Recording threads and the aggregator are never touched: the worker reads what the engine
-//! has published anyway.
+//! A [`Protocol`] defines the wire format. [`Page`] turns any
+//! [`Encoder`](tachometer_export::Encoder) into a protocol. OTLP, remote write and StatsD have
+//! dedicated protocols, because what they send depends on what the target has already received.
+//! `Target` has a constructor for each built-in format.
+//!
+//! Sockets are non-blocking and hostnames are resolved on separate threads, so a target that is
+//! down, slow, unresponsive or misbehaving does not delay the others. Pushing does not affect
+//! recording threads or the aggregator: the pusher reads snapshots that the engine has already
+//! published.
 
 #![forbid(unsafe_code)]
 
@@ -69,24 +74,41 @@ use tachometer_limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_net::secret;
 use worker::{Handover, Seen, Worker};
 
-/// Pushes an engine's snapshots to targets, on a thread of its own. Feature `push`.
+/// Pushes an engine's snapshots to targets from a dedicated thread. Requires the `push` feature.
 ///
-/// Each target has an interval, a time limit, pauses between attempts and a bounded spool of its own (see [`Target`]); none
-/// can hold up another, the aggregator, or a recording thread. What is pushed is the engine's latest snapshot, so nothing
-/// is pushed twice because an engine's interval is longer than a target's.
+/// Each [`Target`] has its own interval, timeout, retry backoff and bounded spool. A target cannot
+/// delay another target, the aggregator or a recording thread. The pusher sends the engine's latest
+/// snapshot, and does not send it again if the engine's interval is longer than the target's.
 ///
-/// [`Pusher::stop`], or dropping it, pushes the last snapshot to every target once, and waits for that at most as long as
-/// [`flush_within`](PusherBuilder::flush_within) says. If the engine was stopped before, that is the snapshot that
-/// [`Engine::stop`] made; if not, a fresh one: either way it has everything that happened-before the call, unless it was
-/// recorded after the engine had stopped. The pusher does not keep the engine running.
+/// # Shutdown
 ///
-/// If the engine records its own metrics, so does the pusher, into the same registry, with the targets' names as labels:
-/// `tachometer_push_sent_total`, `tachometer_push_failures_total` and `tachometer_push_dropped_total` by `reason`,
-/// `tachometer_push_rejected_points_total`, `tachometer_push_spool_entries`, `tachometer_push_spool_bytes`, `tachometer_push_last_success_timestamp_seconds`, and
-/// `tachometer_push_duration_seconds`.
+/// Calling [`Pusher::stop`] or dropping the pusher sends one final snapshot to every target, and
+/// waits for delivery up to the timeout set with [`flush_within`](PusherBuilder::flush_within). If
+/// the engine has already stopped, the final snapshot is the one that [`Engine::stop`] took.
+/// Otherwise, the pusher takes a fresh one. Either way, it includes every update that
+/// happened-before the call, except updates made after the engine stopped. The pusher does not keep
+/// the engine running.
 ///
-/// Cost: nothing to recording threads; to its own thread, what encoding a snapshot takes, and a connection for each
-/// payload.
+/// # Metrics
+///
+/// If the engine records its own metrics, the pusher adds these to the same registry, labeled with
+/// the target's name:
+///
+/// - `tachometer_push_sent_total`
+/// - `tachometer_push_failures_total`, by `reason`
+/// - `tachometer_push_dropped_total`, by `reason`
+/// - `tachometer_push_rejected_points_total`
+/// - `tachometer_push_spool_entries`
+/// - `tachometer_push_spool_bytes`
+/// - `tachometer_push_last_success_timestamp_seconds`
+/// - `tachometer_push_duration_seconds`
+///
+/// # Performance
+///
+/// Pushing adds no cost to recording threads. The pusher's thread encodes the snapshots and opens
+/// one connection per payload.
+///
+/// # Examples
 ///
 /// ```
 /// use std::io::{Read, Write};
@@ -133,7 +155,7 @@ struct Running {
     flush: OnceLock<Flush>,
 }
 
-/// Settings of a [`Pusher`].
+/// A builder for a [`Pusher`].
 #[must_use = "nothing is pushed until `start`"]
 pub struct PusherBuilder {
     engine: EngineHandle,
@@ -145,7 +167,7 @@ pub struct PusherBuilder {
 }
 
 impl Pusher {
-    /// Settings for a new pusher of `engine`'s snapshots.
+    /// Returns a builder for a pusher that sends `engine`'s snapshots.
     pub fn builder(engine: &Engine) -> PusherBuilder {
         PusherBuilder {
             engine: engine.handle(),
@@ -157,16 +179,18 @@ impl Pusher {
         }
     }
 
-    /// How each target stands, in the order in which they were given.
+    /// Returns the status of each target, in the order in which the targets were added.
     pub fn status(&self) -> Vec<TargetStatus> {
         self.0.shared.status.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Pushes the last snapshot to every target, with what still waits before it, and ends the thread.
+    /// Sends any queued payloads and the final snapshot to every target, then stops the pusher's
+    /// thread.
     ///
-    /// Takes as long as the targets, and no longer than [`flush_within`](PusherBuilder::flush_within). Pauses between
-    /// attempts are cut short, but not those that a server asked for. Stopping again returns the same. In the child of a
-    /// fork it does nothing: the thread, and what waits, are the parent's.
+    /// Blocks until delivery finishes or the [`flush_within`](PusherBuilder::flush_within) timeout
+    /// expires. A backoff in progress is cut short, unless the server requested the delay. Later
+    /// calls return the same result. In a forked child process this method does nothing, because
+    /// the thread and the queued payloads belong to the parent.
     pub fn stop(&self) -> Flush {
         self.0.stop()
     }
@@ -207,20 +231,24 @@ impl Drop for Pusher {
 }
 
 impl PusherBuilder {
-    /// Adds a target. Its name is a label's value on the pusher's own metrics, and is in every message about it.
+    /// Adds a target. `name` identifies it in the `target` label of the pusher's own metrics, and
+    /// in log and error messages.
     pub fn target(mut self, name: impl Into<String>, target: Target) -> Self {
         self.targets.push((name.into(), target));
         self
     }
 
-    /// How long the last flush may take, all targets together; 5 s by default.
+    /// Sets the timeout for the final flush, across all targets. The default is 5 s.
     pub fn flush_within(mut self, limit: Duration) -> Self {
         self.flush_limit = limit;
         self
     }
 
-    /// Looks hosts' names up with `find` rather than by asking the system: for a service discovery of the host's own. It
-    /// may block: it is called on a thread of its own, at most one for each target at a time.
+    /// Resolves hostnames with `find` instead of the system resolver, for example to use the
+    /// application's service discovery.
+    ///
+    /// `find` may block. It runs on a separate thread, with at most one call in progress per
+    /// target.
     pub fn resolver(
         mut self,
         find: impl Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
@@ -229,14 +257,22 @@ impl PusherBuilder {
         self
     }
 
-    /// Starts pushing: to each target for the first time when its interval is over, or at once if its spool's file has
-    /// something. The snapshots that are pushed are those made from now on: what there is already is left to the pusher
-    /// that was there before, if one was.
+    /// Starts the pusher.
+    ///
+    /// The first push to each target happens after one interval, or immediately if its spool file
+    /// contains payloads. Only snapshots taken after this call are pushed. An existing snapshot is
+    /// left to the previous pusher, if there was one.
     ///
     /// # Errors
-    /// The engine is not running; there is no target, or more than [`MAX_PUSH_TARGETS`], or two of one name; a target's
-    /// setting is wrong, or its spool's file is another program's; the system gives no thread or descriptor; a name of the
-    /// pusher's own metrics is registered with another definition.
+    ///
+    /// Returns an error if:
+    ///
+    /// - the engine is not running;
+    /// - there are no targets, or more than [`MAX_PUSH_TARGETS`];
+    /// - a target's name is empty or is used twice;
+    /// - a target has an invalid setting, or its spool file belongs to another program;
+    /// - the operating system cannot provide a thread or a file descriptor;
+    /// - one of the pusher's own metrics is already registered with a different definition.
     pub fn start(self) -> Result<Pusher, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if !self.running {

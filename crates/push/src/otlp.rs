@@ -8,8 +8,9 @@ use tachometer_export::inside::Fields;
 use tachometer_export::{Encoder as _, OtlpEncoder};
 use tachometer_limits::MAX_OTLP_REQUEST_BYTES;
 
-/// What is sent to an OTLP receiver: an `ExportMetricsServiceRequest` for each snapshot, as its encoder makes it. What becomes of
-/// deltas, and of points that the receiver rejects, is told at [`Target::otlp`](super::Target::otlp).
+/// The OTLP push protocol, which encodes each snapshot as an `ExportMetricsServiceRequest`.
+///
+/// See [`Target::otlp`](super::Target::otlp) for how deltas and rejected points are handled.
 ///
 /// ```
 /// use tachometer::push::OtlpProtocol;
@@ -29,7 +30,8 @@ pub struct OtlpProtocol {
 }
 
 impl OtlpProtocol {
-    /// Requests of `encoder`, which must not have encoded anything for another receiver.
+    /// Creates a protocol that uses `encoder`. The encoder must not have been used for another
+    /// receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpProtocol {
         OtlpProtocol { encoder, taken: Vec::new(), open: 0 }
     }
@@ -66,7 +68,7 @@ impl Protocol for OtlpProtocol {
         self.settle(part, true);
     }
 
-    /// The specification has 429, 502, 503 and 504 tried again, and no other status
+    /// Retries only 429, 502, 503 and 504, as the specification requires
     /// (<https://opentelemetry.io/docs/specs/otlp/#failures-1>).
     fn unavailable(
         &mut self,

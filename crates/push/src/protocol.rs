@@ -5,47 +5,51 @@ use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::Encoder;
 
-/// One message to a target: the body of a request, or lines.
+/// A single message to a target: a request body or a batch of lines.
 #[derive(Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payload {
-    /// What is sent.
+    /// The bytes to send.
     pub body: Vec<u8>,
-    /// HTTP headers that belong to the body: `Content-Type`, `Content-Encoding`. Kept in the spool with it, so they must
-    /// not hold secrets: those belong to the [`Target`](super::Target).
+    /// HTTP headers that describe the body, such as `Content-Type` and `Content-Encoding`.
+    ///
+    /// They are stored in the spool with the body, so they must not contain secrets. Set secret
+    /// headers on the [`Target`](super::Target) instead.
     pub headers: Vec<(String, String)>,
-    /// Added to the query of an HTTP target's URL: `timestamp=1700000000000`. Empty for none.
+    /// Parameters to append to the query string of an HTTP target's URL, such as
+    /// `timestamp=1700000000000`. Empty if there are none.
     pub query: String,
 }
 
-/// Which payload: that of a snapshot's generation, and there the first, second, …
+/// Identifies a payload by its snapshot and its position among that snapshot's payloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
     /// The generation of the snapshot.
     pub generation: u64,
-    /// Its place among the payloads of that snapshot, from zero.
+    /// The zero-based index of the payload among those of the snapshot.
     pub index: usize,
 }
 
-/// What a target answered to a payload.
+/// A target's response to a payload.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Answer<'a> {
-    /// The status of an HTTP response; 200 from a target that has no such thing, and took everything.
+    /// The HTTP status code. A target that has no status codes reports 200 when it accepts the
+    /// whole payload.
     pub status: u16,
-    /// The names and values of its headers, as far as they are text.
+    /// The response headers as name-value pairs. Headers that are not text are omitted.
     pub headers: &'a [(String, String)],
-    /// Its body, or what there was of it.
+    /// The response body, which may be incomplete.
     pub body: &'a [u8],
 }
 
 impl<'a> Answer<'a> {
-    /// Whether the target says that it took the payload.
+    /// Returns `true` if the status is 2xx, meaning that the target accepted the payload.
     pub fn is_success(&self) -> bool {
         matches!(self.status, 200..=299)
     }
 
-    /// The value of a header, whatever the case of its name.
+    /// Returns the value of a header. The name is case-insensitive.
     pub fn header(&self, name: &str) -> Option<&'a str> {
         let headers = self.headers;
         let found = headers.iter().find(|header| header.0.eq_ignore_ascii_case(name));
@@ -53,30 +57,35 @@ impl<'a> Answer<'a> {
     }
 }
 
-/// What an [`Answer`] means. See [`Protocol::answered`].
+/// A protocol's interpretation of an [`Answer`]. See [`Protocol::answered`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {
-    /// The target has the payload.
+    /// The target accepted the payload.
     Taken,
-    /// The target has the payload but for some points of it, which it will not take
-    /// (`tachometer_push_rejected_points_total`).
+    /// The target accepted the payload but permanently rejected some of its points. They are
+    /// counted in `tachometer_push_rejected_points_total`.
     Partly {
-        /// How many points it rejected. Zero if it only has something to say.
+        /// The number of rejected points. Zero if the target only returned a warning.
         rejected: u64,
-        /// Why, in the target's words.
+        /// The target's explanation.
         message: String,
     },
-    /// This is to be sent in the payload's place, once: to a server that knows an older version of the format only.
+    /// Send this payload instead, once. Use this to fall back when the server supports only an
+    /// older version of the format.
     Instead(Payload),
-    /// The target will never take it.
+    /// The target permanently rejected the payload.
     Refused,
 }
 
-/// Makes payloads of snapshots. Implemented for a format by whoever knows it; any [`Encoder`] is one through [`Page`].
+/// Converts snapshots into payloads and interprets the target's responses.
 ///
-/// All calls come from the pusher's thread. One that blocks makes all targets wait; one that panics is counted
-/// (`tachometer_push_failures_total{reason="panic"}`), and loses what it was about to prepare.
+/// Implement this trait to push a custom format. To push the output of an [`Encoder`], wrap it in a
+/// [`Page`].
+///
+/// All methods are called on the pusher's thread, so a method that blocks delays all targets. A
+/// panic is caught and counted in `tachometer_push_failures_total{reason="panic"}`, and the
+/// payloads that were being prepared are lost.
 ///
 /// ```
 /// use std::sync::Arc;
@@ -107,31 +116,40 @@ pub enum Verdict {
 /// # tachometer::Target::datagrams_with("127.0.0.1:8125", Deltas::default());
 /// ```
 pub trait Protocol: Send + fmt::Debug {
-    /// Appends the payloads of `snapshot`, whose generation is later than that of the last call.
+    /// Appends the payloads for `snapshot` to `payloads`. The snapshot's generation is later than
+    /// in the previous call.
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>);
 
-    /// Whether [`prepare`](Protocol::prepare) is called only when each payload of the last call was acknowledged or lost.
+    /// Returns whether the pusher should delay [`prepare`](Protocol::prepare) until every payload
+    /// from the previous call was acknowledged or lost.
     ///
-    /// For deltas: what one payload failed to bring is then in the next one, and nothing is lost however long a target
-    /// is down. Without it payloads are prepared at each interval and wait in the spool, each with its own time.
+    /// Return `true` for formats that send deltas. The next payload can then include whatever a
+    /// lost payload contained, so no data is lost however long the target is down. With the
+    /// default, `false`, payloads are prepared at every interval and queue in the spool, each with
+    /// its own timestamp.
     fn waits(&self) -> bool {
         false
     }
 
-    /// The target has taken `part`, and said so with `answer`: the body of an HTTP response, or nothing.
+    /// Called when the target has accepted `part`. `answer` is the HTTP response body, or empty if
+    /// there is none.
     fn acknowledged(&mut self, _part: Part, _answer: &[u8]) {}
 
-    /// An HTTP target answered `part` with `status` and so will not take it as it is. What is returned is sent in its
-    /// place, once: for a server that knows an older version of the format only.
+    /// Called when an HTTP target has rejected `part` with `status`.
+    ///
+    /// If this method returns a payload, it is sent instead, once. Use this to fall back when the
+    /// server supports only an older version of the format.
     fn refused(&mut self, _part: Part, _status: u16) -> Option<Payload> {
         None
     }
 
-    /// What an answer to `payload` means: one with a status of 2xx, 3xx, or 4xx but 429. `part` is `None` if an earlier
-    /// process prepared it, and left it in the spool's file.
+    /// Interprets a response to `payload` whose status is 2xx, 3xx, or 4xx other than 429.
     ///
-    /// Unless implemented, the status decides, and [`acknowledged`](Protocol::acknowledged) or
-    /// [`refused`](Protocol::refused) is called: for formats whose receivers say more than that.
+    /// `part` is `None` if an earlier process prepared the payload and left it in the spool file.
+    ///
+    /// The default implementation decides by status alone, and calls
+    /// [`acknowledged`](Protocol::acknowledged) or [`refused`](Protocol::refused). Override it for
+    /// formats whose responses carry more information.
     fn answered(&mut self, part: Option<Part>, _payload: &Payload, answer: &Answer<'_>) -> Verdict {
         match part {
             Some(part) if answer.is_success() => self.acknowledged(part, answer.body),
@@ -146,8 +164,11 @@ pub trait Protocol: Send + fmt::Debug {
         Verdict::Taken
     }
 
-    /// What an answer of 429 or 5xx means. `None`, the default: the same payload is sent again, after a pause. For formats that
-    /// say which of these answers are final, or that know from the server's words what it would take instead.
+    /// Interprets a response whose status is 429 or 5xx.
+    ///
+    /// The default implementation returns `None`, which retries the same payload after a backoff.
+    /// Override it if the format treats some of these statuses as permanent, or if the response
+    /// indicates what the server would accept instead.
     fn unavailable(
         &mut self,
         _part: Option<Part>,
@@ -157,23 +178,26 @@ pub trait Protocol: Send + fmt::Debug {
         None
     }
 
-    /// Appends what is to be sent after the payloads of the `last` snapshot, when the pusher stops: the end of all
-    /// series, for formats that can say it. Called once, after the last [`prepare`](Protocol::prepare).
+    /// Appends payloads to send after those of the `last` snapshot when the pusher stops, such as
+    /// markers that end all series.
+    ///
+    /// Called once, after the final call to [`prepare`](Protocol::prepare).
     fn finish(&mut self, _last: &Arc<Snapshot>, _payloads: &mut Vec<Payload>) {}
 
-    /// `part` was given up and is not sent any more. A part of it may have arrived, or all of it without a word.
+    /// Called when `part` has been dropped and will not be sent again. Some or all of it may still
+    /// have reached the target without being acknowledged.
     fn lost(&mut self, _part: Part) {}
 }
 
 impl Payload {
-    /// `body`, with a `Content-Type`.
+    /// Creates a payload with the given body and `Content-Type` header.
     pub fn new(body: Vec<u8>, content_type: &str) -> Payload {
         let headers = vec![("Content-Type".to_owned(), content_type.to_owned())];
         Payload { body, headers, query: String::new() }
     }
 }
 
-/// Without the body, which may be megabytes.
+/// Omits the body, which can be megabytes long.
 impl fmt::Debug for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Payload")
@@ -184,7 +208,7 @@ impl fmt::Debug for Payload {
     }
 }
 
-/// The whole page of an [`Encoder`] as one payload.
+/// A protocol that sends the entire output of an [`Encoder`] as one payload.
 ///
 /// ```
 /// use tachometer::TextEncoder;
@@ -209,13 +233,15 @@ pub struct Page<E> {
 }
 
 impl<E: Encoder> Page<E> {
-    /// Pages of `encoder`.
+    /// Creates a protocol that encodes each snapshot with `encoder`.
     pub fn new(encoder: E) -> Page<E> {
         Page { encoder, time: None, last: 0 }
     }
 
-    /// Says when the snapshot was made in a query parameter: Unix time in milliseconds. For formats that have no time in
-    /// the page, to servers that take it so: a page that waited then counts for when it was made.
+    /// Sends the snapshot's timestamp, in Unix milliseconds, in the given query parameter.
+    ///
+    /// Use this for formats without timestamps, if the server supports such a parameter. A delayed
+    /// payload is then stored with the time of its snapshot.
     pub fn time_in_query(mut self, parameter: &'static str) -> Page<E> {
         self.time = Some(parameter);
         self

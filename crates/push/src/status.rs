@@ -2,44 +2,45 @@
 
 use std::time::Duration;
 
-/// How a target stands. Holds no header, no query and no body.
+/// The delivery status of a target. It contains no request headers, query strings or bodies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TargetStatus {
-    /// Its name.
+    /// The target's name.
     pub name: String,
-    /// Payloads that wait, the one being sent included.
+    /// The number of queued payloads, including the one being sent.
     pub waiting: usize,
-    /// Their bytes, headers and lengths included.
+    /// The size of the queued payloads in bytes, including headers and length fields.
     pub waiting_bytes: usize,
-    /// Payloads that it took.
+    /// The number of payloads that the target accepted.
     pub sent: u64,
-    /// Payloads that were given up.
+    /// The number of payloads that were dropped.
     pub dropped: u64,
-    /// Points that it rejected out of payloads whose others it took: a partial success of OTLP, a partial write of
-    /// remote write 2.0.
+    /// The number of points that the target rejected from otherwise accepted payloads, in an OTLP
+    /// partial success or a remote write 2.0 partial write.
     pub rejected: u64,
-    /// What it said, when it last said something, about points that it rejected or would rather not have: in its own
-    /// words, at most [`MAX_PUSH_MESSAGE_BYTES`](tachometer_limits::MAX_PUSH_MESSAGE_BYTES) of them.
+    /// The target's most recent message about rejected points, or its most recent warning,
+    /// truncated to [`MAX_PUSH_MESSAGE_BYTES`](tachometer_limits::MAX_PUSH_MESSAGE_BYTES).
     pub last_rejection: Option<String>,
-    /// When it last took one: since 1970-01-01 UTC.
+    /// When the target last accepted a payload, as time since the Unix epoch.
     pub last_success: Option<Duration>,
-    /// What went wrong last, if nothing has succeeded since.
+    /// The most recent error, if no payload has been delivered since.
     pub last_error: Option<String>,
-    /// Why what waits is only in memory now, although the target has a file for it.
+    /// The reason why payloads are queued only in memory although the target has a spool file.
     pub spool_error: Option<String>,
 }
 
-/// What the last flush came to.
+/// The result of the final flush.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Flush {
-    /// How each target stood at the end: what waited then was dropped, or stays in its spool's file.
+    /// The final status of each target. Payloads that were still queued were dropped, or remain in
+    /// the spool file if there is one.
     pub targets: Vec<TargetStatus>,
 }
 
 impl Flush {
-    /// Whether nothing was left waiting.
+    /// Returns `true` if no payloads were left in any target's queue.
     pub fn is_complete(&self) -> bool {
         self.targets.iter().all(|target| target.waiting == 0)
     }

@@ -23,27 +23,32 @@ use tachometer_limits::{
 };
 use tachometer_net::url::{Authority, Url};
 
-/// Where snapshots are pushed to, in which format, how often, and how patiently.
+/// A push destination, with its format, interval, timeout and retry settings.
 ///
-/// What counts as delivered, and how often a payload can arrive:
+/// # Delivery guarantees
 ///
-/// | kind | delivered when | arrives | and twice is |
+/// | Target | Delivered when | Guarantee | Effect of a duplicate |
 /// |---|---|---|---|
-/// | [`otlp`](Target::otlp), [`otlp_grpc`](Target::otlp_grpc), cumulative | the answer has a status of 2xx; of gRPC the status OK | at least once: an attempt whose answer was lost is made again | the same point |
-/// | the same, deltas | the same | at least once; what a request that was given up had is in the next one | counted twice, unless the receiver looks at times |
-/// | `remote_write` | the same; with 2.0 only if the answer says how much was written | at least once, in order; the ends of series, though their request was given up | the same sample |
-/// | [`influx`](Target::influx), [`influx_v2`](Target::influx_v2), [`victoria_metrics`](Target::victoria_metrics) | the same | at least once | the same sample |
-/// | [`pushgateway`](Target::pushgateway) | the same | the latest at least once | the same page |
-/// | [`http`](Target::http) | the same | at least once | the same bytes |
-/// | [`graphite`](Target::graphite), [`lines`](Target::lines) | the peer closed its side after all lines | at least once | the same sample |
-/// | [`statsd`](Target::statsd), [`telegraf`](Target::telegraf) | the system took the datagrams | at most once; what the system did not take is in the next ones | never |
-/// | [`datagrams`](Target::datagrams) | the same | at most once | never |
+/// | [`otlp`](Target::otlp), [`otlp_grpc`](Target::otlp_grpc), cumulative | The response is 2xx, or `OK` for gRPC | At least once: a request is retried if its response is lost | Same point |
+/// | OTLP, delta | The response is 2xx, or `OK` for gRPC | At least once; data from a dropped request is included in the next | Counted twice, unless the receiver checks timestamps |
+/// | `remote_write` | The response is 2xx; with 2.0, it must also report how much was written | At least once, in order; staleness markers are resent if their request is dropped | Same sample |
+/// | [`influx`](Target::influx), [`influx_v2`](Target::influx_v2), [`victoria_metrics`](Target::victoria_metrics) | The response is 2xx | At least once | Same sample |
+/// | [`pushgateway`](Target::pushgateway) | The response is 2xx | At least once for the latest snapshot | Same metrics |
+/// | [`http`](Target::http) | The response is 2xx | At least once | Same bytes |
+/// | [`graphite`](Target::graphite), [`lines`](Target::lines) | The peer closes its side after reading all lines | At least once | Same sample |
+/// | [`statsd`](Target::statsd), [`telegraf`](Target::telegraf) | The operating system accepts the datagrams | At most once; unsent data is included in later datagrams | No duplicates |
+/// | [`datagrams`](Target::datagrams) | The operating system accepts the datagrams | At most once | No duplicates |
 ///
-/// Nothing that was delivered in this sense is ever sent again. Where a payload arrives twice, it is the very same bytes,
-/// with the same time. Of a page in several datagrams of which the system took some, the rest is sent later.
+/// A payload that counts as delivered is never sent again. A duplicate has exactly the same bytes
+/// and timestamp as the original. If a payload spans several datagrams and the operating system
+/// accepts only some, the rest are sent later.
 ///
-/// An answer of 3xx, or of 4xx but 429, ends a payload: it is dropped and counted. All other failures are tried again,
-/// after a pause that doubles, or that the server asks for with `Retry-After` (on 429 and 503).
+/// A 3xx response, or a 4xx response other than 429, is permanent: the payload is dropped and
+/// counted. OTLP also treats 5xx responses other than 502, 503 and 504 as permanent. Other failures
+/// are retried with exponential backoff, or after the delay in the `Retry-After` header of a 429 or
+/// 503 response.
+///
+/// # Examples
 ///
 /// ```
 /// use std::time::Duration;
@@ -79,8 +84,9 @@ use tachometer_net::url::{Authority, Url};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// URLs may be `https://` with the feature `tls`: see [`ca_file`](Target::ca_file). Lines and datagrams are not encrypted:
-/// across networks that are not trusted, send them to an agent on this machine.
+/// With the `tls` feature, URLs can use `https://`; see [`ca_file`](Target::ca_file). TCP lines and
+/// UDP datagrams are not encrypted. To cross an untrusted network, send them to a local agent that
+/// forwards them.
 #[derive(Debug)]
 pub struct Target {
     pub(super) at: Address,
@@ -150,18 +156,21 @@ impl Target {
         Self::of(Address::Web(Secret::new(url), place), format)
     }
 
-    /// `POST`s `encoder`'s page to `url`, as `http://host:port/path`, or `https://`.
+    /// Creates a target that `POST`s `encoder`'s output to `url`, which has the form
+    /// `http://host:port/path` or uses `https://`.
     pub fn http(url: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
         Self::http_with(url, Page::new(encoder))
     }
 
-    /// `POST`s what `protocol` makes of snapshots to `url`.
+    /// Creates a target that `POST`s the payloads of `protocol` to `url`.
     pub fn http_with(url: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
         Self::web(url, Place::Page(Method::Post), Format::Given(Box::new(protocol)))
     }
 
-    /// `POST`s Prometheus text to VictoriaMetrics at `url` (`http://host:8428`), which stores it with the time of the
-    /// snapshot, however long it waited.
+    /// Creates a target that `POST`s the Prometheus text format to VictoriaMetrics at `url`, such
+    /// as `http://host:8428`.
+    ///
+    /// Samples are stored with the snapshot's timestamp, even if delivery is delayed.
     pub fn victoria_metrics(url: impl Into<String>) -> Target {
         let mut url = url.into();
         url.truncate(url.trim_end_matches('/').len());
@@ -170,11 +179,11 @@ impl Target {
             .with_instance()
     }
 
-    /// Pushes Prometheus text to the Pushgateway at `url` (`http://host:9091`), to the group of `job`, and there replaces
-    /// what was pushed before (`PUT`).
+    /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
+    /// `http://host:9091`. Each push uses `PUT` to replace the metrics in the group for `job`.
     ///
-    /// Only the latest page is kept while the gateway is away, whatever the [spool](Target::spool): an older one says
-    /// nothing that it does not.
+    /// While the gateway is unavailable, only the latest payload is kept, regardless of the
+    /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
         let page = Format::Given(Box::new(Page::new(TextEncoder::new())));
         let mut target = Self::web(url, Place::Group(Group::of(job.into()), Method::Put), page);
@@ -182,49 +191,58 @@ impl Target {
         target
     }
 
-    /// Sends `encoder`'s page over a TCP connection to `address` (`host:port`), and closes it: Graphite's plaintext.
+    /// Creates a target that sends `encoder`'s output over a TCP connection to `address`
+    /// (`host:port`) and then closes the connection, as in Graphite's plaintext protocol.
     ///
-    /// The peer confirms by closing its side once it has read everything, as carbon does. One that keeps its side open
-    /// gets the page again and again.
+    /// The peer confirms delivery by closing its side after reading everything, as Carbon does. A
+    /// peer that keeps its side open receives the same payload repeatedly.
     pub fn lines(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
         Self::lines_with(address, Page::new(encoder))
     }
 
-    /// As [`Target::lines`], what `protocol` makes of snapshots.
+    /// Like [`Target::lines`], but sends the payloads of `protocol`.
     pub fn lines_with(address: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
         Self::of(Address::Lines(address.into()), Format::Given(Box::new(protocol)))
     }
 
-    /// Sends `encoder`'s page as UDP datagrams of whole lines to `address` (`host:port`): StatsD.
+    /// Creates a target that sends `encoder`'s output to `address` (`host:port`) as UDP datagrams
+    /// of whole lines, as in StatsD.
     pub fn datagrams(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
         Self::datagrams_with(address, Page::new(encoder))
     }
 
-    /// As [`Target::datagrams`], what `protocol` makes of snapshots.
+    /// Like [`Target::datagrams`], but sends the payloads of `protocol`.
     pub fn datagrams_with(address: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
         let at = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
         Self::of(at, Format::Given(Box::new(protocol)))
     }
 
-    /// Adds a header to each request: a token, a tenant. Its value appears in no message, metric or `Debug` output. One
-    /// that the payload has too is replaced.
+    /// Adds a header, such as a token or tenant ID, to every request. It overrides a payload header
+    /// of the same name.
+    ///
+    /// The value never appears in log or error messages, metrics or `Debug` output.
     pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
         self.headers.push((name.into(), Secret::new(value)));
         self
     }
 
-    /// Adds an `Authorization` header of the basic kind.
+    /// Adds an `Authorization` header for HTTP basic authentication.
     pub fn basic_auth(self, user: &str, password: &str) -> Target {
         self.header("Authorization", tachometer_net::secret::basic(user, password))
     }
 
-    /// Adds a label to the group of a [Pushgateway](Target::pushgateway), or to every series that other targets get and that has
-    /// none of its name.
+    /// Adds a label to the grouping key of a [Pushgateway](Target::pushgateway) target. For other
+    /// targets, adds the label to every series that does not already have a label of that name.
     ///
-    /// Series that several processes push under the same labels become one to a store, and `increase` of it is nonsense. So
-    /// remote write, VictoriaMetrics and InfluxDB get the label `instance` with host and process (`db-1:4711`), unless the engine has
-    /// [labels](tachometer_engine::EngineBuilder::label) of its own or this gives another value; an empty one leaves it out. Graphite and
-    /// StatsD get none by default: the one makes a file of each, the other adds up what all processes count.
+    /// If several processes push series with identical labels, the store merges them, and functions
+    /// such as `increase` return meaningless results. Remote write, VictoriaMetrics and InfluxDB
+    /// targets therefore add an `instance` label with the hostname and process ID, such as
+    /// `db-1:4711`, unless the engine has its own
+    /// [labels](tachometer_engine::EngineBuilder::label). Use this method to set a different
+    /// `instance`, or an empty value to omit the label.
+    ///
+    /// Graphite and StatsD targets add no label by default: Graphite creates a file per series, and
+    /// StatsD sums the counts of all processes.
     pub fn grouping(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
         match &mut self.at {
             Address::Web(_, Place::Group(group, _)) => group.add(name.into(), value.into()),
@@ -238,7 +256,8 @@ impl Target {
         self
     }
 
-    /// Asks with `method`. `POST` to a Pushgateway leaves metrics of other names in the group as they are.
+    /// Sets the HTTP method. With `POST`, a Pushgateway keeps the group's metrics whose names are
+    /// not in the push.
     pub fn method(mut self, wanted: Method) -> Target {
         match &mut self.at {
             Address::Web(_, Place::Page(method) | Place::Group(_, method)) => *method = wanted,
@@ -248,48 +267,62 @@ impl Target {
     }
 
     tachometer_engine::setters! {
-        /// How often a snapshot is pushed; 10 s by default. It is the engine's latest: an interval shorter than the
-        /// engine's pushes each snapshot once.
+        /// Sets the push interval. The default is 10 s.
+        ///
+        /// Each push sends the engine's latest snapshot. If this interval is shorter than the
+        /// engine's, each snapshot is still pushed only once.
         every(interval: Duration) => settings.every;
-        /// How long an attempt may take, from the look-up of the name to the end of the answer; 10 s by default.
+        /// Sets the timeout for one attempt, from hostname resolution to the end of the response.
+        /// The default is 10 s.
         time_limit(limit: Duration) => settings.time_limit;
     }
 
-    /// The pause after a first attempt that failed, and the longest one; half a second and 30 s by default. Up to half of
-    /// a pause is taken off at random.
+    /// Sets the initial and maximum retry backoff. The defaults are 500 ms and 30 s.
+    ///
+    /// Random jitter shortens each delay by up to half.
     pub fn retry(mut self, first: Duration, longest: Duration) -> Target {
         self.settings.retry = (first, longest);
         self
     }
 
-    /// How much may wait, beside what is being sent: payloads, and bytes. 360 and 16 MiB by default. Then the oldest is
-    /// dropped.
+    /// Sets the spool's capacity in payloads and in bytes, not counting the payload being sent. The
+    /// defaults are 360 payloads and 16 MiB.
+    ///
+    /// When the spool is full, the oldest payload is dropped.
     pub fn spool(mut self, entries: usize, bytes: usize) -> Target {
         self.settings.spool = Bounds { entries, bytes };
         self
     }
 
-    /// Keeps what waits in a file as well, readable by its owner alone, so that it survives a restart. It holds at most
-    /// about twice the spool's bytes and a mebibyte.
+    /// Also stores queued payloads in a file, so that they survive a restart.
     ///
-    /// What was written survives the end of the process, however it ends; the file is synced to the disk only when the
-    /// pusher stops, so a machine that loses power may lose the last payloads, or send some again. A payload whose
-    /// acknowledgement was written down is never sent again. Records carry checksums; reading ends at the first that is
-    /// damaged, and what follows is cut off and counted. Headers given with [`Target::header`] are not in it.
+    /// The file is readable only by its owner. It grows to at most about twice the spool's byte
+    /// limit plus 1 MiB. Headers set with [`Target::header`] are not stored in it.
     ///
-    /// One process at a time writes it: `PATH.lock` has its number. For another one, and where the disk is full, read-only or
-    /// away, payloads wait in memory alone. Standard error, `/stats` and
-    /// [`TargetStatus::spool_error`](crate::TargetStatus::spool_error) say so, `tachometer_push_failures_total{reason="spool"}`
-    /// counts it, and each new payload tries again.
+    /// Data written to the file survives any kind of process exit. The file is synced to disk only
+    /// when the pusher stops, so a power failure can lose the latest payloads or cause some to be
+    /// resent. A payload whose acknowledgment was written to the file is never resent. Records have
+    /// checksums: reading stops at the first corrupt record, the rest of the file is discarded, and
+    /// the loss is counted.
     ///
-    /// Writing to it can block the pusher's thread, and so all targets, for as long as the file system takes: name a local
+    /// Only one process at a time can write the file, and `PATH.lock` contains its process ID. If
+    /// another process holds the lock, or the disk is full, read-only or unavailable, payloads are
+    /// queued in memory only. This is reported on standard error, in `/stats` and in
+    /// [`TargetStatus::spool_error`](crate::TargetStatus::spool_error), and counted in
+    /// `tachometer_push_failures_total{reason="spool"}`. The pusher tries the file again with each
+    /// new payload.
+    ///
+    /// A slow file system blocks the pusher's thread, and therefore all targets, so use a local
     /// disk.
     pub fn spool_file(mut self, path: impl Into<PathBuf>) -> Target {
         self.settings.file = Some(path.into());
         self
     }
 
-    /// Bytes of a datagram, unless one line is longer; 1,432 by default, which fits an Ethernet frame.
+    /// Sets the maximum datagram size in bytes. The default is 1,432, which fits in an Ethernet
+    /// frame.
+    ///
+    /// A single line that is longer than the limit is sent in a larger datagram.
     pub fn datagram_bytes(mut self, most: usize) -> Target {
         match &mut self.at {
             Address::Datagrams(_, bytes) => *bytes = most,

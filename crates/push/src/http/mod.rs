@@ -7,12 +7,12 @@ use super::secret::Secret;
 use std::fmt::Write as _;
 use tachometer_net::url::Url;
 
-/// How an HTTP target is asked.
+/// The request method of an HTTP target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {
-    /// `POST`: what most servers want.
+    /// `POST`, which most servers expect.
     Post,
-    /// `PUT`: to a Pushgateway, replaces everything in the group.
+    /// `PUT`. On a Pushgateway, this replaces all metrics in the group.
     Put,
 }
 
