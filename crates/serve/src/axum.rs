@@ -12,13 +12,16 @@ use std::sync::Arc;
 use tachometer_engine::{Engine, Error};
 use tachometer_limits::MAX_HTTP_FORM_BYTES;
 
-/// The endpoints of a [`Listener`](crate::Listener) as an axum router, to mount in a server of the host's: `/metrics`,
-/// `/health`, `/stats` and `/`; those of queries if the builder has a source for them, those of rules if it has some. Feature
-/// `axum`.
+/// Returns an axum router with the endpoints of a [`Listener`](crate::Listener). Requires the
+/// `axum` feature.
 ///
-/// Pages are made where blocking is allowed (`spawn_blocking`), so the server goes on meanwhile. To have it below a path of
-/// its own, where the host needs `/` itself, use [`ListenerBuilder::prefix`] and [`ListenerBuilder::router`] and
-/// [`merge`](axum::Router::merge) the result; not `nest`, which takes the path away.
+/// The router serves `/metrics`, `/health`, `/stats` and `/`. A router created from a builder also
+/// serves the query and rule endpoints, if the builder has a query source or rules. Responses are
+/// produced with `spawn_blocking`, so they do not block the server.
+///
+/// If the application needs `/` for itself, set [`ListenerBuilder::prefix`], call
+/// [`ListenerBuilder::router`] and [`merge`](axum::Router::merge) the result. Do not use `nest`,
+/// which strips the prefix from the path.
 ///
 /// ```
 /// use tachometer::{Engine, Registry, serve};
@@ -30,17 +33,22 @@ use tachometer_limits::MAX_HTTP_FORM_BYTES;
 /// ```
 ///
 /// # Errors
-/// The engine is not running, or a name of the endpoints' own metrics is registered with another definition.
+///
+/// Returns an error if the engine is not running, or if one of the router's own metrics is already
+/// registered with a different definition.
 pub fn router(engine: &Engine) -> Result<Router, Error> {
     ListenerBuilder::default().router(engine)
 }
 
 impl ListenerBuilder {
-    /// As [`router`], with this builder's prefix, formats and credentials. What is about connections (limits, allow list,
-    /// TLS) is the host's server's business.
+    /// Like [`router`], but uses this builder's prefix, formats and credentials.
+    ///
+    /// Connection settings (limits, the allow list and TLS) do not apply. Configure them in the
+    /// application's server.
     ///
     /// # Errors
-    /// As [`router`]; a setting makes no sense.
+    ///
+    /// Returns the same errors as [`router`]. Also fails if a setting is invalid.
     pub fn router(self, engine: &Engine) -> Result<Router, Error> {
         let rules = self.rules.clone();
         let responder = self.responder(engine)?;

@@ -20,7 +20,7 @@ use tachometer_engine::Error;
 use tachometer_export::{Encoder, OpenMetricsEncoder};
 use tachometer_net::secret::{Secret, basic_pair};
 
-/// Settings of a [`Listener`]. Feature `http`.
+/// A builder for a [`Listener`]. Requires the `http` feature.
 ///
 /// ```
 /// use tachometer::{Engine, Listener, Registry};
@@ -52,7 +52,8 @@ pub struct ListenerBuilder {
 }
 
 impl ListenerBuilder {
-    /// What stands before every path: with `"/internal"` the page is at `/internal/metrics`. Nothing by default.
+    /// Sets a prefix for all paths. With `"/internal"`, metrics are served at `/internal/metrics`.
+    /// There is no prefix by default.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         let prefix = prefix.into();
         let prefix = prefix.strip_suffix('/').unwrap_or(&prefix);
@@ -69,15 +70,21 @@ impl ListenerBuilder {
         self
     }
 
-    /// Whether OpenMetrics pages have lines `_created`, which say since when a counter or histogram counts; they do by default.
-    /// Prometheus, 3 as well as 2, stores each of them as a series of its own unless it was started with
-    /// `--enable-feature=created-timestamp-zero-ingestion`: without that feature leave them out.
+    /// Sets whether OpenMetrics responses include `_created` lines, which give the start time of a
+    /// counter or histogram. They are included by default.
+    ///
+    /// Prometheus 2 and 3 store each of these lines as a separate series unless started with
+    /// `--enable-feature=created-timestamp-zero-ingestion`. Turn them off if your server does not
+    /// use that flag.
     pub fn created(self, wanted: bool) -> Self {
         self.format(OPENMETRICS, move || Box::new(OpenMetricsEncoder::new().created(wanted)))
     }
 
-    /// Adds a format of the host's own, for clients who `Accept` its media type; one that is there already is replaced.
-    /// Parameters of the media type tell versions apart: a client who names another value does not get the format.
+    /// Adds a custom format for clients that list `media_type` in their `Accept` header, replacing
+    /// any existing format with that media type.
+    ///
+    /// Media type parameters distinguish versions: a client that requests a different parameter
+    /// value does not receive this format.
     pub fn format(
         mut self,
         media_type: &str,
@@ -90,28 +97,40 @@ impl ListenerBuilder {
     }
 
     tachometer_engine::setters! {
-        /// Connections served at once; [`MAX_HTTP_CONNECTIONS`](tachometer_limits::MAX_HTTP_CONNECTIONS) by default.
+        /// Sets the maximum number of concurrent connections. Defaults to
+        /// [`MAX_HTTP_CONNECTIONS`](tachometer_limits::MAX_HTTP_CONNECTIONS).
         connections(most: usize) => limits.connections;
-        /// Bytes of a request's head; [`MAX_HTTP_HEADER_BYTES`](tachometer_limits::MAX_HTTP_HEADER_BYTES) by default.
+        /// Sets the maximum size of the request line and headers, in bytes. Defaults to
+        /// [`MAX_HTTP_HEADER_BYTES`](tachometer_limits::MAX_HTTP_HEADER_BYTES).
         header_bytes(most: usize) => limits.header_bytes;
-        /// How long a request may take from its first byte to its last, encryption's greetings included;
-        /// [`HTTP_HEADER_TIMEOUT`](tachometer_limits::HTTP_HEADER_TIMEOUT) by default.
+        /// Sets the timeout for receiving a request, from its first byte to its last, including the
+        /// TLS handshake. Defaults to
+        /// [`HTTP_HEADER_TIMEOUT`](tachometer_limits::HTTP_HEADER_TIMEOUT).
         request_time(most: Duration) => limits.request_time;
-        /// Different pages (format, coding, filter) made at once; further ones wait for their turn.
-        /// [`MAX_HTTP_RENDERS`](tachometer_limits::MAX_HTTP_RENDERS) by default, at most
-        /// [`MAX_HTTP_PAGES`](tachometer_limits::MAX_HTTP_PAGES).
+        /// Sets how many distinct scrape responses (by format, content encoding and filter) are
+        /// rendered at a time. Further scrapes wait.
+        ///
+        /// Defaults to [`MAX_HTTP_RENDERS`](tachometer_limits::MAX_HTTP_RENDERS) and must not
+        /// exceed [`MAX_HTTP_PAGES`](tachometer_limits::MAX_HTTP_PAGES).
         concurrent_renders(most: usize) => limits.renders;
     }
 
-    /// Lets clients of `network` in; may be repeated. Without it everybody is let in. Connections from elsewhere are closed
-    /// before anything is read, and counted. Clients of a Unix socket have no address; its file's mode says who they are.
+    /// Adds `network` to the allow list. Can be called multiple times.
+    ///
+    /// If the list is empty, all clients are accepted. Otherwise, connections from other addresses
+    /// are counted and closed before anything is read. The list does not apply to a Unix socket,
+    /// where the file's permissions control access.
     pub fn allow(mut self, network: Network) -> Self {
         self.allowed.push(network);
         self
     }
 
-    /// Lets whoever knows user and password read; may be repeated, and mixed with tokens. Send it over TLS, or not beyond
-    /// this machine. The health endpoints stay open: see [`ListenerBuilder::protect_health`].
+    /// Requires authentication, and accepts this user and password through HTTP Basic
+    /// authentication.
+    ///
+    /// Can be called multiple times and combined with bearer tokens. Use TLS unless the traffic
+    /// stays on this machine. The health endpoints remain unauthenticated by default; see
+    /// [`ListenerBuilder::protect_health`].
     pub fn basic_auth(mut self, user: &str, password: &str) -> Self {
         if user.contains(':') || password.is_empty() {
             let reason = "a user has no colon in it, and a password is not empty".to_owned();
@@ -121,7 +140,9 @@ impl ListenerBuilder {
         self
     }
 
-    /// Lets whoever knows `token` read (`Authorization: Bearer …`); as [`ListenerBuilder::basic_auth`].
+    /// Requires authentication, and accepts `token` in an `Authorization: Bearer …` header.
+    ///
+    /// The notes on [`ListenerBuilder::basic_auth`] apply here too.
     pub fn bearer_token(mut self, token: &str) -> Self {
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ') {
             let reason = "a token is of visible ASCII characters, and not empty".to_owned();
@@ -131,22 +152,30 @@ impl ListenerBuilder {
         self
     }
 
-    /// Asks for credentials at `/health` and below as well. By default those are open to everybody who is let in: probes
-    /// seldom have credentials, and learn nothing there but whether the engine works.
+    /// Sets whether `/health` and the paths below it also require credentials.
+    ///
+    /// By default, any client that may connect can read them, because probes rarely have
+    /// credentials and only learn whether the engine is working.
     pub fn protect_health(mut self, wanted: bool) -> Self {
         self.rules.auth.closed_health = wanted;
         self
     }
 
-    /// The mode of a Unix socket's file: `0o600`, for this user alone, by default. Who may open the file may read the page.
-    /// The mode is set right after the file is made; where that moment counts, put it in a directory that is closed.
+    /// Sets the permissions of the Unix socket file. Defaults to `0o600` (owner only).
+    ///
+    /// Anyone who can open the file can read the metrics. The permissions are applied just after
+    /// the file is created. If that short window matters, put the socket in a directory that other
+    /// users cannot access.
     pub fn socket_mode(mut self, mode: u32) -> Self {
         self.socket_mode = Some(mode & 0o777);
         self
     }
 
-    /// Encrypts (TLS 1.2 and 1.3) with the certificate, and those that vouch for it behind it, and the key of two PEM
-    /// files. They are read at `bind`. Feature `tls`.
+    /// Enables TLS 1.2 and 1.3 with a certificate and a private key from two PEM files. Requires
+    /// the `tls` feature.
+    ///
+    /// The certificate file contains the server certificate, followed by any intermediate
+    /// certificates. Both files are read by `bind`.
     #[cfg(feature = "tls")]
     pub fn tls_pem_files(mut self, certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> Self {
         self.tls = Some((certificate.as_ref().to_owned(), key.as_ref().to_owned()));

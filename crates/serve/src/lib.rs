@@ -1,34 +1,45 @@
-//! The listener: snapshots as pages, over HTTP, for scrapers, probes and people. Feature `http`.
+//! An HTTP listener that serves metrics to scrapers, health probes and browsers. Requires the
+//! `http` feature.
 //!
-//! | path | what it shows |
+//! | Path | Response |
 //! |---|---|
-//! | `/metrics` | a fresh snapshot, in the format and coding that the client would rather have (`Accept`, `Accept-Encoding`); text 0.0.4 if it accepts none |
-//! | `/metrics?refresh=0` | the latest snapshot, without a new cut |
-//! | `/metrics?name[]=a&label[peer]=b` | only metrics of these names, and series with these labels; each may be repeated |
-//! | `/health`, `/health/ready` | 200 while the engine makes snapshots on time and has made one; else 503, and why |
-//! | `/health/live` | 503 if the aggregator's thread died or is late by more than three intervals |
-//! | `/health`, `/health/ready`, with `ListenerBuilder::health` (feature `health`) | the health of all components as JSON, or a summary of it; 503 when it is critical or failing, or the node is not ready |
-//! | `/stats` | what the engine costs and holds, as JSON |
-//! | `/api/v1/…`, `/metrics/aggregated` | answers of a `query::Source`, as Prometheus has them: with `ListenerBuilder::query`, feature `promql` |
-//! | `/api/v1/rules`, `/api/v1/alerts`, `/api/v1/events` | rules and their alerts, as Prometheus has them, and a stream of what alerts do: with `ListenerBuilder::rules`, features `rules` and `history` |
-//! | paths of the host's own | what the host answers: with `ListenerBuilder::endpoint` |
-//! | `/` | an index, for people; with feature `page`, where queries are answered, the live page: see [`ListenerBuilder::page`] |
-//! | `/api/v1/bundles`, `/api/v1/live`, `/api/v1/heatmap` | what the live page shows: what bundles declare, a stream of the newest values, histograms over time; feature `page` |
+//! | `/metrics` | A fresh snapshot in the client's preferred format and content encoding (`Accept`, `Accept-Encoding`). Falls back to the text format 0.0.4 if the client accepts no supported format. |
+//! | `/metrics?refresh=0` | The latest snapshot, without taking a new one. |
+//! | `/metrics?name[]=a&label[peer]=b` | Only the metrics with these names and the series with these labels. Both parameters can be repeated. |
+//! | `/health`, `/health/ready` | 200 if the engine has taken a snapshot and is on schedule, otherwise 503 with the reason. |
+//! | `/health/live` | 503 if the aggregator thread has died or is more than three intervals late. |
+//! | `/health`, `/health/ready`, with `ListenerBuilder::health` (feature `health`) | The health of all components as JSON, or a summary of it. The status is 503 if health is critical or failing, or if the node is not ready. |
+//! | `/stats` | The engine's resource usage and size, as JSON. |
+//! | `/api/v1/…`, `/metrics/aggregated` | Results of queries against a `query::Source`, in the format of the Prometheus API. Requires `ListenerBuilder::query` (feature `promql`). |
+//! | `/api/v1/rules`, `/api/v1/alerts`, `/api/v1/events` | Rules and alerts in the format of the Prometheus API, and a stream of alert state changes. Requires `ListenerBuilder::rules` (features `rules` and `history`). |
+//! | Custom paths | The response of a handler added with `ListenerBuilder::endpoint`. |
+//! | `/` | An index page, or the dashboard if the `page` feature is enabled and the listener serves queries. See [`ListenerBuilder::page`]. |
+//! | `/api/v1/bundles`, `/api/v1/live`, `/api/v1/heatmap` | Data for the dashboard: bundle declarations, a stream of the latest values, and histograms over time. Requires the `page` feature. |
 //!
-//! An engine that is driven by hand is always on time. Health never waits for the engine; but a gauge's callback that does
-//! not return holds up the thread that serves everybody once somebody scrapes, which a probe sees as silence.
+//! An engine with a manual clock is always considered on schedule. Health endpoints never wait for
+//! the engine. However, a gauge callback that never returns blocks the listener thread at the next
+//! scrape, and probes then get no response.
 //!
-//! One thread of its own does everything: it waits for events on non-blocking sockets, so that a slow client costs a buffer
-//! and a deadline, never a thread, and nobody's slowness is anybody else's. Recording threads are never touched; the thread
-//! asks the engine for a fresh snapshot as any other reader would, and holds the engine weakly.
+//! A single dedicated thread serves all connections using non-blocking sockets. A slow client
+//! therefore costs a buffer and a deadline rather than a thread, and does not delay other clients.
+//! The listener does not interfere with recording threads: it requests fresh snapshots like any
+//! other reader, and holds only a weak reference to the engine.
 //!
-//! A host with an HTTP server of its own mounts the same endpoints there: [`Responder`], or, with feature `axum`, a router.
+//! An application that already has an HTTP server can serve the same endpoints from it, using a
+//! [`Responder`] or, with the `axum` feature, a router.
 //!
-//! The way of a request: `worker` accepts connections and handles their events; `line` is a socket, encrypted (`tls`) or not;
-//! `connection` reads, sends and keeps the deadlines of one client; `request` parses, with `accept`, `query` and `auth`; `site` answers,
-//! and has `calls` evaluated by a pool of threads; `page` encodes snapshots in one of the `formats`; `response` writes heads; `own` counts.
-//! Each turn of the worker first reads what every client sent, and only then takes one snapshot for all who asked: a hundred scrapes at
-//! once cost one cut and one encoding for each format and coding, and each gets a cut that began after its request had arrived.
+//! # Implementation
+//!
+//! `worker` accepts connections and handles their events. `line` wraps a plain or encrypted (`tls`)
+//! socket, and `connection` does the I/O and enforces the deadlines for one client. `request`
+//! parses requests with the help of `accept`, `query` and `auth`. `site` produces responses and
+//! runs `calls` on a thread pool. `page` encodes snapshots in one of the `formats`, `response`
+//! writes response heads, and `own` records the listener's metrics.
+//!
+//! Each iteration of the worker first reads from all clients and then takes one snapshot for all
+//! pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one encoding pass per
+//! format and content encoding. Each scrape still receives a snapshot that was started after its
+//! request arrived.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(
@@ -98,7 +109,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::inside::OwnThread;
 use tachometer_engine::{Engine, Error};
 
-/// Where a [`Listener`] listens.
+/// The address that a [`Listener`] is bound to.
 ///
 /// ```
 /// use tachometer::serve::Address;
@@ -111,9 +122,9 @@ use tachometer_engine::{Engine, Error};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Address {
-    /// At a port of this machine.
+    /// A TCP socket address.
     Tcp(SocketAddr),
-    /// At a socket in the file system.
+    /// The path of a Unix domain socket.
     Unix(PathBuf),
 }
 
@@ -126,25 +137,34 @@ impl fmt::Display for Address {
     }
 }
 
-/// Serves an engine's snapshots over HTTP, at `/metrics`, on a thread of its own. Feature `http`.
+/// Serves an engine's snapshots over HTTP at `/metrics`, from a dedicated thread. Requires the
+/// `http` feature.
 ///
-/// A scrape gets a fresh snapshot (see [`Engine::refresh`](tachometer_engine::Engine::refresh)), in the
-/// format and content coding (gzip; zstd with that feature) that its `Accept` and `Accept-Encoding`
-/// weigh most, or else in the Prometheus text format. Three headers tell about it:
-/// `X-Tachometer-Generation`, `X-Tachometer-Age-Seconds` (how long ago the cut was made, on the
+/// Each scrape receives a fresh snapshot (see
+/// [`Engine::refresh`](tachometer_engine::Engine::refresh)). The `Accept` and `Accept-Encoding`
+/// request headers select the format and the content encoding (gzip, or zstd if that feature is
+/// enabled). The default is the Prometheus text format. Three response headers describe the
+/// snapshot: `X-Tachometer-Generation`, `X-Tachometer-Age-Seconds` (its age according to the
 /// engine's clock) and `X-Tachometer-Complete`. Scrapes that arrive together share one snapshot and
-/// one encoding. What else is served: see the module [`serve`](crate).
+/// one encoded response. See the [`serve`](crate) module for the other endpoints.
 ///
-/// The listener does not keep the engine running: once that was stopped or dropped, scrapes are
-/// answered with 503. Dropping the listener stops it.
+/// The listener does not keep the engine running. Once the engine is stopped or dropped, scrapes
+/// receive status 503. Dropping the listener stops it.
 ///
-/// Cost: nothing to recording threads; a scrape costs the listener's thread a cut (some
-/// microseconds to milliseconds) and the encoding. Everything that a client can
-/// make it spend has a limit: see `HTTP` in [`limits`](tachometer_limits). Callbacks of gauges run on
-/// the listener's thread during a scrape; one that blocks makes all clients wait.
+/// # Performance
 ///
-/// [`Listener::bind`] has neither encryption nor authentication: listen on loopback, or on a network
-/// whose every host may read the page. [`Listener::builder`] has both.
+/// The listener adds no cost to recording threads. For each scrape, the listener thread takes a
+/// snapshot (microseconds to milliseconds) and encodes it. Every resource that a client can consume
+/// is limited: see the `HTTP` constants in [`limits`](tachometer_limits). Gauge callbacks run on
+/// the listener thread during a scrape, so a callback that blocks delays all clients.
+///
+/// # Security
+///
+/// [`Listener::bind`] provides neither encryption nor authentication. Use it only on a loopback
+/// address, or on a network where every host may read the metrics. [`Listener::builder`] supports
+/// both.
+///
+/// # Examples
 ///
 /// ```
 /// use std::io::{Read, Write};
@@ -172,16 +192,22 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Listens on `address` (`"127.0.0.1:9464"`, a [`SocketAddr`], or a host and a port) and serves
-    /// `engine`'s snapshots.
+    /// Binds to `address` and starts serving the snapshots of `engine`.
     ///
-    /// If `engine` records its own metrics, so does the listener, into the same registry:
-    /// `tachometer_http_…`.
+    /// The address can be a string such as `"127.0.0.1:9464"`, a [`SocketAddr`], or a host and a
+    /// port.
+    ///
+    /// If `engine` records its own metrics, the listener adds its `tachometer_http_…` metrics to
+    /// the same registry.
     ///
     /// # Errors
-    /// The engine is not running; the address is taken, not this machine's, or not allowed; the
-    /// system gives no thread or descriptor; or a name of the listener's own metrics is registered
-    /// with another definition.
+    ///
+    /// Returns an error if:
+    ///
+    /// - the engine is not running;
+    /// - the address is in use, is not local, or may not be bound by this process;
+    /// - the operating system cannot provide a thread or a file descriptor;
+    /// - one of the listener's own metrics is already registered with a different definition.
     pub fn bind(
         engine: &Engine,
         address: impl ToSocketAddrs + fmt::Debug,
@@ -189,18 +215,21 @@ impl Listener {
         Listener::builder().bind(engine, address)
     }
 
-    /// Settings for a new listener: authentication, an allow list, TLS, limits, a Unix socket.
+    /// Returns a builder for configuring authentication, an allow list, TLS, limits or a Unix
+    /// socket.
     pub fn builder() -> ListenerBuilder {
         ListenerBuilder::default()
     }
 
-    /// Where it listens.
+    /// Returns the address that the listener is bound to.
     pub fn address(&self) -> &Address {
         &self.address
     }
 
-    /// The address it listens on: with the port that the system chose, if it was asked for port 0. A listener on a Unix
-    /// socket has none, and says `0.0.0.0:0`; see [`Listener::address`].
+    /// Returns the TCP address that the listener is bound to.
+    ///
+    /// If the listener was bound to port 0, the address contains the port that the operating system
+    /// assigned. For a Unix socket this returns `0.0.0.0:0`; use [`Listener::address`] instead.
     pub fn local_addr(&self) -> SocketAddr {
         match self.address {
             Address::Tcp(address) => address,
@@ -208,11 +237,12 @@ impl Listener {
         }
     }
 
-    /// Stops: closes all connections, whatever they are at, gives the port free, and joins the
-    /// thread.
+    /// Stops the listener: closes all connections, including those with a request in progress,
+    /// releases the port and joins the thread.
     ///
-    /// Takes a millisecond, or as long as the snapshot that is just being made. Stopping again does
-    /// nothing. In the child of a fork it does nothing at all: thread and sockets are the parent's.
+    /// This takes about a millisecond, or until the snapshot in progress is finished. Further calls
+    /// have no effect. In a forked child process this does nothing, because the thread and the
+    /// sockets belong to the parent.
     pub fn stop(&self) {
         self.thread.stop(|| {
             // Release, with the acquire in `worker::Worker::run`: what came before stopping is seen by the worker's end.

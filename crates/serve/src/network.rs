@@ -4,7 +4,8 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// A range of addresses: `10.0.0.0/8`, `fd00::/8`; a single address is the network of itself.
+/// An IP address range in CIDR notation, such as `10.0.0.0/8` or `fd00::/8`. An address without a
+/// prefix length matches only itself.
 ///
 /// ```
 /// use tachometer::serve::Network;
@@ -22,7 +23,8 @@ pub struct Network {
     prefix: u8,
 }
 
-/// Why a text is no [`Network`], and what would be.
+/// The error returned when a string cannot be parsed as a [`Network`]. Its message describes the
+/// expected format.
 #[derive(Clone, PartialEq, Eq)]
 pub struct InvalidNetwork(String);
 
@@ -37,8 +39,8 @@ tachometer_engine::debug! { InvalidNetwork as text }
 impl std::error::Error for InvalidNetwork {}
 
 impl Network {
-    /// Whether `address` is in it. An IPv4 address that comes in the clothes of an IPv6 one (`::ffff:10.0.0.1`) is taken
-    /// for what it is.
+    /// Returns `true` if `address` is in this network. An IPv4-mapped IPv6 address such as
+    /// `::ffff:10.0.0.1` is treated as an IPv4 address.
     pub fn contains(&self, address: IpAddr) -> bool {
         match (self.address, address.to_canonical()) {
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,

@@ -11,13 +11,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tachometer_engine::{Engine, Error};
 
-/// Answers requests as a [`Listener`](crate::Listener) does, for a host's own HTTP server: request in, response out. Clones
-/// are the same. Feature `http`.
+/// Handles requests like a [`Listener`](crate::Listener), for use in an existing HTTP server.
+/// Requires the `http` feature.
 ///
-/// Of a listener's settings those hold that are not about connections: prefix, formats, credentials.
+/// Clones share the same state. Listener settings that do not concern connections apply: the
+/// prefix, formats and credentials.
 ///
-/// [`Responder::respond`] makes a snapshot and a page on the calling thread, for microseconds to milliseconds: on an
-/// asynchronous runtime call it where blocking is allowed. Calls that come together share snapshots and pages.
+/// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
+/// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
+/// calls share snapshots and encoded responses.
 ///
 /// ```
 /// use tachometer::{Engine, Registry, serve::Responder};
@@ -40,7 +42,7 @@ struct Endpoints {
     pages: Mutex<Pages>,
 }
 
-/// What a [`Responder`] answers. Clones share the body.
+/// An HTTP response produced by a [`Responder`]. Clones share the body.
 ///
 /// ```
 /// # use tachometer::{Engine, Registry, serve::Responder};
@@ -61,22 +63,25 @@ impl Answer {
         Answer { head: reply, body: body.into_bytes() }
     }
 
-    /// The status code.
+    /// Returns the HTTP status code.
     pub fn status(&self) -> u16 {
         self.head.code.number()
     }
 
-    /// Names and values of the headers; without `Content-Length` and `Date`, which servers add by themselves.
+    /// Returns the header names and values, except for `Content-Length` and `Date`, which the
+    /// server is expected to add.
     pub fn headers(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.head.headers.iter().map(|(name, value)| (*name, &**value))
     }
 
-    /// The body. Also there for a `HEAD` request, whose answer does not have it sent.
+    /// Returns the body. It is also present for a `HEAD` request, in which case the server must not
+    /// send it.
     pub fn body(&self) -> &[u8] {
         &self.body
     }
 
-    /// The body, shared with whoever else is given the same page.
+    /// Converts the response into its body, which is shared with other responses to the same
+    /// scrape.
     pub fn into_body(self) -> Arc<Vec<u8>> {
         self.body
     }
@@ -89,13 +94,16 @@ impl fmt::Debug for Responder {
 }
 
 impl Responder {
-    /// Answers for `engine`, without a prefix and for everybody.
+    /// Creates a responder for `engine`, with no path prefix and no authentication.
     ///
-    /// If `engine` records its own metrics, so does the responder, into the same registry: `tachometer_http_…`. It does not
-    /// keep the engine running: once that was stopped or dropped, scrapes are answered with 503.
+    /// If `engine` records its own metrics, the responder adds its `tachometer_http_…` metrics to
+    /// the same registry. The responder does not keep the engine running. Once the engine is
+    /// stopped or dropped, scrapes receive status 503.
     ///
     /// # Errors
-    /// The engine is not running, or a name of its own metrics is registered with another definition.
+    ///
+    /// Returns an error if the engine is not running, or if one of the responder's own metrics is
+    /// already registered with a different definition.
     pub fn new(engine: &Engine) -> Result<Responder, Error> {
         ListenerBuilder::default().responder(engine)
     }
@@ -105,7 +113,7 @@ impl Responder {
         Responder(Arc::new(Endpoints { site, pages }))
     }
 
-    /// Answers a request: its method, its target (path and query), and its headers.
+    /// Handles a request, given its method, its target (path and query string) and its headers.
     pub fn respond<'a>(
         &self,
         method: &str,
@@ -115,9 +123,12 @@ impl Responder {
         self.respond_with(method, target, headers, Vec::new())
     }
 
-    /// As [`Responder::respond`], for a request with a body: a form, where queries are answered
-    /// (`ListenerBuilder::query`); elsewhere it is left aside. Queries are evaluated on the calling thread, which may take until
-    /// their time limit. The host bounds the body; past [`MAX_HTTP_FORM_BYTES`](tachometer_limits::MAX_HTTP_FORM_BYTES) it gets 413.
+    /// Like [`Responder::respond`], but for a request with a body.
+    ///
+    /// The query endpoints (`ListenerBuilder::query`) read the body as a form; other endpoints
+    /// ignore it. Queries are evaluated on the calling thread and can block it until their timeout.
+    /// The caller is responsible for limiting how much of the body it reads. A form larger than
+    /// [`MAX_HTTP_FORM_BYTES`](tachometer_limits::MAX_HTTP_FORM_BYTES) results in status 413.
     pub fn respond_with<'a>(
         &self,
         method: &str,

@@ -18,10 +18,14 @@ const SERIES: usize = 4;
 /// Tiers of a history, each of which a longer window may need.
 const TIERS: usize = 4;
 
-/// The window in which `rate` and its like find enough samples of `metric` at each time from `start_ms` to `end_ms`, and which leaves nothing
-/// out between times that are `step` apart. It is `step` for a source that has none, or evaluates by itself. Feature `promql`.
+/// Returns a range duration suitable for applying `rate` and similar functions to `metric`.
+/// Requires the `promql` feature.
 ///
-/// `$window` in a query to the listener stands for such a time.
+/// The window is long enough to contain sufficient samples at every time from `start_ms` to
+/// `end_ms`, and to leave no gaps between evaluations that are `step` apart. Returns `step` if the
+/// source has no samples of the metric or evaluates queries itself.
+///
+/// The listener replaces `$window` in a query with such a duration.
 ///
 /// ```
 /// use std::time::Duration;

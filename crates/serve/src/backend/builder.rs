@@ -11,7 +11,7 @@ use tachometer_net::client::{Client, Settings};
 use tachometer_net::secret::Secret;
 use tachometer_net::url::Url;
 
-/// Settings of a [`Backend`]. Feature `backend`.
+/// A builder for a [`Backend`]. Requires the `backend` feature.
 ///
 /// ```
 /// use std::time::Duration;
@@ -50,25 +50,30 @@ impl BackendBuilder {
         }
     }
 
-    /// Adds a parameter to each call, as `dedup` of Thanos or `extra_label` of VictoriaMetrics. Clients of the listener cannot
-    /// change it: of theirs, only those of Prometheus's API are handed on.
+    /// Adds a parameter to every request, such as `dedup` for Thanos or `extra_label` for
+    /// VictoriaMetrics.
+    ///
+    /// Clients of the listener cannot override it, because only their standard Prometheus API
+    /// parameters are forwarded.
     pub fn parameter(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.parameters.push((name.into(), value.into()));
         self
     }
 
     tachometer_engine::setters! {
-        /// How long a call may take, from the look-up of the name to the end of the answer;
-        /// [`DEFAULT_QUERY_TIME_LIMIT`] by default.
+        /// Sets the timeout for a request, from name resolution to the end of the response.
+        /// Defaults to [`DEFAULT_QUERY_TIME_LIMIT`].
         time_limit(limit: Duration) => time_limit;
-        /// The most bytes of an answer; [`MAX_HTTP_ANSWER_BYTES`] by default.
+        /// Sets the maximum size of a response, in bytes. Defaults to [`MAX_HTTP_ANSWER_BYTES`].
         max_bytes(most: usize) => max_bytes;
     }
 
-    /// Checks everything; asks nobody yet.
+    /// Validates the settings and builds the client, without connecting to the backend.
     ///
     /// # Errors
-    /// The URL, a header or a limit makes no sense; the file of authorities cannot be used; `https://` without feature `tls`.
+    ///
+    /// Returns an error if the URL, a header or a limit is invalid, if the CA file cannot be used,
+    /// or if the URL starts with `https://` and the `tls` feature is disabled.
     pub fn build(self) -> Result<Backend, Error> {
         let invalid = |setting, reason: String| Error::InvalidSetting { setting, reason };
         if self.time_limit.is_zero() {
@@ -115,7 +120,7 @@ impl BackendBuilder {
     }
 }
 
-/// An error of the backend as one of the engine's, for who has no other.
+/// Converts a backend error into the engine's general error type.
 impl From<BackendError> for Error {
     fn from(error: BackendError) -> Error {
         let kind = match &error {

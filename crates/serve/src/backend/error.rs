@@ -4,59 +4,65 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_query::QueryError;
 
-/// Why a backend gave no answer: what happened, and what to do.
+/// An error from a request to a backend. Its message describes the failure and how to resolve it.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BackendError {
-    /// There is no connection, or it broke.
+    /// The connection could not be established or was lost.
     Unreachable {
-        /// Where the backend should be.
+        /// The backend's address.
         address: String,
-        /// What the system says.
+        /// The underlying error message.
         reason: String,
     },
-    /// The answer did not come within the time limit.
+    /// The request timed out.
     TimedOut {
-        /// Where the backend is.
+        /// The backend's address.
         address: String,
-        /// The limit.
+        /// The timeout that expired.
         limit: Duration,
     },
-    /// The answer has too many bytes.
+    /// The response exceeded the size limit.
     TooLarge {
-        /// The limit.
+        /// The limit, in bytes.
         limit: usize,
     },
-    /// The answer is none of Prometheus's API: a page of a proxy, say.
+    /// The response is not a valid Prometheus API response. For example, it may be an error page
+    /// from a proxy.
     Malformed {
-        /// Where it came from.
+        /// The backend's address.
         address: String,
-        /// What it is instead.
+        /// A description of what was received.
         reason: String,
     },
-    /// It does not let us in, or has no such endpoint.
+    /// The backend denied access, has no such endpoint, or responded with a redirect, a rate limit
+    /// or a gateway error.
     Denied {
-        /// Where the backend is.
+        /// The backend's address.
         address: String,
-        /// The HTTP status.
+        /// The HTTP status code.
         status: u16,
-        /// What to do.
+        /// A suggestion for resolving the error.
         advice: &'static str,
     },
-    /// The backend says what is wrong with the question.
+    /// The backend responded with a Prometheus API error.
     Answered {
-        /// The HTTP status.
+        /// The HTTP status code.
         status: u16,
-        /// `errorType`, in the words of Prometheus's API: `bad_data`, `execution`, `timeout`, `unavailable`, …
+        /// The `errorType` field of the response, such as `bad_data`, `execution`, `timeout` or
+        /// `unavailable`.
         kind: String,
-        /// `error`.
+        /// The `error` field of the response.
         reason: String,
     },
 }
 
 impl BackendError {
-    /// The kind of error in the words of Prometheus's API: what the backend said, or `unavailable` (there is none, or it lets
-    /// nobody in), `timeout`, `execution` (too large), `internal` (its answer cannot be read).
+    /// Returns the Prometheus API error type.
+    ///
+    /// This is the type that the backend reported, if any. Otherwise it is `unavailable` (the
+    /// backend is unreachable or denied the request), `timeout`, `execution` (the response is too
+    /// large) or `internal` (the response is malformed).
     pub fn kind(&self) -> &str {
         match self {
             BackendError::Answered { kind, .. } => kind,

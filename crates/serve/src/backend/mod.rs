@@ -1,24 +1,33 @@
-//! A client for servers with Prometheus's query API (Prometheus, Mimir, Thanos, VictoriaMetrics), which may be fed by remote
-//! write. Features `backend`, and `tls` for `https://`.
+//! A client for servers that implement the Prometheus query API, such as Prometheus, Mimir, Thanos
+//! and VictoriaMetrics. Requires the `backend` feature, and `tls` for `https://` URLs.
 //!
-//! A process whose memory is too small for its history asks there instead. Two ways lead to a [`Backend`]:
+//! A process that cannot keep its history in memory can query such a server instead, for example
+//! one that it feeds through remote write. There are two ways to use a [`Backend`]:
 //!
-//! - [`ListenerBuilder::query_backend`](crate::ListenerBuilder::query_backend) hands the listener's `/api/v1/query` and its like on
-//!   to it: the backend evaluates, with its own language and limits, and its answers come back as they are.
-//! - It is a [`Source`](tachometer_query::Source) for rules and queries of this process. Those it evaluates itself, each as a whole: a
-//!   rule over it says what the same rule says in Prometheus, at the same time, of a series that ended, too.
+//! - [`ListenerBuilder::query_backend`](crate::ListenerBuilder::query_backend) forwards
+//!   `/api/v1/query` and related requests to it. The backend evaluates them with its own PromQL
+//!   dialect and limits, and its responses are passed through unchanged.
+//! - It implements [`Source`](tachometer_query::Source) for the rules and queries of this process.
+//!   The backend evaluates each expression as a whole, so a rule gives the same result at the same
+//!   time as it does in Prometheus, even for series that have gone stale.
 //!
-//! Evaluated here, over samples that are fetched, are `/metrics/aggregated`, expressions that also need what rules of this process
-//! recorded, and what the backend does not understand (a function of a later version). Of a series that ended, such an expression knows
-//! that it is not there at the end of the window, but not whether it was away for a while before: a selector gives no staleness
-//! markers.
+//! Three things are evaluated locally, from fetched samples: `/metrics/aggregated`, expressions
+//! that also need the results of local recording rules, and expressions that the backend rejects as
+//! invalid (for example, a function from a later version). Selectors do not return staleness
+//! markers, so local evaluation can tell that a series is stale at the end of the window, but not
+//! whether it was temporarily stale earlier.
 //!
-//! An answer that lacks series, as a store behind the backend did not answer, is an error for rules and queries of this process: what
-//! is missing there is not over.
+//! A partial response, which lacks series because one of the backend's stores did not respond, is
+//! an error for the rules and queries of this process. Otherwise the missing series would appear to
+//! have ended.
 //!
-//! Of metadata there is what the backend has, which is nothing for most of what came by remote write.
+//! Metadata is limited to what the backend has, which is none for most series received through
+//! remote write.
 //!
-//! The way of a call: `client` asks and bounds, `read` makes answers of JSON, `source` evaluates and selects; `own` counts.
+//! # Implementation
+//!
+//! `client` sends requests and enforces limits, `read` parses the JSON responses, `source`
+//! evaluates queries and selects series, and `own` records the backend's metrics.
 
 #![forbid(unsafe_code)]
 
@@ -43,7 +52,8 @@ use tachometer_engine::Error;
 use tachometer_engine::Registry;
 use tachometer_query::{Answer, Times};
 
-/// An answer to `/api/v1/query` or `/api/v1/query_range`, from its JSON: for one that came another way than by a [`Backend`].
+/// Parses a JSON response from `/api/v1/query` or `/api/v1/query_range` that was obtained without a
+/// [`Backend`].
 ///
 /// ```
 /// use tachometer::query::Answer;
@@ -54,16 +64,18 @@ use tachometer_query::{Answer, Times};
 /// ```
 ///
 /// # Errors
-/// Why it is no such answer.
+///
+/// Returns a description of the problem if `text` is not a successful query response.
 pub fn parse_answer(text: &str) -> Result<Answer, String> {
     read::answer(text).map(|(answer, _)| answer)
 }
 
-/// A server with Prometheus's query API. Clones share connections. Feature `backend`.
+/// A client for a server that implements the Prometheus query API. Requires the `backend` feature.
 ///
-/// Cost: each call is a request, and blocks the calling thread until its answer is there, at most for
-/// [`Backend::time_limit`]. Connections are kept for the next call. Nothing runs in between. A call that finds its kept connection
-/// closed is made once more; nothing else is repeated.
+/// Each call sends a request and blocks the calling thread until the response arrives, for at most
+/// [`Backend::time_limit`]. Nothing runs in the background. Connections are reused between calls
+/// and shared between clones. A request is retried once if its reused connection turns out to be
+/// closed; there are no other retries.
 ///
 /// ```
 /// use tachometer::{Backend, Engine, Listener, Registry};
@@ -89,31 +101,36 @@ impl fmt::Debug for Backend {
 }
 
 impl Backend {
-    /// The backend at `url`, with default settings; see [`Backend::builder`].
+    /// Creates a client for the backend at `url` with default settings. See [`Backend::builder`].
     ///
     /// # Errors
-    /// As [`BackendBuilder::build`].
+    ///
+    /// Returns the same errors as [`BackendBuilder::build`].
     pub fn new(url: impl Into<String>) -> Result<Backend, Error> {
         Backend::builder(url).build()
     }
 
-    /// Settings for a backend at `url`: `http://host:port`, `https://` (feature `tls`), with the path before `/api/v1` if there is
-    /// one (Mimir has `/prometheus`); or `unix:` and the path of a socket.
+    /// Returns a builder for a client of the backend at `url`.
+    ///
+    /// The URL has the form `http://host:port`, or starts with `https://` if the `tls` feature is
+    /// enabled. It includes any path that precedes `/api/v1`, such as `/prometheus` for Mimir. For
+    /// a Unix socket, use `unix:` followed by the socket's path.
     pub fn builder(url: impl Into<String>) -> BackendBuilder {
         BackendBuilder::new(url.into())
     }
 
-    /// Where it is: the URL without anything secret.
+    /// Returns the backend's URL, without any secrets.
     pub fn address(&self) -> &str {
         &self.server.address
     }
 
-    /// How long a call may take.
+    /// Returns the timeout for each request.
     pub fn time_limit(&self) -> Duration {
         self.server.time_limit
     }
 
-    /// What the backend says to a query, at `time_ms` (milliseconds since 1970), or now.
+    /// Runs an instant query at `time_ms` (milliseconds since the Unix epoch), or at the current
+    /// time if it is `None`.
     ///
     /// ```no_run
     /// use tachometer::Backend;
@@ -126,15 +143,18 @@ impl Backend {
     /// ```
     ///
     /// # Errors
-    /// The backend is not there, does not answer in time, or does not like the query.
+    ///
+    /// Returns an error if the backend is unreachable, times out or rejects the query.
     pub fn instant(&self, query: &str, time_ms: Option<i64>) -> Result<Answer, BackendError> {
         Ok(self.ask(query, time_ms.map(Times::Instant), self.time_limit(), None)?.0)
     }
 
-    /// What the backend says to a query at steps from `times_ms.0` to `times_ms.1`, both of them in: an [`Answer::Matrix`].
+    /// Runs a range query from `start_ms` to `end_ms` inclusive, in steps of `step_ms`, and returns
+    /// an [`Answer::Matrix`].
     ///
     /// # Errors
-    /// As [`Backend::instant`].
+    ///
+    /// Returns the same errors as [`Backend::instant`].
     pub fn range(
         &self,
         query: &str,
@@ -174,7 +194,8 @@ impl Backend {
         self.read(read::answer(&body))
     }
 
-    /// Any other page of the server, by GET: its status and its text, whatever the status.
+    /// Sends a GET request for any other path on the server, and returns the status code and the
+    /// body. An HTTP error status is not treated as an error.
     ///
     /// ```no_run
     /// let backend = tachometer::Backend::new("http://127.0.0.1:9464")?;
@@ -184,7 +205,9 @@ impl Backend {
     /// ```
     ///
     /// # Errors
-    /// The backend is not there, does not answer in time or at too great a length, or answers with what is no UTF-8.
+    ///
+    /// Returns an error if the backend is unreachable or times out, or if the response is too large
+    /// or is not valid UTF-8.
     pub fn get(
         &self,
         path: &str,

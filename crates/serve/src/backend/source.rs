@@ -12,8 +12,9 @@ use tachometer_query::{
 };
 
 impl Source for Backend {
-    /// Asks for all samples of the series in the window, [`MAX_BACKEND_WINDOW_MS`] at most before its end; and which of them are
-    /// still there at its end, since no selector gives staleness markers.
+    /// Fetches all samples of the matching series in the window, going back at most
+    /// [`MAX_BACKEND_WINDOW_MS`] from its end. Because selectors do not return staleness markers, a
+    /// second request determines which series are still present at the end.
     fn select(
         &self,
         matchers: &[Matcher],
@@ -62,7 +63,7 @@ impl Source for Backend {
         self.names(&path, false, matchers, (from_ms, to_ms))
     }
 
-    /// Nothing where the backend cannot be asked.
+    /// Returns the backend's metadata, or an empty list if the request fails.
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let form: Vec<_> = metric.map(|metric| ("metric", metric)).into_iter().collect();
         let answer = self.call("/api/v1/metadata", &form, false, self.time_limit(), |_| Ok(()));
@@ -70,8 +71,9 @@ impl Source for Backend {
         answer.unwrap_or_default()
     }
 
-    /// By the backend, with a look-back and limits of its own; a look-back that is not the default is handed on. What it does not
-    /// understand, a function of a later version perhaps, is evaluated here.
+    /// Evaluates the query on the backend, with the backend's own lookback and limits. A
+    /// non-default lookback is forwarded. A query that the backend rejects as invalid, for example
+    /// because it uses a function from a later version, is left to local evaluation.
     fn evaluate(
         &self,
         query: &Query,

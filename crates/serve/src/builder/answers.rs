@@ -15,13 +15,18 @@ use tachometer_query::{Settings, Source};
 use tachometer_rules::RuleManager;
 
 impl ListenerBuilder {
-    /// Answers PromQL over `source` as Prometheus does: `/api/v1/query` and its like, for Grafana, `promtool query` and
-    /// scripts, and `/metrics/aggregated`; to whoever may read `/metrics`. Feature `promql`.
+    /// Serves PromQL queries against `source`. Requires the `promql` feature.
     ///
-    /// Each query may take what `settings` say; a client can ask for less. They run on
-    /// [`HTTP_QUERY_THREADS`](tachometer_limits::HTTP_QUERY_THREADS) threads, so that scrapes never wait for them, and
-    /// [`MAX_HTTP_QUERIES`](tachometer_limits::MAX_HTTP_QUERIES) of them at once, for each listener. When the listener stops, a query
-    /// that runs ends at its next look at the clock, and then lets `source` go.
+    /// This enables `/metrics/aggregated` and the Prometheus query API (`/api/v1/query` and related
+    /// endpoints), as used by Grafana, `promtool query` and scripts. Any client that may read
+    /// `/metrics` can use them.
+    ///
+    /// `settings` limits each query; a client can request lower limits. Queries run on
+    /// [`HTTP_QUERY_THREADS`](tachometer_limits::HTTP_QUERY_THREADS) separate threads, so they
+    /// never delay scrapes. Each listener accepts up to
+    /// [`MAX_HTTP_QUERIES`](tachometer_limits::MAX_HTTP_QUERIES) queries at a time. When the
+    /// listener stops, a running query is cancelled at its next deadline check and then releases
+    /// `source`.
     ///
     /// ```
     /// use std::sync::Arc;
@@ -54,27 +59,39 @@ impl ListenerBuilder {
         self
     }
 
-    /// Bytes of memory that one call may take, over all of its selectors, steps and parts, and for the text of its answer;
-    /// those of the process's [`Bounds`](tachometer_query::Bounds) by default. Beyond, it is answered with an error that says so.
-    /// Feature `promql`.
+    /// Sets the memory limit for one API request, in bytes. Requires the `promql` feature.
+    ///
+    /// The limit covers all selectors, steps and parts of the request, and the response text. A
+    /// request that exceeds it receives an error that names the limit. Defaults to the value in the
+    /// process-wide [`Bounds`](tachometer_query::Bounds).
     #[cfg(feature = "promql")]
     pub fn query_bytes(mut self, most: usize) -> Self {
         self.queries.max_bytes = Some(most);
         self
     }
 
-    /// Answers `GET` and `HEAD` at `path` (behind the [prefix](ListenerBuilder::prefix)) by `answer`, to whoever may read
-    /// `/metrics`: for what a program wants to show beside its metrics.
+    /// Adds a custom endpoint that handles `GET` and `HEAD` requests for `path` by calling
+    /// `answer`.
     ///
-    /// It runs on the threads that evaluate queries, never on the one that serves; so one that takes long holds up queries and
-    /// other endpoints, but neither scrapes nor probes. [`MAX_HTTP_QUERIES`](tachometer_limits::MAX_HTTP_QUERIES) calls of both
-    /// wait or are answered at once; a client waits no longer than for a query. A panic in it is answered with 500. An answer has
-    /// [`MAX_HTTP_ANSWER_BYTES`](tachometer_limits::MAX_HTTP_ANSWER_BYTES) at most, else it is 422. Errors are JSON, as those of
-    /// Prometheus's API. All are counted under the path `host` in `tachometer_http_requests_total`. With a
-    /// [`router`](crate) or a [`Responder`], it is answered as queries are.
+    /// The path is relative to the [prefix](ListenerBuilder::prefix). Any client that may read
+    /// `/metrics` can use the endpoint.
     ///
-    /// A path of the listener's own (`/metrics`, `/health`, what is below `/page/`, what is below `/api/v1/` and is answered there by
-    /// any of its features) is refused at `bind`, and so are a path that was given before and more than [`MAX_HTTP_ENDPOINTS`](tachometer_limits::MAX_HTTP_ENDPOINTS).
+    /// The handler runs on the query threads, never on the listener thread. A slow handler delays
+    /// queries and other custom endpoints, but not scrapes or probes. Up to
+    /// [`MAX_HTTP_QUERIES`](tachometer_limits::MAX_HTTP_QUERIES) queries and custom requests in
+    /// total can be queued or running, and a client waits no longer than it would for a query. With
+    /// a [`router`](crate) or a [`Responder`], custom requests are also handled in the same way as
+    /// queries.
+    ///
+    /// A panic in the handler results in status 500, and a response larger than
+    /// [`MAX_HTTP_ANSWER_BYTES`](tachometer_limits::MAX_HTTP_ANSWER_BYTES) in status 422. Errors
+    /// use the JSON format of the Prometheus API. All custom requests are counted under the path
+    /// `host` in `tachometer_http_requests_total`.
+    ///
+    /// `bind` fails if a path is added twice, if there are more than
+    /// [`MAX_HTTP_ENDPOINTS`](tachometer_limits::MAX_HTTP_ENDPOINTS) endpoints, or if a path is
+    /// reserved. The listener reserves its built-in paths such as `/metrics` and `/health`,
+    /// everything below `/page/`, and the paths below `/api/v1/` that any of its features serves.
     ///
     /// ```
     /// use tachometer::serve::{EndpointAnswer, EndpointError};
@@ -104,27 +121,35 @@ impl ListenerBuilder {
         self
     }
 
-    /// Shows rules and their alerts as Prometheus does, at `/api/v1/rules` and `/api/v1/alerts`, and what alerts do as a stream of
-    /// server-sent events at `/api/v1/events`; to whoever may read `/metrics`. Features `rules` and `history`.
+    /// Serves the rules and alerts of `manager`. Requires the `rules` and `history` features.
     ///
-    /// The answers are those of the last evaluation: nobody waits for one. For queries that see what rules record, give
-    /// [`RuleManager::source`](tachometer_rules::RuleManager::source) to [`ListenerBuilder::query`] as well.
+    /// `/api/v1/rules` and `/api/v1/alerts` follow the Prometheus API, and `/api/v1/events` streams
+    /// alert state changes as server-sent events. Any client that may read `/metrics` can use them.
+    ///
+    /// Responses reflect the most recent evaluation and never wait for one in progress. To make the
+    /// results of recording rules available to queries, also pass
+    /// [`RuleManager::source`](tachometer_rules::RuleManager::source) to
+    /// [`ListenerBuilder::query`].
     ///
     /// # Events
     ///
-    /// | event | id | data |
+    /// | Event | Has an ID | Data |
     /// |---|---|---|
-    /// | `alert` | yes | a change: `at`, `group`, `rule`, `from` and `to` (`inactive`, `pending`, `firing`, `resolved`), `silenced`, and the alert's `labels`, `annotations`, `activeAt`, `keepFiringSince` and `value` |
-    /// | `generation` | no | `generation` and `at`, after the rules were evaluated for it; of several that a client has not taken yet, the last |
-    /// | `missed` | no | `missed`: how many changes the client will not get; `null` if nobody knows, as after a restart |
+    /// | `alert` | yes | A state change: `at`, `group`, `rule`, `from` and `to` (`inactive`, `pending`, `firing`, `resolved`), `silenced`, and the alert's `labels`, `annotations`, `activeAt`, `keepFiringSince` and `value`. |
+    /// | `generation` | no | `generation` and `at`, sent after the rules were evaluated for that snapshot. A client that falls behind receives only the latest one. |
+    /// | `missed` | no | `missed`: the number of changes that the client will not receive, or `null` if unknown, for example after a restart. |
     ///
-    /// A client that comes back with `Last-Event-ID` is given the changes since, of the last
-    /// [`MAX_RULE_EVENTS`](tachometer_limits::MAX_RULE_EVENTS). One that comes without is given those from now on: it connects
-    /// first, and then asks for `/api/v1/alerts`. After
-    /// [`HTTP_EVENT_HEARTBEAT`](tachometer_limits::HTTP_EVENT_HEARTBEAT) without an event there is a comment. There are
-    /// [`MAX_HTTP_EVENT_STREAMS`](tachometer_limits::MAX_HTTP_EVENT_STREAMS) streams at once. A client that takes nothing for
-    /// [`HTTP_WRITE_TIMEOUT`](tachometer_limits::HTTP_WRITE_TIMEOUT), or that is further behind than changes are kept, is closed, and
-    /// counted; none ever holds up an evaluation or the listener's thread. A router's streams have no comments.
+    /// A client that reconnects with `Last-Event-ID` receives the changes since that event, out of
+    /// the last [`MAX_RULE_EVENTS`](tachometer_limits::MAX_RULE_EVENTS) changes. A client without
+    /// that header receives only new changes, so it should connect first and then fetch
+    /// `/api/v1/alerts`.
+    ///
+    /// The listener sends a heartbeat comment after
+    /// [`HTTP_EVENT_HEARTBEAT`](tachometer_limits::HTTP_EVENT_HEARTBEAT) without an event; a router
+    /// sends none. At most [`MAX_HTTP_EVENT_STREAMS`](tachometer_limits::MAX_HTTP_EVENT_STREAMS)
+    /// streams can be open at a time. A client is disconnected and counted if it reads nothing for
+    /// [`HTTP_WRITE_TIMEOUT`](tachometer_limits::HTTP_WRITE_TIMEOUT) or falls behind the retained
+    /// changes. Slow clients never block rule evaluation or the listener thread.
     ///
     /// ```
     /// use std::io::{BufRead, BufReader, Write};
@@ -154,31 +179,46 @@ impl ListenerBuilder {
         self
     }
 
-    /// Answers `/health` and `/health/ready` by the components' health, as [`Health`] has it; `/health/live` stays about the
-    /// aggregator alone. Feature `health`.
+    /// Serves the component health tracked by [`Health`] at `/health` and `/health/ready`. Requires
+    /// the `health` feature.
     ///
-    /// `/health` has the whole report, with status 200 or, from [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from)
-    /// on, 503; `/health/ready` has a summary, with 503 unless [ready](tachometer_health::HealthReport::ready). Where credentials are
-    /// asked for and [health is not protected](ListenerBuilder::protect_health), `/health` has a summary for whoever brings
-    /// none: what alerts say is for those who may read `/metrics`. An answer waits for nothing: reports are prepared
-    /// when rules or checks say something.
+    /// - `/health` returns the full report. The status is 200, or 503 if health is at
+    ///   [`unhealthy_from`](tachometer_health::HealthBuilder::unhealthy_from) or worse.
+    /// - `/health/ready` returns a summary. The status is 503 unless the node is
+    ///   [ready](tachometer_health::HealthReport::ready).
+    /// - `/health/live` still reports only on the aggregator.
+    ///
+    /// If the listener requires credentials and [health is not
+    /// protected](ListenerBuilder::protect_health), unauthenticated clients receive only a summary
+    /// from `/health`, so alert details are limited to clients that may read `/metrics`. These
+    /// endpoints never block, because reports are prepared whenever rules or checks produce
+    /// results.
     #[cfg(feature = "health")]
     pub fn health(mut self, health: &Health) -> Self {
         self.health = Some(Arc::new(health.clone()));
         self
     }
 
-    /// Answers PromQL as [`ListenerBuilder::query`] does, by asking `backend`: where the memory of one process is not enough for its
-    /// history, a server that gets the same series by remote write answers, and nobody who asks here notices the difference.
-    /// Whichever of the two was called last counts. Feature `backend`.
+    /// Serves PromQL queries like [`ListenerBuilder::query`], but forwards them to `backend`.
+    /// Requires the `backend` feature.
     ///
-    /// Parameters are checked as always, what the backend answers is handed on: its data, its errors, its version in
-    /// `status/buildinfo`. One that is down, slow, or answers anything else gives an error of the API: `unavailable`, `timeout`,
-    /// `internal`. Up to [`HTTP_BACKEND_THREADS`](tachometer_limits::HTTP_BACKEND_THREADS) calls wait for it at once, and nothing else
-    /// waits for them. A call whose client has gone goes on until its answer or the backend's time limit.
-    /// `/metrics/aggregated` is computed here, of samples that are fetched. Where no [rules](ListenerBuilder::rules) are shown, the
-    /// backend's own are, at `/api/v1/rules` and `/api/v1/alerts`. Calls are counted in
+    /// Use this when the history does not fit in the memory of the process. A server that receives
+    /// the same series through remote write evaluates the queries, transparently to clients. If
+    /// both methods are called, the last call takes effect.
+    ///
+    /// Request parameters are validated as usual. The backend's data, errors and version (in
+    /// `status/buildinfo`) are passed through. If the backend is down, is too slow or sends an
+    /// invalid response, the client receives the API error `unavailable`, `timeout` or `internal`,
+    /// respectively.
+    ///
+    /// Up to [`HTTP_BACKEND_THREADS`](tachometer_limits::HTTP_BACKEND_THREADS) requests wait for
+    /// the backend at a time, without blocking anything else. If a client disconnects, its request
+    /// continues until the backend responds or its timeout expires. Requests are counted in
     /// `tachometer_backend_calls_total`.
+    ///
+    /// `/metrics/aggregated` is computed locally from fetched samples. If the listener has no
+    /// [rules](ListenerBuilder::rules), `/api/v1/rules` and `/api/v1/alerts` return those of the
+    /// backend.
     #[cfg(feature = "backend")]
     pub fn query_backend(mut self, backend: crate::backend::Backend) -> Self {
         self.queries.backend = Some(backend);
@@ -186,20 +226,32 @@ impl ListenerBuilder {
         self
     }
 
-    /// Whether the live page is at `/`, for people: it is, where queries are answered or rules are shown
-    /// ([`query`](ListenerBuilder::query), [`query_backend`](ListenerBuilder::query_backend), [`rules`](ListenerBuilder::rules)).
-    /// Without it there is a plain index. Feature `page`.
+    /// Sets whether the dashboard is served at `/`. Requires the `page` feature.
     ///
-    /// It shows health, alerts that fire, and the panels that the bundles of the engine's registry declare
-    /// ([`declare`](tachometer_engine::declare)): latencies as heat maps of their HDR buckets, roles and terms as timelines, the rest as lines with
-    /// the thresholds of their alerts; any other metric by name, and what a PromQL expression finds. A browser needs nothing
-    /// from anywhere else; whoever may read `/metrics` may read it. It works on the HTTP API alone: `/api/v1/bundles`,
-    /// `/api/v1/heatmap` and `/api/v1/live` are there for it beside Prometheus's.
+    /// The dashboard is served by default if the listener serves queries or rules
+    /// ([`query`](ListenerBuilder::query), [`query_backend`](ListenerBuilder::query_backend),
+    /// [`rules`](ListenerBuilder::rules)). Otherwise `/` is a plain index page.
     ///
-    /// Cost: 92 kB on the wire once; then, for each viewer and generation, the evaluation of the expressions in view, on a thread
-    /// of its own, and their values in one event. Two viewers of the same panels cost one evaluation. There are
-    /// [`MAX_HTTP_LIVE_STREAMS`](tachometer_limits::MAX_HTTP_LIVE_STREAMS) viewers at once; further ones are told so. In a
-    /// [`Responder`] and a router the page asks each second instead of being sent a stream.
+    /// The dashboard shows health, firing alerts, and the panels declared by the bundles in the
+    /// engine's registry (see [`declare`](tachometer_engine::declare)). Latencies appear as
+    /// heatmaps of their HDR buckets, roles and terms as timelines, and other values as line charts
+    /// with their alert thresholds. It can also plot any other metric by name, or a PromQL
+    /// expression.
+    ///
+    /// Any client that may read `/metrics` can open the dashboard. It loads no external resources
+    /// and uses only the HTTP API: the Prometheus endpoints, plus `/api/v1/bundles`,
+    /// `/api/v1/heatmap` and `/api/v1/live`.
+    ///
+    /// # Performance
+    ///
+    /// The initial download is 92 kB. After that, for each viewer and snapshot, a separate thread
+    /// evaluates the visible expressions and sends their values in one event. Viewers of the same
+    /// panels share one evaluation. Up to
+    /// [`MAX_HTTP_LIVE_STREAMS`](tachometer_limits::MAX_HTTP_LIVE_STREAMS) viewers can be connected
+    /// at a time; further viewers receive an error. With a [`Responder`] or a router, the dashboard
+    /// polls once per second instead of using a stream.
+    ///
+    /// # Examples
     ///
     /// ```
     /// use tachometer::catalogue::raft::RaftMetrics;
@@ -223,8 +275,10 @@ impl ListenerBuilder {
         self
     }
 
-    /// Has the live page show the panels of these bundles as well: of series that are not of the engine's own registry,
-    /// such as those of other processes that [`query`](ListenerBuilder::query) finds. Feature `page`.
+    /// Adds the panels of `bundles` to the dashboard. Requires the `page` feature.
+    ///
+    /// Use this for series that are not in the engine's registry, such as series from other
+    /// processes that are available through [`query`](ListenerBuilder::query).
     ///
     /// ```
     /// use tachometer::{Listener, catalogue};

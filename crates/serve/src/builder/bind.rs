@@ -14,10 +14,13 @@ use tachometer_engine::inside::OwnThread;
 use tachometer_engine::{Engine, Error};
 
 impl ListenerBuilder {
-    /// Listens on `address`, IPv4 or IPv6, and serves `engine`'s snapshots; see [`Listener::bind`].
+    /// Binds to an IPv4 or IPv6 `address` and starts serving the snapshots of `engine`. See
+    /// [`Listener::bind`].
     ///
     /// # Errors
-    /// Those of [`Listener::bind`]; a setting that makes no sense; a certificate or key that cannot be used.
+    ///
+    /// Returns the same errors as [`Listener::bind`]. Also fails if a setting is invalid, or if the
+    /// certificate or key cannot be used.
     pub fn bind(
         self,
         engine: &Engine,
@@ -32,11 +35,16 @@ impl ListenerBuilder {
         self.start(engine, socket, at)
     }
 
-    /// Listens on a Unix socket at `path`. A socket that an earlier process left there is replaced; anything else is not.
-    /// The file is removed when the listener stops.
+    /// Binds to a Unix domain socket at `path`.
+    ///
+    /// A stale socket left by an earlier process is replaced, but no other file is. The socket file
+    /// is removed when the listener stops.
     ///
     /// # Errors
-    /// As [`ListenerBuilder::bind`]: somebody listens there, there is another file, or the directory cannot be written to.
+    ///
+    /// Returns the same errors as [`ListenerBuilder::bind`]. In particular, it fails if another
+    /// listener is using the socket, if a file of another kind exists at `path`, or if the
+    /// directory is not writable.
     pub fn bind_unix(self, engine: &Engine, path: impl AsRef<Path>) -> Result<Listener, Error> {
         self.check(engine)?;
         let path = path.as_ref();
@@ -47,10 +55,12 @@ impl ListenerBuilder {
         self.start(engine, socket, Address::Unix(path.to_owned()))
     }
 
-    /// Answers requests without listening, for a host's own HTTP server; see [`Responder`].
+    /// Builds a [`Responder`], which handles requests for an existing HTTP server instead of
+    /// opening a socket.
     ///
     /// # Errors
-    /// Those of [`Responder::new`]; a setting that makes no sense.
+    ///
+    /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
         self.check(engine)?;
         Ok(Responder::of(responder::site(engine, self)?))

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
 
-/// A request for an endpoint of the host's own: see
-/// [`ListenerBuilder::endpoint`](crate::ListenerBuilder::endpoint). Feature `http`.
+/// A request to a custom endpoint. See
+/// [`ListenerBuilder::endpoint`](crate::ListenerBuilder::endpoint). Requires the `http` feature.
 #[derive(Clone, Copy, Debug)]
 pub struct EndpointRequest<'a> {
     path: &'a str,
@@ -18,23 +18,24 @@ pub struct EndpointRequest<'a> {
 }
 
 impl<'a> EndpointRequest<'a> {
-    /// The path, without the listener's prefix.
+    /// Returns the request path, without the listener's prefix.
     pub fn path(&self) -> &'a str {
         self.path
     }
 
-    /// The first value of a parameter behind the `?`, decoded; nothing if there is none, or an empty one.
+    /// Returns the first decoded value of the query parameter `name`, or `None` if it is missing or
+    /// empty.
     pub fn parameter(&self, name: &str) -> Option<&'a str> {
         self.form.first(name)
     }
 
-    /// All values of a parameter, decoded.
+    /// Returns all decoded values of the query parameter `name`.
     pub fn parameters(&self, name: &str) -> impl Iterator<Item = &'a str> {
         self.form.all(name)
     }
 }
 
-/// What an endpoint of the host's own answers with status 200. Feature `http`.
+/// A successful response (status 200) from a custom endpoint. Requires the `http` feature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndpointAnswer {
     content_type: &'static str,
@@ -42,35 +43,36 @@ pub struct EndpointAnswer {
 }
 
 impl EndpointAnswer {
-    /// An answer of this media type.
+    /// Creates a response with the given content type and body.
     pub fn new(content_type: &'static str, body: impl Into<String>) -> EndpointAnswer {
         EndpointAnswer { content_type, body: body.into() }
     }
 
-    /// An answer in JSON, which `body` is.
+    /// Creates a JSON response. `body` must already be serialized JSON.
     pub fn json(body: impl Into<String>) -> EndpointAnswer {
         EndpointAnswer::new("application/json", body)
     }
 }
 
-/// Why an endpoint of the host's own has no answer; for the client to read. Feature `http`.
+/// An error response from a custom endpoint. The message is sent to the client. Requires the `http`
+/// feature.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EndpointError {
-    /// A parameter is wrong: 400.
+    /// A parameter is invalid (status 400).
     BadRequest(String),
-    /// There is nothing of the name that was asked for: 404.
+    /// The requested resource does not exist (status 404).
     NotFound(String),
-    /// It is too much, or cannot be computed: 422.
+    /// The request is too expensive or its result cannot be computed (status 422).
     Unprocessable(String),
-    /// Something is wrong here: 500.
+    /// An internal error occurred (status 500).
     Internal(String),
-    /// It cannot be said now: 503.
+    /// The result is temporarily unavailable (status 503).
     Unavailable(String),
 }
 
 impl EndpointError {
-    /// The status code of the answer.
+    /// Returns the HTTP status code for this error.
     pub fn status(&self) -> u16 {
         self.parts().0
     }
