@@ -1,17 +1,17 @@
-//! Records into tachometer what existing instrumentation reports: adapters for other libraries, the process and its runtime.
+//! Adapters that record metrics from other libraries, the process and its runtime.
 //!
-//! Programs use it through the front, as `tachometer::facade`.
-//! Each is a feature of its own, off by default, and each has an example under `examples/`:
+//! Applications use this crate as `tachometer::facade`. Each adapter has its own Cargo feature,
+//! which is off by default, and an example in `examples/`:
 //!
-//! | feature | what it records |
+//! | Feature | What it records |
 //! |---|---|
-//! | `process` | the process itself: CPU, memory, files, faults, switches, disk and network, from /proc |
-//! | `metrics` | the macros of the `metrics` crate |
-//! | `tracing` | spans and events of the `tracing` crate, through a `tracing_subscriber` layer |
-//! | `opentelemetry`, `opentelemetry-bound` | instruments of the OpenTelemetry API, bound ones too |
-//! | `tower`, `axum` | HTTP services behind a `tower` layer |
-//! | `openraft` | a node of the `openraft` crate: its network, log, state machine and metrics |
-//! | `tokio` | a tokio runtime's workers and tasks |
+//! | `process` | The process's CPU time, memory, files, page faults, context switches, and disk and network I/O, from `/proc` |
+//! | `metrics` | Updates from the macros of the `metrics` crate |
+//! | `tracing` | Spans and events of the `tracing` crate, through a `tracing_subscriber` layer |
+//! | `opentelemetry`, `opentelemetry-bound` | Instruments of the OpenTelemetry API, including bound instruments |
+//! | `tower`, `axum` | Requests to HTTP services, through a `tower` layer |
+//! | `openraft` | The network, log, state machine and metrics of an `openraft` node |
+//! | `tokio` | The workers and tasks of a tokio runtime |
 
 #![deny(unsafe_code)]
 

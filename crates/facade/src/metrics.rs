@@ -1,4 +1,5 @@
-//! A recorder for the `metrics` crate: every crate that uses `counter!`, `gauge!` and `histogram!` records into the engine.
+//! A recorder for the `metrics` crate, which records updates from `counter!`, `gauge!` and
+//! `histogram!` in tachometer.
 //!
 //! ```
 //! use std::time::Duration;
@@ -16,37 +17,50 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! # What becomes what
+//! # Metric types
 //!
-//! | there | here |
+//! | `metrics` | tachometer |
 //! |---|---|
-//! | counter | [`Counter`]; `absolute` adds what is missing to the largest value so far, so use it or `increment` on a counter, not both |
-//! | gauge | [`Gauge`] |
-//! | histogram described in seconds, milli-, micro- or nanoseconds, or that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest, exported in seconds |
-//! | histogram described in bytes (kibibytes and so on), or that ends in `_bytes` | in bytes |
-//! | histogram described as a count, or that ends in `_ns` or `_nanoseconds` | in whole numbers |
-//! | any other histogram | in billionths, up to 18 billion; larger values are refused. Snapshots have it in [billionths](tachometer_engine::Unit::Billionths) even if all values are whole |
+//! | Counter | [`Counter`]. `absolute` adds the difference from the largest value so far, so do not mix it with `increment` on one counter |
+//! | Gauge | [`Gauge`] |
+//! | Histogram described in seconds, milliseconds, microseconds or nanoseconds, or with a name that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest and exported in seconds |
+//! | Histogram described in bytes (or kibibytes and so on), or with a name that ends in `_bytes` | [`Histogram`] in bytes |
+//! | Histogram described as a count, or with a name that ends in `_ns` or `_nanoseconds` | [`Histogram`] of integers |
+//! | Any other histogram | [`Histogram`] in [billionths](tachometer_engine::Unit::Billionths), even if all values are integers. Values can be up to 18 billion; larger ones are rejected |
 //!
-//! Names: characters that Prometheus does not know become `_` (`http.server` is `http_server`); of two names that then read
-//! the same the second gets a hash of its own text behind it; a histogram with a unit ends in that unit (`latency_ms`, in
-//! milliseconds, is `latency_seconds`). Labels: likewise; leading underscores become one, `le` of a histogram becomes
-//! `exported_le`, of two that read the same the later wins, values and names are cut at the [limits](tachometer_limits). A
-//! label with an empty value is the same as no label. A counter's or a gauge's name and value stay as they are, whatever the unit.
+//! # Names and labels
 //!
-//! A metric is described before its first use; what is said later changes nothing.
+//! Characters that Prometheus does not allow become `_`, so `http.server` becomes `http_server`. If
+//! two names then collide, the second gets a hash of its original name as a suffix. The name of a
+//! histogram with a unit ends in the exported unit: `latency_ms`, described in milliseconds,
+//! becomes `latency_seconds`. Units do not affect the names or values of counters and gauges.
 //!
-//! # What cannot be recorded
+//! Label names are sanitized in the same way. In addition, leading underscores are collapsed into
+//! one, and a histogram's `le` label becomes `exported_le`. If two label names collide, the later
+//! one wins. Names and values are truncated to the [limits](tachometer_limits). A label with an
+//! empty value is equivalent to no label.
 //!
-//! `tachometer_facade_refused_total{facade="metrics"}` counts it, by reason: `conflict`, each record of a metric that is
-//! something else already (a gauge under a counter's name); `value`, each that a histogram cannot hold (below zero,
-//! infinite, not a number, too large); `limit`, each time that a series was asked for beyond a metric's [limit](Recorder::limit), which
-//! then is its series `overflow="true"`.
+//! Describe a metric before its first use. Later descriptions are ignored.
+//!
+//! # Rejected updates
+//!
+//! `tachometer_facade_refused_total{facade="metrics"}` counts what could not be recorded as
+//! requested, by reason:
+//!
+//! - `conflict`: an update to a metric whose name is already used by another type, such as a gauge
+//!   with the name of a counter.
+//! - `value`: a value that a histogram cannot hold because it is negative, infinite, NaN or too
+//!   large.
+//! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
+//!   `overflow="true"` is used instead.
 //!
 //! # Cost
 //!
-//! A handle that is kept: a counter's `increment` is [`Counter::add`](tachometer_engine::Counter::add) behind a virtual call. A macro
-//! looks the handle up in a table of the thread's own, by the address of its key where that is a `static`, else by its text,
-//! without lock or allocation, and raises and lowers the handle's number of owners. A series beyond the limit takes a lock.
+//! On a stored handle, a counter's `increment` costs a virtual call and
+//! [`Counter::add`](tachometer_engine::Counter::add). A macro call also looks up the handle in a
+//! thread-local table, without locking or allocating, and increments and decrements the handle's
+//! reference count. The lookup uses the key's address if the key is a `static`, and its contents
+//! otherwise. Using a series beyond the limit takes a lock.
 
 mod handle;
 mod table;
@@ -63,7 +77,8 @@ use table::Remembered;
 use tachometer_engine::inside::{Generation, Sweep};
 use tachometer_engine::{Counter, Error, Gauge, Histogram, Kind, Registry};
 
-/// Records into a [`Registry`] what the macros of the `metrics` crate are told; see the [module](self).
+/// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
+/// documentation](self).
 #[derive(Debug)]
 pub struct Recorder {
     /// Unique in the process.
@@ -98,10 +113,10 @@ struct Kept<M> {
 }
 
 impl Recorder {
-    /// A recorder into `registry`.
+    /// Creates a recorder that records into `registry`.
     ///
     /// # Errors
-    /// The recorder's own metrics cannot be registered there.
+    /// Returns an error if the recorder's own metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<Recorder, Error> {
         static IDS: AtomicU64 = AtomicU64::new(0);
         let series = Series {
@@ -115,23 +130,28 @@ impl Recorder {
         Ok(Recorder { id: IDS.fetch_add(1, Ordering::Relaxed), series: Arc::new(series) })
     }
 
-    /// Sets how many series each metric may have; [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) unless
-    /// set.
+    /// Sets the maximum number of series per metric. The default is
+    /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT).
     pub fn limit(self, series: usize) -> Self {
         self.series.names.set_limit(series);
         self
     }
 
-    /// Lets counters and histograms go from the pages that nothing was recorded in for this long, by the engine's clock. To be
-    /// called before the first metric is recorded, and once. Gauges stay: what one shows, a limit or open connections, holds
-    /// until it is told otherwise.
+    /// Expires counters and histograms that have not been updated for `idle`, measured by the
+    /// engine's clock.
     ///
-    /// The next record brings the series back, from zero, also through a handle that somebody kept all the while: no record
-    /// is lost. A series that is gone makes room under the [limit](Recorder::limit). It goes between two and three
-    /// generations after its time, so the timeout should be several intervals of the engine. One that has a handle of the
-    /// program's own too ([`Registry::counter`]), or that another recorder has, stays.
+    /// Call this once, before the first metric is recorded. Gauges do not expire, because a gauge's
+    /// value, such as a limit or the number of open connections, is valid until it is changed.
     ///
-    /// Cost: none for series that are in use. Each generation looks at each of them.
+    /// The next update recreates an expired series from zero, even through a handle that was
+    /// obtained before it expired, so no update is lost. An expired series no longer counts toward
+    /// the [limit](Recorder::limit).
+    ///
+    /// A series disappears two to three snapshots after its timeout, so the timeout should be
+    /// several engine intervals long. A series does not expire while the application holds a native
+    /// handle to it (from [`Registry::counter`], for example) or another recorder uses it.
+    ///
+    /// Expiry adds no cost to updates of active series. Every series is checked once per snapshot.
     ///
     /// ```
     /// use std::time::Duration;
@@ -159,10 +179,10 @@ impl Recorder {
         self
     }
 
-    /// Makes this the recorder of the whole process, for good.
+    /// Installs this recorder as the global recorder. This cannot be undone.
     ///
     /// # Errors
-    /// The process has one already.
+    /// Returns an error if the process already has a global recorder.
     #[inline]
     pub fn install(self) -> Result<(), Error> {
         metrics::set_global_recorder(self).map_err(|_| Error::InvalidSetting {

@@ -1,4 +1,4 @@
-//! An OpenTelemetry meter provider: what is instrumented with the `opentelemetry` API records into the engine.
+//! An OpenTelemetry meter provider that records updates from the `opentelemetry` API in tachometer.
 //!
 //! ```
 //! use opentelemetry::{KeyValue, metrics::MeterProvider as _};
@@ -13,35 +13,59 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! | there | here |
+//! # Instruments
+//!
+//! | OpenTelemetry | tachometer |
 //! |---|---|
-//! | counter of `u64` | [`Counter`] |
-//! | counter of `f64` | [`Gauge`]: the engine's counters are whole numbers |
-//! | up-down counter of `i64`, of `f64` | [`UpDownCounter`], [`Gauge`] |
-//! | gauge | [`Gauge`] |
-//! | histogram in `s`, `ms`, `us`, `ns`, or that ends in `_seconds` | [`Histogram`] in nanoseconds, to the nearest |
-//! | histogram in `By`, `KiBy`, `MiBy`, `GiBy`, or that ends in `_bytes` | in bytes |
-//! | any other histogram | of `f64` in billionths, up to 18 billion (larger values are refused), of `u64` in whole numbers; boundaries that are asked for are not needed and not used |
-//! | observable | its callbacks run before each snapshot's cut, which has what they observe and nothing else; a counter of `u64` is a [`Counter`], which begins anew where it falls, all else a [`Gauge`] |
+//! | `u64` counter | [`Counter`] |
+//! | `f64` counter | [`Gauge`], because tachometer's counters are integers |
+//! | `i64` up-down counter | [`UpDownCounter`] |
+//! | `f64` up-down counter | [`Gauge`] |
+//! | Gauge | [`Gauge`] |
+//! | Histogram with the unit `s`, `ms`, `us` or `ns`, or a name that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest |
+//! | Histogram with the unit `By`, `KiBy`, `MiBy` or `GiBy`, or a name that ends in `_bytes` | [`Histogram`] in bytes |
+//! | Any other `f64` histogram | [`Histogram`] in billionths, for values up to 18 billion; larger values are rejected |
+//! | Any other `u64` histogram | [`Histogram`] of integers |
+//! | Observable `u64` counter | [`Counter`], which resets when the observed value decreases |
+//! | Any other observable instrument | [`Gauge`] |
 //!
-//! Attributes become labels, unless they are empty. Names and labels are made valid as by the recorder for the `metrics` crate: `orders.placed` is
-//! `orders_placed`, of two that read the same the second gets a hash. A meter's own name is no label; instruments of one
-//! name, in capitals or not, are one metric. Series beyond the [limit](MeterProvider::limit) share `overflow="true"`;
-//! `tachometer_facade_refused_total{facade="opentelemetry"}` counts what could not be recorded, by reason.
+//! Explicit bucket boundaries are not needed and are ignored. The callbacks of observable
+//! instruments run before each snapshot, and the snapshot contains only the series that they
+//! observed.
 //!
-//! An instrument that is built again is the same instrument, also through another meter or another provider of the same registry
-//! and scope. Building one takes a lookup, so keep it where speed matters. Building an observable instrument again adds its
-//! callbacks; of several that observe the same attributes, the newest wins. Beyond 64 callbacks of one instrument, those whose
-//! observations were all replaced are dropped, with a warning in the log; beyond 16,384, the oldest that has not run yet is
-//! dropped and counted as refused.
+//! # Names and labels
 //!
-//! Cost: the stable API hands the attributes over with each record: without attributes a record is the engine's own behind
-//! a virtual call and a look-up; with them, a hash over all of them, without lock or allocation. Attributes in another
-//! order are looked up by themselves, and find the same series.
+//! Attributes become labels, except for empty ones. Names and labels are sanitized in the same way
+//! as by the recorder for the `metrics` crate: `orders.placed` becomes `orders_placed`, and if two
+//! names then collide, the second gets a hash suffix. The meter's name does not become a label.
+//! Instrument names are case-insensitive, and instruments with the same name are one metric.
 //!
-//! Bound instruments (`counter.bind(&attributes)`) are the engine's own behind a virtual call, without a look-up. The API
-//! calls them experimental: they are there with the feature `opentelemetry-bound` of this crate. **Do not ask for them by
-//! the API's own feature alone** (`opentelemetry/experimental_metrics_bound_instruments`): the API then gives handles that
+//! Series beyond the [limit](MeterProvider::limit) share the series `overflow="true"`.
+//! `tachometer_facade_refused_total{facade="opentelemetry"}` counts the updates that could not be
+//! recorded, by reason.
+//!
+//! # Building an instrument again
+//!
+//! Building an instrument again returns the same instrument, even through another meter or another
+//! provider with the same registry and scope. It requires a lookup, so keep the instrument where
+//! speed matters.
+//!
+//! Building an observable instrument again adds its callbacks. If several callbacks observe the
+//! same attributes, the newest wins. When an instrument has more than 64 callbacks, those whose
+//! observations have all been superseded are dropped, and a warning is logged. When it has more
+//! than 16,384, the oldest callback that has not run yet is dropped and counted as refused.
+//!
+//! # Cost
+//!
+//! The stable API passes the attributes with every update. Without attributes, an update costs a
+//! virtual call and a lookup in addition to the native update. With attributes, it also hashes all
+//! of them, without locking or allocating. The same attributes in a different order are cached
+//! separately but refer to the same series.
+//!
+//! Bound instruments (`counter.bind(&attributes)`) cost only a virtual call in addition to the
+//! native update. They are experimental in OpenTelemetry and require this crate's
+//! `opentelemetry-bound` feature. **Do not enable only OpenTelemetry's own feature**
+//! (`opentelemetry/experimental_metrics_bound_instruments`): the API then returns handles that
 //! record nothing.
 
 mod observed;
@@ -65,7 +89,8 @@ use tachometer_engine::{
 /// How many instruments a provider caches. Further ones work too, but building them again starts with an empty cache of series.
 const CACHED_INSTRUMENTS: usize = 4_096;
 
-/// Makes meters whose instruments record into a [`Registry`]; see the [module](self).
+/// Creates meters whose instruments record into a [`Registry`]. See the [module
+/// documentation](self).
 #[derive(Debug)]
 pub struct MeterProvider {
     instruments: Arc<Instruments>,
@@ -76,17 +101,17 @@ impl std::panic::UnwindSafe for MeterProvider {}
 impl std::panic::RefUnwindSafe for MeterProvider {}
 
 impl MeterProvider {
-    /// A provider of meters into `registry`.
+    /// Creates a provider whose meters record into `registry`.
     ///
     /// # Errors
-    /// The provider's own metrics cannot be registered there.
+    /// Returns an error if the provider's own metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<MeterProvider, Error> {
         let names = Arc::new(Names::new(registry, "opentelemetry")?);
         Ok(MeterProvider { instruments: Arc::new(Instruments { names, built: Cache::new() }) })
     }
 
-    /// Sets how many distinct series each metric may have;
-    /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) unless set.
+    /// Sets the maximum number of series per metric. The default is
+    /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT).
     pub fn limit(self, series: usize) -> Self {
         self.instruments.names.set_limit(series);
         self

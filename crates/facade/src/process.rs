@@ -1,4 +1,4 @@
-//! Metrics of the process itself, under the names that Prometheus's client libraries give them.
+//! Records process metrics under the names that the Prometheus client libraries use.
 //!
 //! ```
 //! use std::time::Duration;
@@ -10,23 +10,25 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! | series | from |
+//! | Series | Source |
 //! |---|---|
-//! | `process_cpu_seconds_total` | `getrusage`, to the microsecond; of another process `stat`, to the tick |
+//! | `process_cpu_seconds_total` | `getrusage`, with microsecond resolution; for another process, `stat`, with clock tick resolution |
 //! | `process_resident_memory_bytes`, `process_virtual_memory_bytes` | `statm`, `stat` |
-//! | `process_virtual_memory_max_bytes`, `process_max_fds` | `getrlimit`; of another process `limits`; +Inf for no limit |
-//! | `process_open_fds` | the size of `fd`; before Linux 6.2, or of another process, its entries, less the one that reads them |
-//! | `process_start_time_seconds` | `stat`, and the boot time of `/proc/stat`, read again when the wall's clock was set |
+//! | `process_virtual_memory_max_bytes`, `process_max_fds` | `getrlimit`; for another process, `limits`. +Inf means unlimited |
+//! | `process_open_fds` | The size of `fd`; before Linux 6.2 or for another process, the number of its entries, excluding the descriptor used to list them |
+//! | `process_start_time_seconds` | `stat` and the boot time in `/proc/stat`, which is read again after the system clock is changed |
 //! | `process_threads` | `stat` |
 //! | `process_minor_page_faults_total`, `process_major_page_faults_total` | `stat` |
-//! | `process_context_switches_total{kind}` | `getrusage`; not for another process |
-//! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`: what reached a device |
-//! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`, every five seconds at most: IP, of the whole network namespace |
+//! | `process_context_switches_total{kind}` | `getrusage`; not available for another process |
+//! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
+//! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
 //!
-//! The other files are read for each snapshot that somebody asks for, as a scrape does, and every fifteen seconds for those of the
-//! engine's interval: reading them takes as long as two snapshots. `net/netstat` takes the kernel longest of all. What a
-//! machine does not have, or does not let us read, has no series; what fails later leaves its gauges at NaN and its counters
-//! where they were.
+//! Reading the files takes about as long as two snapshots. They are therefore read for every
+//! snapshot taken on request, such as for a scrape, but only every 15 seconds for the engine's
+//! periodic snapshots. `net/netstat` is the slowest file and is read at most every 5 seconds.
+//!
+//! A value that is missing or unreadable at registration has no series. If a later read fails, the
+//! affected gauges become NaN and the counters keep their values.
 
 use crate::usage::usage;
 use rustix::param::{clock_ticks_per_second, page_size};
@@ -56,18 +58,22 @@ const CLOCK_SET: Duration = Duration::from_millis(500);
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
 ///
 /// # Errors
-/// A name is registered already with another definition, or there are too many series.
+/// Returns an error if a name is already registered with a different definition, or if there are
+/// too many series.
 pub fn register(registry: &Registry) -> Result<(), Error> {
     register_at(registry, Path::new(OWN))
 }
 
-/// Registers the metrics of the process whose directory in a procfs is `directory`: another one of this machine (give the
-/// `registry` a [scope](Registry::scope) that says which), or this one where procfs is mounted elsewhere.
+/// Registers the metrics of the process whose procfs directory is `directory`.
 ///
-/// Does nothing if the same process is already registered in this scope, through whichever directory.
+/// Use this for another process on the same machine, with a [scope](Registry::scope) that
+/// identifies it, or for the current process if procfs is mounted at an unusual path.
+///
+/// Does nothing if the same process is already registered in this scope, even through another
+/// directory.
 ///
 /// # Errors
-/// As [`register`].
+/// See [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let registered = registry.attached("", Registered::default);
     let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! Metrics of a tokio runtime: those that tokio calls stable.
+//! Records the stable metrics of a tokio runtime.
 //!
 //! ```
 //! use std::time::Duration;
@@ -11,16 +11,16 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! | series | |
+//! | Series | Meaning |
 //! |---|---|
-//! | `tokio_workers` | worker threads |
-//! | `tokio_alive_tasks` | tasks spawned and not ended |
-//! | `tokio_global_queue_depth` | tasks waiting in the queue that all workers share |
-//! | `tokio_worker_busy_seconds_total{worker}` | the time in which a worker ran tasks, in nanoseconds |
-//! | `tokio_worker_parks_total{worker}` | how often a worker found nothing to do and slept |
+//! | `tokio_workers` | The number of worker threads |
+//! | `tokio_alive_tasks` | Tasks that were spawned and have not finished |
+//! | `tokio_global_queue_depth` | Tasks waiting in the queue that all workers share |
+//! | `tokio_worker_busy_seconds_total{worker}` | The time a worker spent running tasks, recorded in nanoseconds |
+//! | `tokio_worker_parks_total{worker}` | How often a worker parked because it had no work |
 //!
-//! Read once a snapshot, before its cut; a few loads for each worker. Several runtimes in one process want a
-//! [scope](Registry::scope) each.
+//! The values are read once before each snapshot, which costs a few loads per worker. If the
+//! process has several runtimes, register each in its own [scope](Registry::scope).
 
 use std::sync::{Mutex, PoisonError};
 use tachometer_engine::{Counter, Error, Registry, Unit};
@@ -29,7 +29,8 @@ use tokio::runtime::{Handle, Id};
 /// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same scope does nothing.
 ///
 /// # Errors
-/// One of them is registered as something else, or there are too many series.
+/// Returns an error if one of the metrics is already registered with a different definition, or if
+/// there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let registered = registry.attached("", Registered::default);
     let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);

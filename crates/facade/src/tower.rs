@@ -1,4 +1,5 @@
-//! A `tower` layer for HTTP services, axum's among them: requests, durations, requests in flight.
+//! A `tower` layer that records request counts, durations and in-flight requests for HTTP services,
+//! including axum's.
 //!
 //! ```
 //! use tachometer::{Registry, facade::tower::HttpLayer};
@@ -10,27 +11,32 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! With the feature `axum` the template is axum's `MatchedPath` by itself: `Router::new().route(…).layer(layer)`.
+//! With the `axum` feature, the route template defaults to axum's `MatchedPath`, so
+//! `Router::new().route(…).layer(layer)` is enough.
 //!
-//! | series | |
+//! | Series | Meaning |
 //! |---|---|
-//! | `http_requests_total{method, route, status}` | requests answered; `status="error"` where the service gave an error instead |
-//! | `http_request_duration_seconds{method, route, status}` | from the call to the head of the response, in nanoseconds |
-//! | `http_requests_in_flight` | requests begun and not ended |
-//! | `http_requests_dropped_total{method, route, reason}` | futures dropped before they answered: `reason="cancelled"`, the client has gone or a time limit struck; `reason="panicked"` |
+//! | `http_requests_total{method, route, status}` | Completed requests; `status="error"` if the service returned an error instead of a response |
+//! | `http_request_duration_seconds{method, route, status}` | The time from the call until the response head is ready, recorded in nanoseconds |
+//! | `http_requests_in_flight` | Requests that have started and not finished |
+//! | `http_requests_dropped_total{method, route, reason}` | Futures dropped before they completed: `reason="cancelled"` after a client disconnect or a timeout, `reason="panicked"` after a panic |
 //!
-//! A raw path is never a label: a request without a template is `route="unmatched"`. A method that HTTP does not define is
-//! `method="other"`. Templates past [the limit of a family](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
+//! The raw path is never used as a label. A request without a route template has
+//! `route="unmatched"`, and a non-standard method has `method="other"`. Templates beyond the
+//! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
 //! `overflow="true"`.
 //!
-//! With [`HttpLayer::exemplars`] durations are recorded with the trace that the request belongs to, so that a page leads from
-//! a slow bucket to one of its requests: `HttpLayer::new(registry)?.exemplars(traceparent)`.
+//! [`HttpLayer::exemplars`] records each duration with the request's trace, which links a slow
+//! bucket to one of its requests: `HttpLayer::new(registry)?.exemplars(traceparent)`.
 //!
-//! A host that has series of its own for this, of a bundle say, has the layer record into them: [`HttpLayer::recording`]; into the
-//! catalogue's, under their original names, with [`HttpLayer::event_store`] and [`HttpLayer::control_plane`].
+//! To record into existing series, such as those of a bundle, use [`HttpLayer::recording`].
+//! [`HttpLayer::event_store`] and [`HttpLayer::control_plane`] record into the catalogue's bundles,
+//! under those bundles' metric names.
 //!
-//! Cost: two readings of the clock, an allocation for the template, look-ups of about ten nanoseconds each; with exemplars
-//! the reading of a header, and a record that takes some nanoseconds more.
+//! # Cost
+//!
+//! A request costs two clock reads, an allocation for the route template, and lookups of about ten
+//! nanoseconds each. Exemplars add the parsing of a header and a few nanoseconds for recording.
 
 use super::TraceContext;
 use http::{Extensions, HeaderMap, Method, Request, Response};
@@ -44,21 +50,25 @@ use std::time::{Duration, Instant};
 use tachometer_catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
 use tachometer_engine::{Counter, Error, Family, Histogram, Lookup, Registry, Unit, UpDownCounter};
 
-/// Finds a request's route template among its extensions.
+/// A function that finds a request's route template in its extensions.
 pub type RouteOf = for<'a> fn(&'a Extensions) -> Option<&'a str>;
 
-/// Finds the trace that a request belongs to.
+/// A function that returns the trace that a request belongs to.
 pub type TraceOf = fn(&HeaderMap, &Extensions) -> Option<TraceContext>;
 
-/// The trace of a request by its header `traceparent`, for [`HttpLayer::exemplars`]; see
-/// [`TraceContext::from_traceparent`]. `None` if the header is there twice.
+/// Returns the trace in a request's `traceparent` header, for use with [`HttpLayer::exemplars`].
+///
+/// Returns `None` if the header is missing, repeated or invalid. See
+/// [`TraceContext::from_traceparent`].
 pub fn traceparent(headers: &HeaderMap, _: &Extensions) -> Option<TraceContext> {
     let mut all = headers.get_all("traceparent").iter();
     let header = all.next().filter(|_| all.next().is_none())?;
     TraceContext::from_traceparent(header)
 }
 
-/// The layer; see the [module](self). Clones record into the same series.
+/// A layer that records HTTP metrics. See the [module documentation](self).
+///
+/// Clones record into the same series.
 #[derive(Clone)]
 pub struct HttpLayer {
     metrics: Arc<HttpMetrics>,
@@ -83,10 +93,11 @@ enum Durations {
 }
 
 impl HttpLayer {
-    /// A layer that records into `registry`.
+    /// Creates a layer that records into `registry`.
     ///
     /// # Errors
-    /// One of its metrics is registered there as something else, or there are too many series.
+    /// Returns an error if one of the layer's metrics is already registered with a different
+    /// definition, or if there are too many series.
     pub fn new(registry: &Registry) -> Result<HttpLayer, Error> {
         let keys = ["method", "route", "status"];
         let durations = "From the call to the head of the response.";
@@ -103,10 +114,13 @@ impl HttpLayer {
         }))
     }
 
-    /// A layer that records into series that are there: requests by method, route template and status, in this order, and their
-    /// durations, in nanoseconds, by method and template.
+    /// Creates a layer that records into existing families.
     ///
-    /// A request whose future was dropped before it answered is counted with `cancelled` or `panicked` for the status.
+    /// The labels of `requests` are the method, route template and status, in that order. The
+    /// labels of `durations` are the method and route template, and its values are nanoseconds.
+    ///
+    /// If a request's future is dropped before it completes, the request is counted with the status
+    /// `cancelled` or `panicked`.
     ///
     /// ```
     /// use tachometer::{Registry, Unit, facade::tower::HttpLayer};
@@ -127,19 +141,21 @@ impl HttpLayer {
         })
     }
 
-    /// Has requests that have begun and not ended counted in `in_flight`.
+    /// Tracks the number of requests that have started and not finished in `in_flight`.
     pub fn in_flight(mut self, in_flight: &UpDownCounter) -> HttpLayer {
         Arc::make_mut(&mut self.metrics).in_flight = Some(in_flight.clone());
         self
     }
 
-    /// A layer that records into the HTTP series of an event store, as [`HttpLayer::recording`].
+    /// Creates a layer that records into the HTTP series of an event store. See
+    /// [`HttpLayer::recording`].
     pub fn event_store(store: &EventStoreMetrics) -> HttpLayer {
         Self::recording(&store.http_requests, &store.http_request_duration)
             .in_flight(&store.http_requests_in_flight)
     }
 
-    /// A layer that records into the HTTP series of a control plane, as [`HttpLayer::recording`].
+    /// Creates a layer that records into the HTTP series of a control plane. See
+    /// [`HttpLayer::recording`].
     pub fn control_plane(control: &ControlPlaneMetrics) -> HttpLayer {
         Self::recording(&control.http_requests, &control.http_request_duration)
     }
@@ -149,13 +165,14 @@ impl HttpLayer {
     }
 
     tachometer_engine::setters! {
-        /// Sets how a request's route template is found; it must be one of a set that the program knows.
+        /// Sets the function that finds a request's route template. It must return values from a
+        /// fixed set, because each value creates series.
         route(route: RouteOf) => route;
-        /// Records each request's duration with its trace as an [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off unless
-        /// set.
+        /// Records each request's duration with its trace as an
+        /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.
         ///
-        /// `trace` is [`traceparent`] for the span of the client, or a function of the program's own that looks among the
-        /// request's extensions for the span of the server.
+        /// Pass [`traceparent`] to use the client's span, or your own function that finds the
+        /// server's span in the request's extensions.
         ///
         /// ```
         /// use tachometer::{Registry, facade::tower::{HttpLayer, traceparent}};
@@ -200,7 +217,7 @@ impl<S> tower_layer::Layer<S> for HttpLayer {
     }
 }
 
-/// A service that [`HttpLayer`] watches.
+/// A service wrapped by [`HttpLayer`].
 #[derive(Clone, Debug)]
 pub struct HttpService<S> {
     inner: S,
@@ -287,7 +304,7 @@ impl Drop for Open {
 }
 
 pin_project! {
-    /// The response to come of an [`HttpService`].
+    /// The response future of an [`HttpService`].
     pub struct HttpFuture<F> {
         #[pin]
         inner: F,

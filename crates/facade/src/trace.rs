@@ -1,6 +1,7 @@
 //! Reads the trace and span of an exemplar from a request's header or a span's fields.
 
-/// A trace and a span in it, neither of all zeros, for an [exemplar](tachometer_engine::Exemplar).
+/// The trace ID and span ID of an [exemplar](tachometer_engine::Exemplar). A valid ID is not all
+/// zeros.
 ///
 /// ```
 /// use tachometer::facade::TraceContext;
@@ -11,25 +12,29 @@
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TraceContext {
-    /// The trace.
+    /// The trace ID.
     pub trace_id: [u8; 16],
-    /// The span.
+    /// The span ID.
     pub span_id: [u8; 8],
-    /// Whether the trace is kept. Exemplars of traces that are not kept are not recorded.
+    /// Whether the trace is sampled. Exemplars are recorded only for sampled traces.
     pub sampled: bool,
 }
 
 impl TraceContext {
-    /// A sampled trace; `None` if one of the identifiers is all zeros, which stands for no trace.
+    /// Creates a sampled context. Returns `None` if either ID is all zeros, which means "no trace".
     pub fn new(trace_id: [u8; 16], span_id: [u8; 8]) -> Option<TraceContext> {
         let is_valid = trace_id != [0; 16] && span_id != [0; 8];
         is_valid.then_some(TraceContext { trace_id, span_id, sampled: true })
     }
 
-    /// Reads a `traceparent` header strictly by <https://www.w3.org/TR/trace-context/#traceparent-header>: lower-case digits only, no
-    /// blanks, nothing behind version 00; a later version may have more behind a `-`.
+    /// Parses a `traceparent` header as specified in
+    /// <https://www.w3.org/TR/trace-context/#traceparent-header>.
     ///
-    /// The span is the sender's. Parsing does not allocate.
+    /// Parsing is strict: digits must be lowercase, whitespace is not allowed, and version 00 must
+    /// have no extra fields. A later version may have more fields after a `-`. Returns `None` if
+    /// the header is invalid.
+    ///
+    /// The span ID is that of the sender. This function does not allocate.
     pub fn from_traceparent(header: impl AsRef<[u8]>) -> Option<TraceContext> {
         let mut fields = header.as_ref().split(|&byte| byte == b'-');
         let [version] = hex_small(fields.next()?)?;
@@ -40,7 +45,8 @@ impl TraceContext {
         is_known.then_some(TraceContext { sampled: flags & 1 == 1, ..context })
     }
 
-    /// Reads identifiers from logs and fields: 32 and 16 hexadecimal digits, in upper or lower case.
+    /// Parses a trace ID of 32 hexadecimal digits and a span ID of 16, in either case, as found in
+    /// logs and span fields. Returns `None` if either ID is invalid.
     pub fn from_hex(trace_id: impl AsRef<[u8]>, span_id: impl AsRef<[u8]>) -> Option<TraceContext> {
         TraceContext::new(hex(trace_id.as_ref())?, hex(span_id.as_ref())?)
     }

@@ -1,4 +1,4 @@
-//! A `tracing_subscriber` layer: durations of spans as histograms, events as counters.
+//! A `tracing_subscriber` layer that records span durations in histograms and counts events.
 //!
 //! ```
 //! use std::time::Duration;
@@ -18,28 +18,33 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! | series | |
+//! | Series | Meaning |
 //! |---|---|
-//! | `tracing_span_duration_seconds{span, …}` | from a span's creation to its close, in nanoseconds; by its name and the chosen fields |
-//! | `tracing_span_busy_seconds{span, …}` | the time in which it was entered, with [`Builder::busy`] |
-//! | `tracing_events_total{level, target}` | events; `target` with [`Builder::targets`] |
+//! | `tracing_span_duration_seconds{span, …}` | The time from a span's creation until it closes, recorded in nanoseconds, by span name and the selected fields |
+//! | `tracing_span_busy_seconds{span, …}` | The time during which the span was entered; requires [`Builder::busy`] |
+//! | `tracing_events_total{level, target}` | The number of events; the `target` label requires [`Builder::targets`] |
 //!
-//! Only fields that were named beforehand become labels: a list that is closed, because each value is a series. Values past
-//! the [limit](Builder::limit) share the series `overflow="true"`, and `tachometer_facade_refused_total{facade="tracing"}`
-//! counts them. A field that a span does not have is an empty label, which is the same as none. Fields recorded after the
-//! span began count too.
+//! Only the fields that you select in advance become labels, because each distinct value creates a
+//! series. Values beyond the [limit](Builder::limit) share the series `overflow="true"` and are
+//! counted in `tachometer_facade_refused_total{facade="tracing"}`. If a span lacks a field, the
+//! label is empty, which is equivalent to no label. Fields that are recorded after the span was
+//! created are included.
 //!
 //! # Exemplars
 //!
-//! A page leads from a slow bucket to a trace if the layer knows in which trace a span was. The identifiers of the `tracing`
-//! crate are not those of a trace, so it must be told:
+//! An exemplar links a histogram bucket, such as a slow one, to a trace. The span IDs of the
+//! `tracing` crate are not distributed trace IDs, so the layer needs one of these sources:
 //!
-//! - by fields `trace_id` and `span_id`, in hexadecimal, of the span or of the nearest around it that has both:
-//!   [`Builder::exemplars`];
-//! - by a function that asks another layer for them, such as one for OpenTelemetry: [`Builder::exemplars_from`].
+//! - The hexadecimal fields `trace_id` and `span_id` of the span, or of its nearest ancestor that
+//!   has both. See [`Builder::exemplars`].
+//! - A function that gets the IDs from another layer, such as an OpenTelemetry layer. See
+//!   [`Builder::exemplars_from`].
 //!
-//! Cost: what the subscriber takes for a span, and two readings of the clock, an allocation for the span's own state and a
-//! look-up without a lock; for an event by level alone a [`Counter::inc`](tachometer_engine::Counter::inc).
+//! # Cost
+//!
+//! In addition to the subscriber's own work, a span costs two clock reads, an allocation for its
+//! state and a lock-free lookup. An event that is counted only by level costs one
+//! [`Counter::inc`](tachometer_engine::Counter::inc).
 
 use super::TraceContext;
 use super::cache::{Cache, HASHER};
@@ -62,7 +67,7 @@ const BUSY: &str = "tracing_span_busy_seconds";
 const EVENTS: &str = "tracing_events_total";
 const LEVELS: [&str; 5] = ["error", "warn", "info", "debug", "trace"];
 
-/// Settings of a [`MetricsLayer`].
+/// A builder for a [`MetricsLayer`].
 ///
 /// ```
 /// use tachometer::{Registry, facade::tracing::MetricsLayer};
@@ -81,26 +86,26 @@ pub struct Builder {
     trace: Option<TraceOf>,
 }
 
-/// Finds the trace that a span belongs to.
+/// A function that returns the trace that a span belongs to.
 pub type TraceOf = fn(&Id, &Dispatch) -> Option<TraceContext>;
 
 impl Builder {
-    /// Makes the values of a span's field a label.
+    /// Uses the span field `name` as a label.
     pub fn field(mut self, name: impl Into<String>) -> Self {
         self.fields.push(name.into());
         self
     }
 
     tachometer_engine::setters! {
-        /// Whether the time in which spans are entered is recorded too, beside the whole.
+        /// Sets whether to also record the time during which each span is entered. Off by default.
         busy(wanted: bool) => busy;
-        /// Whether events are counted by target too.
+        /// Sets whether to count events by target as well as by level. Off by default.
         targets(wanted: bool) => targets;
-        /// Sets how many series each metric may have; [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) unless
-        /// set.
+        /// Sets the maximum number of series per metric. The default is
+        /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT).
         limit(series: usize) => limit;
-        /// Whether durations are recorded with the trace that the fields `trace_id` and `span_id` of a span name, or of the
-        /// nearest span around it that has both.
+        /// Sets whether to record exemplars from the `trace_id` and `span_id` fields of a span, or
+        /// of its nearest ancestor that has both. Off by default.
         ///
         /// ```
         /// use std::time::Duration;
@@ -120,11 +125,14 @@ impl Builder {
         /// # Ok::<(), tachometer::Error>(())
         /// ```
         exemplars(wanted: bool) => exemplars;
-        /// Has durations recorded with the trace that `trace` finds, by a span and the subscriber that has it. It is asked
-        /// whenever the span is left, and when it closes, until it gives one; what it gives stands before any field. It must not
-        /// enter a span.
+        /// Records exemplars with the trace that the function `trace` returns for a span and its
+        /// subscriber.
         ///
-        /// With `tracing-opentelemetry` (0.33 and later), whichever of the two layers comes first:
+        /// The function is called each time the span is exited and when it closes, until it returns
+        /// a trace. Its result takes precedence over the span's fields. It must not enter a span.
+        ///
+        /// This example works with `tracing-opentelemetry` 0.33 and later, with the two layers in
+        /// either order:
         ///
         /// ```ignore
         /// builder.exemplars_from(|id, dispatch| {
@@ -137,10 +145,11 @@ impl Builder {
         exemplars_from(trace: TraceOf) => trace;
     }
 
-    /// The layer, recording into `registry`.
+    /// Builds a layer that records into `registry`.
     ///
     /// # Errors
-    /// The layer's metrics are registered there as something else, or there are too many series.
+    /// Returns an error if one of the layer's metrics is already registered with a different
+    /// definition, or if there are too many series.
     pub fn build(self, registry: &Registry) -> Result<MetricsLayer, Error> {
         let names = Names::new(registry, "tracing")?;
         self.limit.into_iter().for_each(|limit| names.set_limit(limit));
@@ -167,7 +176,7 @@ impl Builder {
     }
 }
 
-/// Records durations of spans and counts of events; see the [module](self).
+/// A layer that records span durations and event counts. See the [module documentation](self).
 pub struct MetricsLayer {
     settings: Builder,
     /// The subscriber that the layer is a part of.
@@ -259,15 +268,15 @@ impl Visit for Pick<'_> {
 }
 
 impl MetricsLayer {
-    /// Settings for a new layer.
+    /// Returns a builder with the default settings.
     pub fn builder() -> Builder {
         Builder::default()
     }
 
-    /// A layer without labels beyond a span's name and an event's level.
+    /// Creates a layer whose only labels are the span name and the event level.
     ///
     /// # Errors
-    /// As [`Builder::build`].
+    /// See [`Builder::build`].
     pub fn new(registry: &Registry) -> Result<MetricsLayer, Error> {
         Self::builder().build(registry)
     }

@@ -9,53 +9,62 @@ use std::io::Cursor;
 use tachometer_catalogue::raft::RpcError;
 use tachometer_engine::{Group, Histogram, Stamp};
 
-/// Describes a host's entries, snapshots and errors. Each method has a default that fits any host.
+/// Describes an application's entries, snapshots and errors to the probe. Every method has a
+/// default that works for any application.
 ///
-/// They are called where entries pass by, so they should cost little.
+/// The methods are called on the replication path, so they should be cheap.
 pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
-    /// Whether entries know when they were proposed ([`Contents::proposed_at`]). If not, commit latency runs from the
-    /// leader's append, of one entry a millisecond that stands for all entries committed since the last one.
+    /// Whether entries carry the time at which they were proposed (see [`Contents::proposed_at`]).
+    ///
+    /// If `false`, commit latency is measured from the leader's append. One entry per millisecond
+    /// is timed, and it represents all entries committed since the previous one.
     const STAMPED: bool = false;
 
-    /// How many commands a proposal carries: 1.
+    /// Returns the number of commands in a proposal. The default is 1.
     fn proposed(&self, _data: &C::D) -> u64 {
         1
     }
 
-    /// How many commands an entry carries: 1, or 0 if it is blank or changes the membership.
+    /// Returns the number of commands in an entry. The default is 1, or 0 for a blank entry or a
+    /// membership change.
     fn commands(&self, entry: &C::Entry) -> u64 {
         u64::from(!entry.is_blank() && entry.get_membership().is_none())
     }
 
-    /// Bytes of an entry: the size of its type, without what it points to. Asked for each entry that is appended; those that
-    /// are in the log when the node starts are taken to have the mean of these.
+    /// Returns the size of an entry in bytes. The default is the size of its type, excluding any
+    /// data it points to.
+    ///
+    /// This is called for each appended entry. Entries that are already in the log when the node
+    /// starts are assumed to have the mean size of the appended ones.
     fn bytes(&self, entry: &C::Entry) -> u64 {
         size_of_val(entry) as u64
     }
 
-    /// Tells the commit when the commands of an entry were proposed; called for each entry that the leader applies, if
-    /// [`Contents::STAMPED`].
+    /// Reports to the commit when the commands of an entry were proposed.
+    ///
+    /// If [`Contents::STAMPED`] is `true`, this is called for each entry that the leader applies.
     fn proposed_at(&self, _entry: &C::Entry, _commit: &Commit<'_>) {}
 
-    /// Bytes of a snapshot, if they are known: those of a `Cursor<Vec<u8>>`, which is openraft's default.
+    /// Returns the size of a snapshot in bytes, if known. The default implementation handles
+    /// `Cursor<Vec<u8>>`, which is openraft's default snapshot type.
     fn snapshot_bytes(&self, snapshot: &C::SnapshotData) -> Option<u64> {
         let cursor = (snapshot as &dyn Any).downcast_ref::<Cursor<Vec<u8>>>()?;
         Some(cursor.get_ref().len() as u64)
     }
 
-    /// Why a peer was unreachable: the connection was refused.
+    /// Returns the reason why a peer was unreachable. The default is a refused connection.
     fn unreachable(&self, _error: &Unreachable) -> RpcError {
         RpcError::ConnectionRefused
     }
 }
 
-/// The defaults of [`Contents`].
+/// An implementation of [`Contents`] that uses all the defaults.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plain;
 
 impl<C: RaftTypeConfig> Contents<C> for Plain {}
 
-/// One committed entry: takes when its commands were proposed. All of an entry are recorded as one group.
+/// Records the commit latency of the commands in one committed entry, as a single group.
 pub struct Commit<'a> {
     group: Group,
     latency: &'a Histogram,
@@ -67,7 +76,8 @@ impl<'a> Commit<'a> {
         Self { group: tachometer_engine::group(), latency, now }
     }
 
-    /// `commands` commands were proposed at `at`; more than one, if one was timed for so many.
+    /// Records that `commands` commands were proposed at `at`. Pass more than 1 if one timestamp
+    /// represents several commands.
     #[inline]
     pub fn proposed_at(&self, at: Stamp, commands: u64) {
         self.group.record_n(self.latency, self.now.ns_since(at), commands);

@@ -12,10 +12,12 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 use tachometer_engine::{Histogram, Sampler, Stamp};
 
-/// A log whose appends, votes and purges are recorded. Made by [`Probe::log`](super::Probe::log).
+/// A log wrapper that records appends, votes and purges. Created by
+/// [`Probe::log`](super::Probe::log).
 ///
-/// An append is timed until the log's `append` returns. A log that makes entries durable later than that times itself:
-/// [`ProbedLog::times_itself`]. openraft's callback of an append can be called, not wrapped.
+/// An append is timed until the log's `append` returns, because openraft's completion callback
+/// cannot be wrapped. A log that makes entries durable later must time its own appends: see
+/// [`ProbedLog::times_itself`].
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     log: L,
     shared: Option<Arc<ProbeState<C, K>>>,
@@ -29,7 +31,8 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
         Self { log, shared, sampler, is_restored: false }
     }
 
-    /// The log makes entries durable after its `append` has returned, and times that with an [`AppendTimer`].
+    /// Disables the wrapper's timing of appends. Use this if the log makes entries durable after
+    /// `append` has returned and times that with an [`AppendTimer`].
     pub fn times_itself(mut self) -> Self {
         self.sampler = None;
         self
@@ -38,7 +41,7 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
 
 debug_as! { ProbedLog, log }
 
-/// Times appends from where they are asked for to where they are durable. Made by
+/// Times appends from the request until the entries are durable. Created by
 /// [`Probe::append_timer`](super::Probe::append_timer).
 #[derive(Debug)]
 pub struct AppendTimer {
@@ -47,7 +50,7 @@ pub struct AppendTimer {
 }
 
 impl AppendTimer {
-    /// An append begins. One in [`SAMPLE_EVERY`] is timed.
+    /// Marks the start of an append. One in [`SAMPLE_EVERY`] appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {
         let Some(histogram) = &self.histogram else { return Appending(None) };
@@ -56,12 +59,13 @@ impl AppendTimer {
     }
 }
 
-/// An append under way; dropped, it was not made.
+/// An append in progress. Dropping it records nothing.
 #[derive(Debug)]
 pub struct Appending(Option<(Histogram, Stamp, NonZeroU32)>);
 
 impl Appending {
-    /// The entries are durable, as far as the kind of log promises.
+    /// Marks the entries as durable, to the extent that the log guarantees, and records the
+    /// duration if this append was sampled.
     #[inline]
     pub fn durable(self) {
         if let Some((histogram, started, weight)) = self.0 {

@@ -1,4 +1,4 @@
-//! A real `openraft` node (0.9) records into [`RaftMetrics`]: three lines in its host.
+//! Records the metrics of an `openraft` 0.9 node in [`RaftMetrics`].
 //!
 //! ```ignore
 //! let probe = Probe::<TypeConfig>::register(&registry.scope([("group", "orders/0")])?, node_id)?;
@@ -8,27 +8,31 @@
 //! let raft = probe.follow(raft); // a `Raft` that counts what comes in: use it from here on
 //! ```
 //!
-//! `examples/openraft` is such a host, whole. What is recorded where:
+//! `examples/openraft` is a complete application. Each hook records the following:
 //!
-//! | hook | records |
+//! | Hook | Records |
 //! |---|---|
-//! | [`ProbedLog`] around `RaftLogStorage` | elections (from the votes that openraft saves: exact, where its metrics channel coalesces), changes of leader, appends, purges, commit index, weight of the log |
-//! | [`ProbedStateMachine`] around `RaftStateMachine` | commit latency and batch, applying, snapshots taken, received and installed, changes of the membership |
-//! | [`ProbedNetwork`] around `RaftNetworkFactory` | calls by peer, result, error and time, entries and bytes sent, votes granted, snapshots sent |
-//! | [`ProbedRaft`] in the place of `Raft` | proposals, append-entries requests received and rejected, what asked for a snapshot |
-//! | [`Probe::follow`] | before each snapshot the gauges: what `Raft::metrics` says, the lag of followers in entries and seconds |
+//! | [`ProbedLog`], which wraps `RaftLogStorage` | Elections, leader changes, appends, purges, the commit index and the log size. Elections are counted from saved votes, so the count is exact even when openraft's metrics channel coalesces updates |
+//! | [`ProbedStateMachine`], which wraps `RaftStateMachine` | Commit latency, batch sizes, applied entries, membership changes, and Raft snapshots taken, received and installed |
+//! | [`ProbedNetwork`], which wraps `RaftNetworkFactory` | RPCs by peer, with their results, errors and durations; entries and bytes sent; votes granted; Raft snapshots sent |
+//! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
+//! | [`Probe::follow`] | Gauges, updated before each metrics snapshot: the values of `Raft::metrics`, and follower lag in entries and seconds |
 //!
-//! What the adapter cannot know of a host's entries (their bytes, the commands in them, when they were proposed), a host can
-//! tell: [`Contents`]. Without that, an entry is one command, weighs what its type does, and commit latency runs from the
-//! leader's append, which is after openraft's own queue.
+//! The adapter cannot see an entry's size, how many commands it contains or when they were
+//! proposed. Implement [`Contents`] to provide these. By default, an entry counts as one command,
+//! its size is the size of its type, and commit latency is measured from the leader's append, which
+//! excludes the time in openraft's own queue.
 //!
-//! A member's series (`node_state{node}`, everything `{peer}` and `{follower}`) live with the membership: they come with the
-//! first that is heard of the member, go when the membership no longer has it
-//! ([`Family::member`](tachometer_engine::Family::member)), and come back with its return, from zero.
+//! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
+//! follow the cluster membership. They are created when the member is first seen and removed when
+//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
+//! from zero.
 //!
-//! Cost: of what happens for each entry or call, everything is counted and one in [`SAMPLE_EVERY`] is timed; handles are
-//! kept, so nothing is looked up but the sender of an append-entries request. An append takes a lock of its node's own and
-//! reads the clock once. A probe that is [`off`](Probe::off) costs one branch at each hook.
+//! # Cost
+//!
+//! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. Handles are cached, so the
+//! only lookup is for the sender of an append-entries request. An append takes a per-node lock and
+//! reads the clock once. A probe that is [`off`](Probe::off) costs one branch per hook.
 
 /// Implements `Debug` for a wrapper by what it wraps.
 macro_rules! debug_as {
@@ -71,32 +75,38 @@ use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::{Error, Registry, Sampler};
 use watch::Followed;
 
-/// One in this many appends, applications and append-entries calls is timed, and counts as so many.
+/// The sampling interval for timing appends, state machine applies and append-entries RPCs.
+///
+/// One in this many operations is timed, and the measurement is recorded with this weight.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
-/// One node's hook points; see the [module](self). A clone is the same probe, and it outlives a restart of its node.
+/// The instrumentation hooks for one node. See the [module documentation](self).
+///
+/// Clones refer to the same probe. A probe can be reused after its node restarts.
 pub struct Probe<C: RaftTypeConfig, K = Plain> {
     shared: Option<Arc<ProbeState<C, K>>>,
 }
 
 impl<C: RaftTypeConfig> Probe<C> {
-    /// The hook points of `node`, whose series are registered in `registry`: in a
-    /// [scope](tachometer_engine::Registry::scope) with the group as a constant label, if there are several groups.
+    /// Creates a probe for `node` and registers its series in `registry`.
+    ///
+    /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
+    /// group as a constant label.
     ///
     /// Probes in the same scope record into the same series. If several follow one `Raft`, each committed entry is counted once.
     ///
     /// # Errors
-    /// As [`RaftMetrics::register`].
+    /// See [`RaftMetrics::register`].
     pub fn register(registry: &Registry, node: C::NodeId) -> Result<Self, Error> {
         Self::with_contents(registry, node, Plain)
     }
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
-    /// The same, told by `contents` what it cannot know of entries.
+    /// Creates and registers a probe that uses `contents` to inspect entries.
     ///
     /// # Errors
-    /// As [`RaftMetrics::register`].
+    /// See [`RaftMetrics::register`].
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
         let shared = Arc::new(ProbeState::new(registry, metrics, node, contents));
@@ -104,59 +114,65 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         Ok(Self { shared: Some(shared) })
     }
 
-    /// Hook points that record nothing, for a host that can run without metrics.
+    /// Creates a probe that records nothing, for applications in which metrics are optional.
     pub fn off() -> Self {
         Self { shared: None }
     }
 
-    /// Whether anything is recorded.
+    /// Returns `true` if the probe is recording.
     #[inline]
     pub fn is_on(&self) -> bool {
         shared::recording(&self.shared).is_some()
     }
 
-    /// Has the hooks of entries and calls record nothing from now on, or go on: so that a cluster that runs can be compared with itself.
-    /// Gauges stand still meanwhile, and what is appended then is missing in the weight of the log.
+    /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
+    /// with and without them.
+    ///
+    /// While the probe is paused, gauges are not updated. Entries appended during that time are
+    /// missing from the log size.
     pub fn pause(&self, is_paused: bool) {
         if let Some(shared) = &self.shared {
             shared.pause(is_paused);
         }
     }
 
-    /// The handles, for what a host wants to record beside the hooks; `None` if nothing is recorded.
+    /// Returns the metric handles, so that the application can record what the hooks do not.
+    /// Returns `None` if the probe is off.
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         Some(&self.shared.as_ref()?.metrics)
     }
 
-    /// A network whose calls are recorded.
+    /// Wraps a network to record its RPCs.
     pub fn network<N>(&self, network: N) -> ProbedNetwork<C, N, K> {
         ProbedNetwork { network, shared: self.shared.clone() }
     }
 
-    /// A log whose appends, votes and purges are recorded.
+    /// Wraps a log to record its appends, votes and purges.
     pub fn log<L>(&self, log: L) -> ProbedLog<C, L, K> {
         ProbedLog::new(log, self.shared.clone())
     }
 
-    /// Times the appends of a log that makes entries durable after `append` has returned: see [`ProbedLog::times_itself`].
+    /// Returns a timer for a log that makes entries durable after `append` has returned. See
+    /// [`ProbedLog::times_itself`].
     pub fn append_timer(&self) -> AppendTimer {
         let histogram = self.metrics().map(|metrics| metrics.log_append_duration.clone());
         AppendTimer { histogram, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
 
-    /// A state machine whose applications and snapshots are recorded.
+    /// Wraps a state machine to record applied entries and Raft snapshots.
     pub fn state_machine<M>(&self, machine: M) -> ProbedStateMachine<C, M, K> {
         let (shared, sampler) = (self.shared.clone(), Sampler::one_in(SAMPLE_EVERY));
         ProbedStateMachine { machine, shared, sampler }
     }
 
-    /// Follows the metrics of `raft` until it stops, and gives what to use in its place.
+    /// Tracks the metrics of `raft` until it stops, and returns a wrapper to use in its place.
     ///
-    /// The metrics are read just before each snapshot. With openraft's `singlethreaded` feature only the calling thread may read
-    /// them: snapshots made on it are current, and those made on other threads have gauges that a task updates every 100 ms.
+    /// The metrics are read just before each snapshot. With openraft's `singlethreaded` feature,
+    /// only the calling thread can read them. Snapshots taken on that thread are current, and
+    /// snapshots taken on other threads contain gauges that a task updates every 100 ms.
     ///
     /// # Panics
-    /// With `singlethreaded`, where the runtime of `C` cannot spawn a task.
+    /// With `singlethreaded`, panics if the runtime of `C` cannot spawn a task.
     pub fn follow(&self, raft: Raft<C>) -> ProbedRaft<C, K> {
         if let Some(shared) = &self.shared {
             shared.follow(&raft);

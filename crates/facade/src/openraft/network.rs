@@ -28,7 +28,7 @@ type CallError<C, E> =
 type RaftErrorOf<C, E> = RaftError<<C as RaftTypeConfig>::NodeId, E>;
 type Plainly = openraft::error::Infallible;
 
-/// A network whose calls are recorded. Made by [`Probe::network`](super::Probe::network).
+/// A network wrapper that records RPCs. Created by [`Probe::network`](super::Probe::network).
 pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) network: N,
     pub(super) shared: Option<Arc<ProbeState<C, K>>>,
@@ -55,10 +55,11 @@ where
     }
 }
 
-/// A connection to one peer, whose calls are recorded.
+/// A connection to one peer that records its RPCs.
 ///
-/// openraft bounds the time of a call by dropping it, so one that is dropped at its limit is counted as timed out, and one
-/// that is dropped earlier (its caller no longer leads) is not counted.
+/// openraft enforces an RPC's timeout by dropping its future. An RPC that is dropped at its
+/// deadline is therefore counted as timed out. One that is dropped earlier, because the caller is
+/// no longer the leader, is not counted.
 pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     link: N,
     local: Option<Local<C, K>>,

@@ -19,19 +19,20 @@ type JoinError<C> = <<C as RaftTypeConfig>::AsyncRuntime as AsyncRuntime>::JoinE
 type Receiver<C> = <<C as RaftTypeConfig>::Responder as Responder<C>>::Receiver;
 type WriteError<C> = ClientWriteError<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
 
-/// A `Raft` that counts what comes in: use it in the place of the other. Made by [`Probe::follow`](super::Probe::follow).
+/// A wrapper around `Raft` that counts incoming requests. Created by
+/// [`Probe::follow`](super::Probe::follow).
 ///
-/// Everything that is not here is `Raft`'s own, through `Deref`.
+/// Use it in place of the `Raft`, whose other methods are available through `Deref`.
 pub struct ProbedRaft<C: RaftTypeConfig, K> {
     pub(super) raft: Raft<C>,
     pub(super) shared: Option<Arc<ProbeState<C, K>>>,
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
-    /// As [`Raft::append_entries`]; counts the request, and whether it was rejected.
+    /// Calls [`Raft::append_entries`], and counts the request and any rejection.
     ///
     /// # Errors
-    /// As there.
+    /// Returns the error of the wrapped call.
     pub async fn append_entries(
         &self,
         request: AppendEntriesRequest<C>,
@@ -55,10 +56,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         response
     }
 
-    /// As [`Raft::client_write`]; counts its commands by how it ended.
+    /// Calls [`Raft::client_write`], and counts the proposed commands by outcome.
     ///
     /// # Errors
-    /// As there.
+    /// Returns the error of the wrapped call.
     pub async fn client_write<E>(
         &self,
         data: C::D,
@@ -77,11 +78,13 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         response
     }
 
-    /// Asks for a snapshot, as `trigger().snapshot()` does, and says why: without this, a snapshot is counted as taken because
-    /// of the log's size. If none has to be taken, the next one is counted as this.
+    /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
+    ///
+    /// Other snapshots are attributed to the log size. If no snapshot is needed now, `trigger`
+    /// applies to the next one.
     ///
     /// # Errors
-    /// The node has stopped.
+    /// Returns an error if the node has stopped.
     pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> Result<(), Fatal<C::NodeId>> {
         if let Some(shared) = &self.shared {
             shared.expect_snapshot(trigger);
@@ -89,10 +92,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         self.raft.trigger().snapshot().await
     }
 
-    /// As [`Raft::shutdown`]; when it returns, the gauges say that the node does not run.
+    /// Calls [`Raft::shutdown`]. When this returns, the gauges show that the node is not running.
     ///
     /// # Errors
-    /// As there.
+    /// Returns the error of the wrapped call.
     pub async fn shutdown(&self) -> Result<(), JoinError<C>> {
         let ended = self.raft.shutdown().await;
         if let Some(shared) = &self.shared {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
 use tachometer_engine::{Sampler, Stamp};
 
-/// A state machine whose applications and snapshots are recorded. Made by
+/// A state machine wrapper that records applied entries and Raft snapshots. Created by
 /// [`Probe::state_machine`](super::Probe::state_machine).
 pub struct ProbedStateMachine<C: RaftTypeConfig, M, K> {
     pub(super) machine: M,
@@ -132,7 +132,7 @@ where
     }
 }
 
-/// A snapshot's builder that is timed, from where the state machine was asked for it.
+/// A snapshot builder that is timed from the moment it was requested from the state machine.
 pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
     builder: B,
     shared: Option<Arc<ProbeState<C, K>>>,
