@@ -6,7 +6,8 @@ use super::random::Random;
 use std::fmt;
 use tachometer_engine::HistogramSnapshot;
 
-/// All values of a workload, in memory: 16 bytes each.
+/// A list of values with exactly known quantiles, for checking a histogram. It uses 16 bytes of
+/// memory per value.
 ///
 /// ```
 /// use tachometer::{Registry, testing::{Collector, Values, Workload}};
@@ -29,7 +30,7 @@ pub struct Workload {
 const QUANTILES: [f64; 10] = [0.0, 0.01, 0.1, 0.25, 0.5, 0.9, 0.99, 0.999, 0.9999, 1.0];
 
 impl Workload {
-    /// A workload of these values.
+    /// Creates a workload from the given values.
     pub fn new(values: impl IntoIterator<Item = u64>) -> Workload {
         let values: Vec<u64> = values.into_iter().collect();
         let mut sorted = values.clone();
@@ -38,28 +39,28 @@ impl Workload {
         Workload { values, sorted, sum }
     }
 
-    /// `count` values of a distribution, drawn from `seed`.
+    /// Creates a workload of `count` values drawn from the distribution `values`, using `seed`.
     pub fn draw(seed: u64, values: &Values, count: u64) -> Workload {
         let mut random = Random::stream(seed, "workload", 0);
         Workload::new((0..count).map(|number| values.draw(&mut random, number)))
     }
 
-    /// Its values, in the order in which they were given.
+    /// Returns the values in their original order.
     pub fn values(&self) -> impl Iterator<Item = u64> + '_ {
         self.values.iter().copied()
     }
 
-    /// The number of values.
+    /// Returns the number of values.
     pub fn count(&self) -> u64 {
         self.values.len() as u64
     }
 
-    /// The sum of all values.
+    /// Returns the sum of all values.
     pub fn sum(&self) -> u128 {
         self.sum
     }
 
-    /// The exact quantile `q` (0 to 1). `None` without values.
+    /// Returns the exact quantile `q` (0 to 1), or `None` if the workload is empty.
     pub fn quantile(&self, q: f64) -> Option<u64> {
         let rank = (q.clamp(0.0, 1.0) * self.count() as f64).ceil() as usize;
         self.sorted.get(rank.saturating_sub(1)).copied()
@@ -93,17 +94,17 @@ impl Workload {
 /// How close a histogram is to a [`Workload`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Accuracy {
-    /// The number of values: exact, and measured.
+    /// The exact and the measured number of values.
     pub counts: (u64, u64),
-    /// The sums: exact, and measured.
+    /// The exact and the measured sum.
     pub sums: (u128, u128),
     /// The quantile with the largest error.
     pub worst: Option<QuantileError>,
-    /// Quantiles outside of the bucket of the exact value: there should be none.
+    /// The measured quantiles that are outside the bucket of the exact value. This should be empty.
     pub outside: Vec<QuantileError>,
 }
 
-/// An exact quantile beside the measured one.
+/// A comparison of an exact quantile with the measured one.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct QuantileError {
     /// The quantile, 0 to 1.
@@ -117,7 +118,8 @@ pub struct QuantileError {
 }
 
 impl Accuracy {
-    /// Whether count and sum are exact and each quantile is within the histogram's precision.
+    /// Returns `true` if the count and sum are exact and each quantile is within the histogram's
+    /// precision.
     pub fn holds(&self) -> bool {
         self.counts.0 == self.counts.1 && self.sums.0 == self.sums.1 && self.outside.is_empty()
     }

@@ -11,13 +11,16 @@ use tachometer_limits::TEST_CUT_TIMEOUT;
 /// How long [`Collector::wait_until`] sleeps between two cuts.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// A registry for one test, with an engine that is driven by hand. It sees only what was recorded through this registry, however many
-/// tests run beside it.
+/// A registry and an engine with a manual clock, for one test.
 ///
-/// `static` handles belong to the process ([`Registry::global`]), so all of its tests see them: [`Collector::global`]. Code that is to be
-/// tested should rather take a registry, or a struct of handles made from one.
+/// A collector sees only what was recorded through its own registry, so tests can run in parallel.
 ///
-/// Its clock stands still until [`Collector::advance`], so rates are exact. See [`Recorded`] for what can be asserted.
+/// `static` handles register in [`Registry::global`], which all tests in the process share. Use
+/// [`Collector::global`] for those. Code is easier to test if it takes a registry, or a struct of
+/// handles created from one.
+///
+/// The clock moves only when you call [`Collector::advance`], so rates are exact. See [`Recorded`]
+/// for the available assertions.
 ///
 /// ```
 /// use std::time::Duration;
@@ -56,17 +59,20 @@ impl Default for Collector {
 }
 
 impl Collector {
-    /// A collector whose clock shows 2023-11-14 22:13:20 UTC.
+    /// Creates a collector whose clock starts at 2023-11-14 22:13:20 UTC.
     ///
     /// # Panics
-    /// The process has no address space for the engine.
+    /// Panics if the process cannot reserve address space for the engine.
     pub fn new() -> Collector {
         let (engine, clock) = driven(&Registry::new());
         Collector::beginning(engine, clock)
     }
 
-    /// A collector of what `static` handles record from now on. They are the process's, so what tests beside this one record is there,
-    /// too: assert what is at least there, or give each test handles of its own. All such collectors have one clock.
+    /// Creates a collector for what `static` handles record from now on.
+    ///
+    /// These handles are shared by the whole process, so the collector also sees updates from tests
+    /// that run in parallel. Assert lower bounds, or give each test its own handles. All global
+    /// collectors share one clock.
     ///
     /// ```
     /// use tachometer::Counter;
@@ -78,7 +84,8 @@ impl Collector {
     /// ```
     ///
     /// # Panics
-    /// The program runs an engine on [`Registry::global`] already: ask that one.
+    /// Panics if the program already runs an engine on [`Registry::global`]. Use that engine
+    /// instead.
     pub fn global() -> Collector {
         static ENGINE: OnceLock<(Arc<Engine>, ManualClock)> = OnceLock::new();
         let (engine, clock) = ENGINE.get_or_init(|| driven(Registry::global())).clone();
@@ -90,27 +97,30 @@ impl Collector {
         Collector { engine, clock, last }
     }
 
-    /// Where what is tested registers.
+    /// Returns the registry to pass to the code under test.
     pub fn registry(&self) -> &Registry {
         self.engine.registry()
     }
 
-    /// The engine, for what reads one: a listener, a history.
+    /// Returns the engine, for attaching a listener or a history, for example.
     pub fn engine(&self) -> &Engine {
         &self.engine
     }
 
-    /// The clock of the engine.
+    /// Returns the engine's clock.
     pub fn clock(&self) -> &ManualClock {
         &self.clock
     }
 
-    /// Moves the clock, and makes no snapshot.
+    /// Advances the clock without taking a snapshot.
     pub fn advance(&self, by: Duration) {
         self.clock.advance(by);
     }
 
-    /// Everything that was recorded since the last cut, or since the collector was made, and happened before this call.
+    /// Takes a snapshot and returns what was recorded since the previous `cut`, or since the
+    /// collector was created.
+    ///
+    /// The result includes every update that happened before this call.
     pub fn cut(&self) -> Recorded {
         // Locked before the snapshot, so that cuts of several threads are in order.
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
@@ -119,13 +129,17 @@ impl Collector {
         Recorded::between(earlier, now)
     }
 
-    /// What was recorded since the collector was made. Leaves the last cut where it is.
+    /// Returns everything recorded since the collector was created. This does not affect the next
+    /// `cut`.
     pub fn total(&self) -> Recorded {
         Recorded::of(self.engine.refresh())
     }
 
-    /// Waits until the value that `read` takes from a snapshot meets a condition, and returns it: for what other threads record.
-    /// Makes a snapshot each millisecond. The collector's clock stands still; `limit` is real time.
+    /// Waits until the value that `read` extracts from a snapshot satisfies `is_met`, and returns
+    /// that value.
+    ///
+    /// Use this to wait for updates from other threads. It takes a snapshot every millisecond.
+    /// `limit` is real time, and the collector's clock does not advance.
     ///
     /// ```
     /// use std::time::Duration;
@@ -140,7 +154,8 @@ impl Collector {
     /// ```
     ///
     /// # Panics
-    /// The condition is not met within `limit`. The message shows all values in between.
+    /// Panics if the condition is not met within `limit`. The message shows the values seen while
+    /// waiting.
     #[track_caller]
     pub fn wait_until<T: Debug>(
         &self,
@@ -164,11 +179,16 @@ impl Collector {
         }
     }
 
-    /// Calls `drive` with the time that passed, makes a snapshot and moves the clock by `step`, until the value that `read` takes from
-    /// a snapshot meets a condition; returns it. `limit` is the clock's time: nothing sleeps, and every run is the same.
+    /// Advances the clock in steps until the value that `read` extracts from a snapshot satisfies
+    /// `is_met`, and returns that value.
+    ///
+    /// Each iteration calls `drive` with the elapsed time, takes a snapshot, checks the condition
+    /// and advances the clock by `step`. A `step` of zero is treated as one nanosecond. `limit` is
+    /// measured on the collector's clock, so this does not sleep and is deterministic.
     ///
     /// # Panics
-    /// The condition is not met within `limit`. The message shows all values in between. A `step` of zero is a nanosecond.
+    /// Panics if the condition is not met within `limit`. The message shows the values seen while
+    /// waiting.
     #[track_caller]
     pub fn advance_until<T: Debug>(
         &self,

@@ -6,9 +6,11 @@ use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::inside::bucket_bounds;
 
-/// What a histogram recorded between two cuts, from
-/// [`Recorded::assert_histogram`](super::Recorded::assert_histogram). Values are in the recorded unit: nanoseconds, bytes, items.
-/// Each method asserts one thing and returns the histogram.
+/// The values that a histogram recorded between two snapshots. Returned by
+/// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).
+///
+/// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
+/// `self`, so that assertions can be chained.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
     what: String,
@@ -20,7 +22,7 @@ impl RecordedHistogram {
         RecordedHistogram { what, found }
     }
 
-    /// The recorded values.
+    /// Returns the recorded values.
     pub fn snapshot(&self) -> &HistogramSnapshot {
         &self.found
     }
@@ -28,7 +30,7 @@ impl RecordedHistogram {
     /// Asserts the number of values.
     ///
     /// # Panics
-    /// It is another one; so do all of these.
+    /// Panics if the count differs from `expected`.
     #[track_caller]
     pub fn count(self, expected: u64) -> Self {
         let count = self.found.count();
@@ -38,7 +40,7 @@ impl RecordedHistogram {
     /// Asserts the exact sum of all values.
     ///
     /// # Panics
-    /// It is another one.
+    /// Panics if the sum differs from `expected`.
     #[track_caller]
     pub fn sum(self, expected: u128) -> Self {
         let sum = self.found.sum();
@@ -48,7 +50,7 @@ impl RecordedHistogram {
     /// Asserts that the smallest value is in the same bucket as `expected`.
     ///
     /// # Panics
-    /// It is not, or there is none.
+    /// Panics if the minimum is in another bucket, or if there are no values.
     #[track_caller]
     pub fn min(self, expected: u64) -> Self {
         let is = self.found.min();
@@ -58,7 +60,7 @@ impl RecordedHistogram {
     /// Asserts that the largest value is in the same bucket as `expected`.
     ///
     /// # Panics
-    /// It is not, or there is none.
+    /// Panics if the maximum is in another bucket, or if there are no values.
     #[track_caller]
     pub fn max(self, expected: u64) -> Self {
         let is = self.found.max();
@@ -68,7 +70,7 @@ impl RecordedHistogram {
     /// Asserts that the quantile `q` (0 to 1) is in the same bucket as `expected`: equal within the histogram's precision.
     ///
     /// # Panics
-    /// It is not, or there are no values.
+    /// Panics if the quantile is in another bucket, or if there are no values.
     #[track_caller]
     pub fn quantile(self, q: f64, expected: u64) -> Self {
         let is = self.found.quantile(q);
@@ -78,7 +80,7 @@ impl RecordedHistogram {
     /// Asserts that the quantile `q` (0 to 1) is in a range.
     ///
     /// # Panics
-    /// It does not, or there are no values.
+    /// Panics if the quantile is outside the range, or if there are no values.
     #[track_caller]
     pub fn quantile_in(self, q: f64, expected: impl RangeBounds<u64> + Debug) -> Self {
         match self.found.quantile(q) {
@@ -87,11 +89,13 @@ impl RecordedHistogram {
         }
     }
 
-    /// Asserts that this workload was recorded: count and sum exactly, extremes and quantiles within the histogram's precision.
-    /// See [`Workload::accuracy`].
+    /// Asserts that the histogram recorded the given workload.
+    ///
+    /// The count and sum must match exactly. The minimum, maximum and quantiles must match within
+    /// the histogram's precision. See [`Workload::accuracy`].
     ///
     /// # Panics
-    /// It did not; the message says where it is worst.
+    /// Panics if they do not match. The message shows the largest error.
     #[track_caller]
     pub fn workload(self, expected: &Workload) -> Self {
         let accuracy = expected.accuracy(&self.found);

@@ -1,14 +1,20 @@
-//! Helps to test programs that record into tachometer: assertions on metrics, reproducible load and networks, reports of runs.
+//! Test utilities: assertions on metrics, reproducible load and network simulation, and run
+//! reports.
 //!
-//! Programs use it through the front, `tachometer`, with the feature `testing`.
+//! Applications use this crate as `tachometer::testing`, with the `testing` feature.
 //!
-//! - [`Collector`]: a registry with an engine driven by hand, for one test. It sees only what this test recorded, however many tests
-//!   run beside it.
-//! - [`Recorded`]: assertions on what was recorded between two cuts, whose messages show the difference and the existing series.
-//!   [`wait_until`] and [`Collector::wait_until`] wait for a condition, and show all values in between if they time out.
-//! - [`OpenLoop`], [`ClosedLoop`], [`Network`]: load and network conditions from a seed, drawn by [`Random`].
-//! - [`Workload`]: values whose quantiles are known exactly, to check a histogram; [`overhead`]: the cost of measuring.
-//! - [`artifact`] (with feature `json`): the report of a run, in a file that is valid even if the process is killed.
+//! - [`Collector`] is a registry and an engine with a manual clock, for one test. It is isolated
+//!   from tests that run in parallel.
+//! - [`Recorded`] has assertions on what was recorded between two snapshots. Failure messages show
+//!   the difference and the existing series.
+//! - [`wait_until`] and [`Collector::wait_until`] wait for a condition, and show the values they
+//!   saw if they time out.
+//! - [`OpenLoop`], [`ClosedLoop`] and [`Network`] generate load and network conditions from a seed,
+//!   using [`Random`].
+//! - [`Workload`] holds values with exactly known quantiles, for checking a histogram.
+//! - [`overhead`] measures the cost of instrumentation.
+//! - [`artifact`] (with the `json` feature) writes a run report to a file that stays valid even if
+//!   the process is killed.
 //!
 //! ```
 //! use tachometer::testing::Collector;
@@ -22,7 +28,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! Assertions panic at the caller's line; everything else returns errors.
+//! A failed assertion panics at the caller's location. Other failures are returned as errors,
+//! except where a function documents a panic.
 
 mod accuracy;
 #[cfg(feature = "json")]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_limits::{MAX_LOAD_RATE, MIN_LOAD_RATE};
 
-/// A distribution of values: durations in nanoseconds, sizes in bytes, numbers of items.
+/// A distribution of values, such as durations in nanoseconds, sizes in bytes or item counts.
 ///
 /// ```
 /// use tachometer::testing::{Random, Values};
@@ -41,15 +41,15 @@ fn positive(what: &str, value: f64) -> Result<f64, Error> {
 }
 
 impl Values {
-    /// Always the same.
+    /// Creates a distribution that always yields `value`.
     pub const fn fixed(value: u64) -> Values {
         Values(Shape::Fixed(value))
     }
 
-    /// Uniform from `low` to `high`, both included.
+    /// Creates a uniform distribution over `low..=high`.
     ///
     /// # Errors
-    /// `low` is above `high`, or the range has 2⁶⁴ values.
+    /// Returns an error if `low` is greater than `high`, or if the range has 2⁶⁴ values.
     pub fn uniform(low: u64, high: u64) -> Result<Values, Error> {
         match high.checked_sub(low).and_then(|span| span.checked_add(1)) {
             Some(count) => Ok(Values(Shape::Uniform { low, count })),
@@ -59,28 +59,30 @@ impl Values {
         }
     }
 
-    /// Exponential, as the gaps between independent events. The share of values above n times the mean is e⁻ⁿ.
+    /// Creates an exponential distribution, which models the gaps between independent events. The
+    /// fraction of values above n times the mean is e⁻ⁿ.
     ///
     /// # Errors
-    /// The mean is not above zero.
+    /// Returns an error if `mean` is not a finite, positive number.
     pub fn exponential(mean: f64) -> Result<Values, Error> {
         Ok(Values(Shape::Exponential { mean: positive("the mean", mean)? }))
     }
 
-    /// Log-normal, as most latencies: half are above `median`, 0.13 % above `median` times e³ˢⁱᵍᵐᵃ.
+    /// Creates a log-normal distribution, which models typical latencies. Half of the values are
+    /// above `median`, and 0.13% are above `median * exp(3 * sigma)`.
     ///
     /// # Errors
-    /// One of both is not above zero.
+    /// Returns an error if `median` or `sigma` is not a finite, positive number.
     pub fn log_normal(median: f64, sigma: f64) -> Result<Values, Error> {
         let log_median = super::random::ln(positive("the median", median)?);
         let sigma = positive("sigma", sigma)?;
         Ok(Values(Shape::LogNormal { log_median, sigma }))
     }
 
-    /// The values of a recorded workload in their order, repeated from the start.
+    /// Creates a distribution that replays the given values in order and then repeats them.
     ///
     /// # Errors
-    /// There are none.
+    /// Returns an error if `values` is empty.
     pub fn known(values: impl Into<Arc<[u64]>>) -> Result<Values, Error> {
         let values = values.into();
         if values.is_empty() {
@@ -89,8 +91,10 @@ impl Values {
         Ok(Values(Shape::Known(values)))
     }
 
-    /// Draws the next value from `random`; a known workload gives the one with `number`, counted from 0. Values beyond 64 bits
-    /// saturate.
+    /// Draws the next value using `random`. Values that do not fit in 64 bits saturate.
+    ///
+    /// A distribution created with `known` returns the value at the zero-based position `number`
+    /// instead.
     pub fn draw(&self, random: &mut Random, number: u64) -> u64 {
         match &self.0 {
             Shape::Fixed(value) => *value,
@@ -136,26 +140,26 @@ fn checked_span(what: &str, span: Duration) -> Result<u64, Error> {
 }
 
 impl Arrivals {
-    /// At equal intervals, the first after one interval.
+    /// Creates arrivals at equal intervals. The first arrives after one interval.
     ///
     /// # Errors
-    /// The rate is not from [`MIN_LOAD_RATE`] to [`MAX_LOAD_RATE`].
+    /// Returns an error if the rate is not between [`MIN_LOAD_RATE`] and [`MAX_LOAD_RATE`].
     pub fn constant(per_second: f64) -> Result<Arrivals, Error> {
         Ok(Arrivals(Pattern::Constant { gap_ns: SECOND_NS / checked_rate(per_second)? }))
     }
 
-    /// As the requests of many independent users.
+    /// Creates Poisson arrivals, which model requests from many independent users.
     ///
     /// # Errors
-    /// As [`Arrivals::constant`].
+    /// See [`Arrivals::constant`].
     pub fn poisson(per_second: f64) -> Result<Arrivals, Error> {
         Ok(Arrivals(Pattern::Poisson { gap_ns: SECOND_NS / checked_rate(per_second)? }))
     }
 
-    /// Bursts of `size` operations, one at the end of each interval `every`.
+    /// Creates bursts of `size` operations, with one burst at the end of each interval `every`.
     ///
     /// # Errors
-    /// One of both is zero.
+    /// Returns an error if `size` or `every` is zero.
     pub fn bursts(size: u64, every: Duration) -> Result<Arrivals, Error> {
         let every_ns = checked_span("the time between bursts", every)?;
         if size == 0 {
@@ -164,10 +168,12 @@ impl Arrivals {
         Ok(Arrivals(Pattern::Bursts { size, every_ns }))
     }
 
-    /// At a rate that changes linearly from `from` to `to` (operations a second) `over` a time, and stays there.
+    /// Creates arrivals whose rate changes linearly from `from` to `to` operations per second
+    /// during `over`, and then stays at `to`.
     ///
     /// # Errors
-    /// A rate is above [`MAX_LOAD_RATE`], or below [`MIN_LOAD_RATE`] and not zero; both are zero; the time is zero.
+    /// Returns an error if a nonzero rate is not between [`MIN_LOAD_RATE`] and [`MAX_LOAD_RATE`],
+    /// if both rates are zero, or if `over` is zero.
     pub fn ramp(from: f64, to: f64, over: Duration) -> Result<Arrivals, Error> {
         let rate = |rate: f64| if rate == 0.0 { Ok(0.0) } else { checked_rate(rate) };
         let (from, to, over_ns) = (rate(from)?, rate(to)?, checked_span("the ramp", over)? as f64);
@@ -204,18 +210,20 @@ impl Arrivals {
     }
 }
 
-/// One operation of a load.
+/// One generated operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Its number, from 0.
+    /// The sequence number, starting at 0.
     pub number: u64,
-    /// When it should begin, relative to the start of the load.
+    /// The scheduled start time, relative to the start of the load.
     pub at: Duration,
-    /// Its value: a size, or a duration.
+    /// The operation's value, such as a size or a duration.
     pub value: u64,
 }
 
-/// Load that does not wait for answers, like that of independent users. An endless iterator, except for a ramp to zero.
+/// A load generator that does not wait for responses, which models independent users.
+///
+/// The iterator is infinite unless the arrivals ramp down to zero.
 ///
 /// Measure latency from [`Operation::at`], not from when the operation was really started: otherwise a stalled system looks fast
 /// (coordinated omission).
@@ -242,13 +250,14 @@ pub struct OpenLoop {
 }
 
 impl OpenLoop {
-    /// The load of `seed`. Times and values are drawn separately: with other arrivals the values stay the same.
+    /// Creates a generator from `seed`. Times and values are drawn independently, so changing
+    /// `arrivals` does not change the values.
     pub fn new(seed: u64, arrivals: Arrivals, values: Values) -> OpenLoop {
         let [times, contents] = ["arrivals", "values"].map(|of| Random::stream(seed, of, 0));
         OpenLoop { arrivals, values, times, contents, number: 0, last_ns: 0.0, next: None }
     }
 
-    /// The operations that are due at `now` and were not before.
+    /// Returns the operations that are due at `now` and have not been returned yet.
     pub fn due(&mut self, now: Duration) -> impl Iterator<Item = Operation> + '_ {
         std::iter::from_fn(move || {
             let next = self.next()?;
@@ -277,7 +286,8 @@ impl Iterator for OpenLoop {
     }
 }
 
-/// Load of clients that each wait for an answer, pause, and ask again, like benchmarks and batch jobs.
+/// A load generator in which each client waits for a response, pauses, and then sends its next
+/// request, as benchmarks and batch jobs do.
 ///
 /// ```
 /// use tachometer::testing::{ClosedLoop, Values};
@@ -294,14 +304,14 @@ pub struct ClosedLoop {
     values: Values,
 }
 
-/// What a client of a [`ClosedLoop`] does next.
+/// The next operation of a [`ClosedLoop`] client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// Its number with this client, from 0.
+    /// The sequence number within this client, starting at 0.
     pub number: u64,
-    /// The pause before it.
+    /// The think time before the operation.
     pub think: Duration,
-    /// Its value.
+    /// The operation's value.
     pub value: u64,
 }
 
@@ -315,12 +325,14 @@ pub struct LoopClient {
 }
 
 impl ClosedLoop {
-    /// The load of `seed`.
+    /// Creates a generator from `seed`, with distributions for the think time in nanoseconds and
+    /// for the operations' values.
     pub fn new(seed: u64, think_ns: Values, values: Values) -> ClosedLoop {
         ClosedLoop { seed, think_ns, values }
     }
 
-    /// The client with `number`. Its operations depend only on the seed and the number.
+    /// Returns the client with the given number. Its operations depend only on the seed and that
+    /// number.
     pub fn client(&self, number: u64) -> LoopClient {
         LoopClient {
             of: self.clone(),

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-/// The memory and threads of this process at one moment. See the feature `process` for them as series.
+/// The memory usage and thread count of this process at one moment. The `process` feature records
+/// the same values as metrics.
 ///
 /// ```
 /// use tachometer::testing::ProcessMemory;
@@ -11,16 +12,18 @@ use std::fs;
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProcessMemory {
-    /// Resident memory.
+    /// The resident memory, in bytes.
     pub resident_bytes: u64,
-    /// Address space, of which the engine reserves much that it never uses.
+    /// The size of the address space, in bytes. The engine reserves much more address space than it
+    /// uses.
     pub virtual_bytes: u64,
-    /// Threads.
+    /// The number of threads.
     pub threads: u64,
 }
 
 impl ProcessMemory {
-    /// Now, from `/proc/self/status`: about 20 µs. `None` where the system does not say.
+    /// Reads the current values from `/proc/self/status`, which takes about 20 µs. Returns `None`
+    /// if they are unavailable.
     pub fn read() -> Option<ProcessMemory> {
         Self::parse(&fs::read("/proc/self/status").ok()?)
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_limits::{MAX_NETWORK_NODES, MAX_NETWORK_PARTITIONS};
 
-/// The conditions between the nodes 0 to n − 1 of a test. Clones share them.
+/// Simulated network conditions between nodes numbered 0 to n − 1. Clones share the conditions.
 ///
 /// ```
 /// use std::time::Duration;
@@ -46,42 +46,42 @@ struct Conditions {
     partitions: Vec<Partition>,
 }
 
-/// A time during which some nodes and the others do not reach each other.
+/// A period during which one set of nodes cannot communicate with the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// When it begins, on the transport's clock.
+    /// The start time, on the transport's clock.
     pub start: Duration,
-    /// How long it lasts.
+    /// The duration of the partition.
     pub lasts: Duration,
-    /// The nodes of one side; all others are the other side.
+    /// The nodes on one side. All other nodes are on the other side.
     pub side: Vec<usize>,
 }
 
 impl Partition {
-    /// Whether it separates two nodes at a time.
+    /// Returns `true` if this partition separates nodes `a` and `b` at time `at`.
     pub fn separates(&self, a: usize, b: usize, at: Duration) -> bool {
         let over = self.start.saturating_add(self.lasts);
         (self.start..over).contains(&at) && self.side.contains(&a) != self.side.contains(&b)
     }
 }
 
-/// The fate of a message.
+/// What happens to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It arrives.
+    /// The message is delivered.
     Delivered {
-        /// When.
+        /// The arrival time.
         at: Duration,
-        /// When a duplicate arrives, if there is one.
+        /// The arrival time of a duplicate, if there is one.
         again: Option<Duration>,
     },
-    /// It is lost on the way.
+    /// The message is lost in transit.
     Lost,
     /// A partition separates sender and receiver.
     Partitioned,
 }
 
-/// Settings of a [`Network`]. Without any: messages arrive at once, in order, each once.
+/// A builder for a [`Network`]. By default, messages arrive immediately, in order and exactly once.
 #[derive(Clone, Debug)]
 #[must_use = "there is no network until `build`"]
 pub struct NetworkBuilder {
@@ -91,7 +91,8 @@ pub struct NetworkBuilder {
 }
 
 impl Network {
-    /// Settings for a network of `nodes`, drawn from `seed`.
+    /// Returns a builder for a network of `nodes` nodes whose random behaviour is determined by
+    /// `seed`.
     pub fn builder(seed: u64, nodes: usize) -> NetworkBuilder {
         let conditions = Conditions {
             seed,
@@ -106,10 +107,13 @@ impl Network {
         NetworkBuilder { conditions, random: None }
     }
 
-    /// The link from one node to another, at its first message. The sender should keep it: a second one repeats the same fates.
+    /// Creates the link from one node to another, positioned at its first message.
+    ///
+    /// The sender should keep the link, because a second link between the same nodes repeats the
+    /// same sequence of outcomes.
     ///
     /// # Errors
-    /// There is no such node.
+    /// Returns an error if either node does not exist.
     pub fn link(&self, from: usize, to: usize) -> Result<Link, Error> {
         let nodes = self.0.nodes;
         if from >= nodes || to >= nodes {
@@ -120,19 +124,21 @@ impl Network {
         Ok(Link { network: self.clone(), from, to, random, number: 0, latest: Duration::ZERO })
     }
 
-    /// Whether two nodes cannot reach each other at a time.
+    /// Returns `true` if a partition separates nodes `a` and `b` at time `at`.
     pub fn is_partitioned(&self, a: usize, b: usize, at: Duration) -> bool {
         self.0.partitions.iter().any(|one| one.separates(a, b, at))
     }
 
-    /// All partitions, by their start.
+    /// Returns all partitions, ordered by start time.
     pub fn partitions(&self) -> &[Partition] {
         &self.0.partitions
     }
 }
 
-/// The link from one node to another. The fate of its n-th message depends only on the seed, the two nodes and n (and on the time,
-/// for partitions and the order of arrivals), not on other links.
+/// A one-way link between two nodes.
+///
+/// The outcome of its n-th message depends only on the seed, the two nodes and n, and, for
+/// partitions and arrival order, on the time. Other links do not affect it.
 #[derive(Clone, Debug)]
 pub struct Link {
     network: Network,
@@ -145,7 +151,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// The fate of a message that is sent at `at`.
+    /// Returns what happens to a message sent at time `at`.
     ///
     /// Messages arrive in the order in which they are sent, as on a TCP connection, except for those that
     /// [`NetworkBuilder::reordering`] delays. A message that is on its way when a partition begins still arrives.
@@ -182,15 +188,16 @@ impl Link {
 
 impl NetworkBuilder {
     tachometer_engine::setters! {
-        /// The latency of a message, in nanoseconds.
+        /// Sets the distribution of message latency, in nanoseconds.
         latency_ns(values: Values) => conditions.latency_ns;
-        /// A random addition to the latency, in nanoseconds.
+        /// Sets the distribution of jitter that is added to the latency, in nanoseconds.
         jitter_ns(values: Values) => conditions.jitter_ns;
-        /// The share of messages that are lost, 0 to 1.
+        /// Sets the fraction of messages that are lost, from 0 to 1.
         loss(share: f64) => conditions.loss;
-        /// The share of messages that arrive twice, 0 to 1.
+        /// Sets the fraction of messages that arrive twice, from 0 to 1.
         duplication(share: f64) => conditions.duplication;
-        /// The share of messages that are delayed and may be overtaken, 0 to 1. It needs a latency.
+        /// Sets the fraction of messages that are delayed and may be overtaken, from 0 to 1. This
+        /// has no effect without latency.
         reordering(share: f64) => conditions.reordering;
     }
 
@@ -200,17 +207,25 @@ impl NetworkBuilder {
         self
     }
 
-    /// Adds random partitions until `until`: one `every` so often on average, each of the length `lasts`, never two at once.
+    /// Adds random partitions that start before `until`.
+    ///
+    /// Each partition has the duration `lasts`, and the mean gap between them is `every`. They do
+    /// not overlap each other.
     pub fn random_partitions(mut self, every: Duration, lasts: Duration, until: Duration) -> Self {
         self.random = Some([every, lasts, until]);
         self
     }
 
-    /// The network.
+    /// Builds the network.
     ///
     /// # Errors
-    /// A share is not from 0 to 1, there is no node or more than [`MAX_NETWORK_NODES`], a partition has an unknown node or an empty
-    /// side, or there are more than [`MAX_NETWORK_PARTITIONS`].
+    /// Returns an error if:
+    ///
+    /// - a fraction is not between 0 and 1;
+    /// - there are no nodes, or more than [`MAX_NETWORK_NODES`];
+    /// - a partition has an unknown node or an empty side;
+    /// - random partitions are requested with fewer than two nodes or a mean gap of zero;
+    /// - there are more than [`MAX_NETWORK_PARTITIONS`] partitions.
     pub fn build(self) -> Result<Network, Error> {
         let NetworkBuilder { mut conditions, random } = self;
         if !(1..=MAX_NETWORK_NODES).contains(&conditions.nodes) {

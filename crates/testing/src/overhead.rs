@@ -3,12 +3,14 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// Times `with` and `without`, `pairs` times each, at least once.
+/// Measures the cost of instrumentation by timing `with` and `without`, each `pairs` times and at
+/// least once.
 ///
-/// The order alternates from pair to pair, so that a machine that gets slower or faster affects both alike, and the median of the
-/// ratios ignores a pair that was disturbed. Both are run once before, untimed. Each should take at least some milliseconds.
+/// The order alternates between pairs, so that a drift in the machine's speed affects both equally,
+/// and the median ratio is robust against a disturbed pair. Both functions first run once as an
+/// untimed warm-up. Each should take at least a few milliseconds.
 ///
-/// Use it in benchmarks, not in assertions of tests that share their machine with others.
+/// Use this in benchmarks. Do not assert on the result in tests that run on a shared machine.
 ///
 /// ```
 /// use tachometer::{Registry, testing::overhead};
@@ -33,7 +35,7 @@ pub fn overhead(pairs: u32, mut with: impl FnMut(), mut without: impl FnMut()) -
     Overhead::measure(pairs, run)
 }
 
-/// The times of pairs of runs.
+/// The timings of paired runs with and without instrumentation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overhead {
     /// The times with and without; at least one pair.
@@ -41,8 +43,10 @@ pub struct Overhead {
 }
 
 impl Overhead {
-    /// As [`overhead`], with the time of a run (`true`: with what is measured) from `time`: processor time, or a count of
-    /// instructions.
+    /// Like [`overhead`], but `time` performs and measures each run, and there is no warm-up.
+    ///
+    /// Its argument is `true` for a run with instrumentation. Use this to compare CPU time or
+    /// instruction counts.
     pub fn measure(pairs: u32, mut time: impl FnMut(bool) -> Duration) -> Overhead {
         let pair = |number: u32| {
             let with_first = number.is_multiple_of(2);
@@ -52,12 +56,12 @@ impl Overhead {
         Overhead { pairs: (0..pairs.max(1)).map(pair).collect() }
     }
 
-    /// The times of each pair, with and without.
+    /// Returns the times of each pair as `(with, without)`.
     pub fn pairs(&self) -> &[(Duration, Duration)] {
         &self.pairs
     }
 
-    /// The ratios of the times with and without, ascending.
+    /// Returns the ratio `with / without` of each pair, in ascending order.
     pub fn ratios(&self) -> Vec<f64> {
         let ratio = |(with, without): &(Duration, Duration)| {
             with.as_nanos() as f64 / without.as_nanos().max(1) as f64
@@ -67,7 +71,8 @@ impl Overhead {
         ratios
     }
 
-    /// The median of [`Overhead::ratios`]: 1.01 is one percent.
+    /// Returns the median of [`Overhead::ratios`]. A value of 1.01 means an overhead of one
+    /// percent.
     pub fn median_ratio(&self) -> f64 {
         let ratios = self.ratios();
         f64::midpoint(ratios[(ratios.len() - 1) / 2], ratios[ratios.len() / 2])

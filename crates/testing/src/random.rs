@@ -6,7 +6,7 @@
 
 /// A random number generator. The same seed gives the same numbers on every machine and in every version.
 ///
-/// Not for secrets. A number costs about a nanosecond.
+/// It is not cryptographically secure. Generating a number takes about a nanosecond.
 ///
 /// ```
 /// use tachometer::testing::Random;
@@ -20,14 +20,16 @@ pub struct Random {
 }
 
 impl Random {
-    /// The numbers of `seed`.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Random {
         let mut split = seed;
         Random { state: std::array::from_fn(|_| split_mix(&mut split)) }
     }
 
-    /// An independent generator for one purpose, and the one with `number` of those that share it. So the numbers of each client, link
-    /// or thread do not depend on how often others draw.
+    /// Creates an independent generator identified by `seed`, `purpose` and `number`.
+    ///
+    /// Give each client, link or thread its own stream, so that its numbers do not depend on how
+    /// many numbers the others draw.
     ///
     /// ```
     /// use tachometer::testing::Random;
@@ -46,7 +48,7 @@ impl Random {
         Random::new(mixed)
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
         let [a, b, c, d] = self.state;
         let (mixed_c, mixed_d) = (c ^ a, d ^ b);
@@ -54,7 +56,7 @@ impl Random {
         a.wrapping_add(d).rotate_left(23).wrapping_add(a)
     }
 
-    /// A uniform integer from 0 up to, not including, `below`. 0 if `below` is 0.
+    /// Returns a uniformly distributed integer in `0..below`, or 0 if `below` is 0.
     pub fn below(&mut self, below: u64) -> u64 {
         // Lemire 2019: rejects what would make some integers more likely.
         let unfair = below.wrapping_neg() % below.max(1);
@@ -66,23 +68,25 @@ impl Random {
         }
     }
 
-    /// A uniform number from 0 up to, not including, 1: a multiple of 2⁻⁵³.
+    /// Returns a uniformly distributed multiple of 2⁻⁵³ in `0.0..1.0`.
     pub fn unit(&mut self) -> f64 {
         (self.next_u64() >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// `true` with this probability. Draws one number, whatever the probability is.
+    /// Returns `true` with the given probability. This draws exactly one number, regardless of the
+    /// probability.
     pub fn chance(&mut self, probability: f64) -> bool {
         self.unit() < probability
     }
 
-    /// A number of the exponential distribution with mean 1.
+    /// Returns a sample from the exponential distribution with mean 1.
     pub fn exponential(&mut self) -> f64 {
         // 1 - unit is never zero.
         -ln(1.0 - self.unit())
     }
 
-    /// A number of the normal distribution with mean 0 and deviation 1 (Marsaglia's polar method).
+    /// Returns a sample from the normal distribution with mean 0 and standard deviation 1, using
+    /// Marsaglia's polar method.
     pub fn normal(&mut self) -> f64 {
         loop {
             let (x, y) = (2.0 * self.unit() - 1.0, 2.0 * self.unit() - 1.0);

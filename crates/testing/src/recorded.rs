@@ -8,14 +8,18 @@ use std::sync::Arc;
 use tachometer_engine::inside::has_labels;
 use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 
-/// Labels that choose among the series of a metric: all series that have them are added up. `&[]` for all.
+/// Labels that select series of a metric. All series that have these labels are summed, and `&[]`
+/// selects every series.
 pub type Labels<'a> = &'a [(&'a str, &'a str)];
 
-/// What was recorded between two cuts: from [`Collector::cut`](super::Collector::cut), or of any engine's snapshots.
+/// What was recorded between two snapshots. Get one from [`Collector::cut`](super::Collector::cut),
+/// or create one from the snapshots of any engine.
 ///
-/// Each assertion names a metric and labels that choose among its series. It looks at what was recorded *between* the cuts; for
-/// gauges and up-down counters, at their last value. One that fails panics at the caller's line and shows what was recorded
-/// instead; if there is no such series, it lists the existing ones, the nearest name first.
+/// Each assertion takes a metric name and labels that select its series. It checks what was
+/// recorded *between* the snapshots or, for gauges and up-down counters, the final value.
+///
+/// A failed assertion panics at the caller's location and shows what was recorded instead. If no
+/// series matches, the message lists the existing series, with the most similar name first.
 ///
 /// ```should_panic
 /// use tachometer::testing::Collector;
@@ -32,30 +36,30 @@ pub struct Recorded {
 }
 
 impl Recorded {
-    /// Everything that was recorded up to a snapshot.
+    /// Returns everything that was recorded up to `snapshot`.
     pub fn of(snapshot: Arc<Snapshot>) -> Recorded {
         Recorded { earlier: Arc::new(Snapshot::none(Default::default())), later: snapshot }
     }
 
-    /// What was recorded between two snapshots of one engine.
+    /// Returns what was recorded between two snapshots of the same engine.
     pub fn between(earlier: Arc<Snapshot>, later: Arc<Snapshot>) -> Recorded {
         Recorded { earlier, later }
     }
 
-    /// The snapshot at the end.
+    /// Returns the later snapshot.
     pub fn snapshot(&self) -> &Arc<Snapshot> {
         &self.later
     }
 
-    /// The difference, to read from.
+    /// Returns the difference between the two snapshots.
     pub fn since(&self) -> Delta<'_> {
         self.later.since(&self.earlier)
     }
 
-    /// Asserts by how much a counter rose.
+    /// Asserts that a counter increased by `expected`.
     ///
     /// # Panics
-    /// It rose by something else, or there is none.
+    /// Panics if it increased by a different amount or does not exist.
     #[track_caller]
     pub fn assert_counter(&self, name: &str, labels: Labels<'_>, expected: u64) {
         let rise = held(self.rise(name, labels));
@@ -68,7 +72,7 @@ impl Recorded {
     /// Asserts the value of an up-down counter.
     ///
     /// # Panics
-    /// It has another value, or there is none.
+    /// Panics if it has a different value or does not exist.
     #[track_caller]
     pub fn assert_up_down_counter(&self, name: &str, labels: Labels<'_>, expected: i64) {
         let is = self.later.up_down_counter_with(name, labels);
@@ -81,7 +85,7 @@ impl Recorded {
     /// Asserts the value of a gauge, info metric or state.
     ///
     /// # Panics
-    /// It has another value, or there is none.
+    /// Panics if it has a different value or does not exist.
     #[track_caller]
     pub fn assert_gauge(&self, name: &str, labels: Labels<'_>, expected: f64) {
         let found = self.later.select(name, labels).filter_map(|series| match series.value {
@@ -107,7 +111,7 @@ impl Recorded {
         panic!("{what} stands at {is}, not at {expected}{family}");
     }
 
-    /// The values that a histogram recorded, for further assertions.
+    /// Asserts that a histogram exists, and returns its recorded values for further assertions.
     ///
     /// ```
     /// use tachometer::testing::Collector;
@@ -119,7 +123,7 @@ impl Recorded {
     /// ```
     ///
     /// # Panics
-    /// There is none.
+    /// Panics if the histogram does not exist.
     #[track_caller]
     pub fn assert_histogram(&self, name: &str, labels: Labels<'_>) -> RecordedHistogram {
         let found = self.since().histogram_with(name, labels);
@@ -127,10 +131,11 @@ impl Recorded {
         RecordedHistogram::new(series_text(name, labels), found)
     }
 
-    /// Asserts how fast a counter rose, a second, by the engine's clock.
+    /// Asserts that a counter's increase per second, measured by the engine's clock, is in a range.
     ///
     /// # Panics
-    /// It rose at another rate, there is none, or no time passed between the cuts.
+    /// Panics if the rate is outside the range, the counter does not exist, or no time passed
+    /// between the snapshots.
     #[track_caller]
     pub fn assert_rate(
         &self,
@@ -154,7 +159,8 @@ impl Recorded {
         }
     }
 
-    /// Asserts how much a counter rose as a share of another.
+    /// Asserts that the increase of the counter `part`, divided by the increase of `whole`, is in a
+    /// range.
     ///
     /// ```
     /// use tachometer::testing::Collector;
@@ -166,7 +172,8 @@ impl Recorded {
     /// ```
     ///
     /// # Panics
-    /// The share is another one, there is no such counter, or the other did not rise at all.
+    /// Panics if the ratio is outside the range, either counter does not exist, or `whole` did not
+    /// increase.
     #[track_caller]
     pub fn assert_ratio(
         &self,
@@ -185,11 +192,14 @@ impl Recorded {
         }
     }
 
-    /// Asserts that these series changed, and no others: that they recorded something or, for a gauge, have another value than
-    /// before. Each is a metric with labels that choose among its series. New series that are still at zero did not change.
+    /// Asserts that the listed series changed and no others did.
+    ///
+    /// Each entry is a metric name and labels that select its series. A series has changed if it
+    /// recorded something or, for a gauge, if its value differs. A new series that is still zero
+    /// has not changed.
     ///
     /// # Panics
-    /// Others changed, or one of these did not.
+    /// Panics if an unlisted series changed or a listed one did not.
     #[track_caller]
     pub fn assert_only_changed(&self, expected: &[(&str, Labels<'_>)]) {
         let changed = differ::changed(&self.earlier, &self.later);

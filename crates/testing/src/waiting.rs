@@ -5,8 +5,11 @@ use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, Snapshot};
 use tachometer_limits::MAX_WAITED_VALUES;
 
-/// Waits until the value that `read` takes from the engine's snapshots meets a condition, and returns it. Looks at the latest snapshot
-/// and then at each new one, without polling and without asking the engine for more.
+/// Waits until the value that `read` extracts from the engine's snapshots satisfies `is_met`, and
+/// returns that value.
+///
+/// This checks the latest snapshot and then each new one. It does not poll or request additional
+/// snapshots. `what` describes the condition in the failure message.
 ///
 /// ```
 /// use std::time::Duration;
@@ -20,11 +23,12 @@ use tachometer_limits::MAX_WAITED_VALUES;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// An engine that is driven by hand publishes only when it is asked to: see
+/// An engine with a manual clock takes snapshots only on request. For such an engine, see
 /// [`Collector::wait_until`](super::Collector::wait_until).
 ///
 /// # Panics
-/// The condition is not met within `limit`. The message shows all values in between.
+/// Panics if the condition is not met within `limit`. The message shows the values seen while
+/// waiting.
 #[track_caller]
 pub fn wait_until<T: Debug>(
     engine: &Engine,
@@ -39,10 +43,10 @@ pub fn wait_until<T: Debug>(
     }
 }
 
-/// As [`wait_until`], but returns an error.
+/// Like [`wait_until`], but returns an error instead of panicking.
 ///
 /// # Errors
-/// The condition is not met within `limit`.
+/// Returns an error if the condition is not met within `limit`.
 pub fn try_wait_until<T: Debug>(
     engine: &Engine,
     limit: Duration,
@@ -68,18 +72,19 @@ pub fn try_wait_until<T: Debug>(
     }
 }
 
-/// The error of a wait that timed out, with the values in between.
+/// The error returned when a wait times out. It contains the values seen while waiting.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Waited {
     /// The condition, as the caller described it.
     pub what: String,
-    /// The time limit.
+    /// The timeout.
     pub limit: Duration,
-    /// The number of snapshots in between.
+    /// The number of snapshots that were checked.
     pub snapshots: u64,
-    /// The different values with the times at which they appeared: the first and the last ones, [`MAX_WAITED_VALUES`] in all.
+    /// Each change of the value, with the time at which it was seen. At most [`MAX_WAITED_VALUES`]
+    /// are kept: the earliest and the latest ones.
     pub values: Vec<(Duration, String)>,
-    /// How many values in the middle are missing.
+    /// The number of values omitted from the middle of `values`.
     pub left_out: u64,
 }
 

@@ -1,7 +1,9 @@
-//! Reports a run in a JSON file that is complete at any moment, even if the process is killed. Features `testing` and `json`.
+//! Reports a test run in a JSON file that stays valid even if the process is killed. Requires the
+//! `testing` and `json` features.
 //!
-//! An [`Artifact`] belongs to a running run. It collects facts, events, memory readings and metrics, and writes all of them to a new
-//! file that then replaces the last one: so there is a whole file after a panic, a failed limit or a SIGKILL. [`Run`] reads it back.
+//! An [`Artifact`] collects the facts, events, memory readings and metrics of a run in progress.
+//! Each write goes to a new file that then replaces the previous one, so a complete file remains
+//! after a panic, a failed limit check or SIGKILL. [`Run`] reads the file back.
 //!
 //! ```
 //! use tachometer::testing::{Collector, artifact::{Artifact, Run, Status}};
@@ -21,16 +23,31 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # The file
+//! # File format
 //!
-//! One JSON object: `format` (`"tachometer-artifact"`), `version` (1), `name`, `run_id`, `seed` or `null`, `status` (`"running"`,
-//! `"passed"`, `"failed"`, `"stopped"`), `error` or `null`, `started_unix_ns`, `written_unix_ns`, `duration_ns` (of the run so far),
-//! `panics`, `facts` (names, and texts, numbers or truths), `memory` (a list of `at_ns`, `resident_bytes`, `virtual_bytes`, `threads`),
-//! `events` (a list of `at_ns`, `name`, `text`), `dropped_events`, `dropped_facts`, `failed_writes`, `metrics_left_out`, and
-//! `metrics`: a page of [`JsonEncoder`](tachometer_export::JsonEncoder), with histograms that lose nothing, or `null`. Times are
-//! strings of digits, as are integers beyond ±2⁵³.
+//! The file contains one JSON object:
 //!
-//! A run whose file says `running` is still running or was killed: `written_unix_ns` is the time of the last write.
+//! | Field | Value |
+//! |---|---|
+//! | `format`, `version` | `"tachometer-artifact"` and 1 |
+//! | `name`, `run_id` | The name and unique ID of the run |
+//! | `seed` | The seed, or `null` |
+//! | `status` | `"running"`, `"passed"`, `"failed"` or `"stopped"` |
+//! | `error` | The reason for the failure, or `null` |
+//! | `started_unix_ns`, `written_unix_ns` | When the run started and when the file was written |
+//! | `duration_ns` | The duration of the run so far |
+//! | `panics` | The number of panics |
+//! | `facts` | An object whose values are strings, numbers or booleans |
+//! | `memory` | A list of objects with `at_ns`, `resident_bytes`, `virtual_bytes` and `threads` |
+//! | `events` | A list of objects with `at_ns`, `name` and `text` |
+//! | `dropped_events`, `dropped_facts`, `failed_writes` | Counts of what could not be kept or written |
+//! | `metrics_left_out` | Whether the metrics were omitted because of their size |
+//! | `metrics` | The output of [`JsonEncoder`](tachometer_export::JsonEncoder), with lossless histograms, or `null` |
+//!
+//! Times, and integers beyond ±2⁵³, are written as strings of digits.
+//!
+//! If the status is `running`, the run is either still in progress or was killed. `written_unix_ns`
+//! is the time of the last write.
 
 mod file;
 mod panics;

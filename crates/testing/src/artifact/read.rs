@@ -16,49 +16,49 @@ use tachometer_limits::MAX_JSON_BYTES;
 
 const WHAT: &str = "artifact of a run";
 
-/// The report of a run, as its file has it.
+/// The report of a run, read from an artifact file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
-    /// Its name.
+    /// The name of the run.
     pub name: String,
-    /// Its unique id.
+    /// The unique ID of the run.
     pub run_id: String,
-    /// The seed of everything random in it.
+    /// The run's random seed.
     pub seed: Option<u64>,
-    /// How it ended.
+    /// The status of the run.
     pub status: Status,
-    /// Why it failed.
+    /// The reason why the run failed.
     pub error: Option<String>,
-    /// When it began, since 1970-01-01 UTC.
+    /// The start time, since the Unix epoch.
     pub started: Duration,
-    /// When this was written, since 1970-01-01 UTC.
+    /// The time at which the file was written, since the Unix epoch.
     pub written: Duration,
-    /// Its duration up to this file.
+    /// The duration of the run when the file was written.
     pub duration: Duration,
     /// The number of panics.
     pub panics: u64,
-    /// Its settings and figures.
+    /// The run's settings and measurements.
     pub facts: BTreeMap<String, Fact>,
-    /// Memory readings, by time.
+    /// The memory readings, in chronological order.
     pub memory: Vec<Reading>,
-    /// Events, by time.
+    /// The events, in chronological order.
     pub events: Vec<Event>,
-    /// How many events in the middle were dropped.
+    /// The number of events dropped from the middle of `events`.
     pub dropped_events: u64,
-    /// How many facts were dropped.
+    /// The number of facts that were dropped.
     pub dropped_facts: u64,
     /// The number of failed writes.
     pub failed_writes: u64,
     /// Whether metrics are missing because they were too large.
     pub metrics_left_out: bool,
-    /// The last metrics.
+    /// The most recent metrics.
     pub metrics: Option<JsonSnapshot>,
 }
 
 /// The process's memory at one moment of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// Since the run began.
+    /// The time since the run started.
     pub at: Duration,
     /// The reading.
     pub memory: ProcessMemory,
@@ -67,19 +67,20 @@ pub struct Reading {
 /// Something that happened in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Since the run began.
+    /// The time since the run started.
     pub at: Duration,
-    /// Its name, for programs.
+    /// A machine-readable name.
     pub name: String,
-    /// Its description, for people.
+    /// A human-readable description.
     pub text: String,
 }
 
 impl Run {
-    /// Reads a file.
+    /// Reads an artifact file.
     ///
     /// # Errors
-    /// It cannot be read, or as [`Run::parse`], with the file's name.
+    /// Returns an error if the file cannot be read or [`Run::parse`] fails. The error includes the
+    /// path.
     pub fn read(path: impl AsRef<Path>) -> Result<Run, Error> {
         let path = path.as_ref();
         let file = File::open(path).map_err(|error| failed("read", path, &error))?;
@@ -98,11 +99,13 @@ impl Run {
         })
     }
 
-    /// Reads a file's bytes. Unknown fields are ignored, and a byte order mark is accepted.
+    /// Parses the contents of an artifact file. Unknown fields are ignored, and a byte order mark
+    /// is accepted.
     ///
     /// # Errors
-    /// `Unreadable`, with line and column or with the path to the value, if this is not JSON, no artifact, or of a later version;
-    /// if it is longer than [`MAX_JSON_BYTES`], or its metrics are too large for [`JsonSnapshot::parse`].
+    /// Returns `Unreadable`, with a line and column or the path to the value, if the input is not
+    /// JSON, is not an artifact, or has a newer version. Also returns an error if the input is
+    /// longer than [`MAX_JSON_BYTES`] or its metrics are too large for [`JsonSnapshot::parse`].
     pub fn parse(bytes: &[u8]) -> Result<Run, Error> {
         if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
             let reason = "it is empty".to_owned();

@@ -18,21 +18,23 @@ use tachometer_engine::{Clock, Error, Snapshot};
 use tachometer_limits::ARTIFACT_PERIOD;
 use tachometer_log::{Keeping, may_pass};
 
-/// A running run and its file. See [the module](super) for an example.
+/// A run in progress and its report file. See the [module documentation](super) for an example.
 ///
-/// Adding something does not wait for the disk and never fails. It is in the file within [`ARTIFACT_PERIOD`], or at once with
-/// [`Artifact::flush`]. A failed write is counted and repeated; [`Artifact::last_error`] has the system's error.
+/// Adding data does not wait for the disk and never fails. The data is written within
+/// [`ARTIFACT_PERIOD`], or immediately by [`Artifact::flush`]. A failed write is counted and
+/// retried, and [`Artifact::last_error`] returns its error.
 ///
-/// Without a verdict ([`pass`](Artifact::pass), [`fail`](Artifact::fail), [`stop`](Artifact::stop)) the run fails when this is
-/// dropped. A panic of the thread that made it, caught or not, fails it at once, with the panic's message; see
-/// [`ArtifactBuilder::watch_process`] for those of others.
+/// If the artifact is dropped without a call to [`pass`](Artifact::pass), [`fail`](Artifact::fail)
+/// or [`stop`](Artifact::stop), the run fails. If the thread that created it panics, the run fails
+/// immediately with the panic message, even if the panic is caught. For panics on other threads,
+/// see [`ArtifactBuilder::watch_process`].
 #[derive(Debug)]
 pub struct Artifact {
     shared: Arc<LiveRun>,
     writer: OwnThread,
 }
 
-/// Settings of an [`Artifact`].
+/// A builder for an [`Artifact`].
 #[derive(Clone, Debug)]
 #[must_use = "there is no file until `create`"]
 pub struct ArtifactBuilder {
@@ -72,42 +74,46 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl ArtifactBuilder {
-    /// The seed that everything random in the run is drawn from.
+    /// Records the run's random seed.
     pub fn seed(mut self, seed: u64) -> Self {
         self.seed = Some(seed);
         self
     }
 
-    /// A unique id; random unless set.
+    /// Sets the run's unique ID. The default is random.
     pub fn run_id(mut self, id: impl Into<String>) -> Self {
         self.run_id = Some(id.into());
         self
     }
 
-    /// A setting of the run.
+    /// Records a setting of the run.
     pub fn fact(mut self, name: impl Into<String>, fact: impl Into<Fact>) -> Self {
         self.facts.push((name.into(), fact.into()));
         self
     }
 
-    /// Uses another clock than the system's.
+    /// Uses `clock` instead of the system clock.
     pub fn clock(mut self, clock: impl Clock + 'static) -> Self {
         self.clock = Some(Arc::new(clock));
         self
     }
 
-    /// Counts panics of all threads of the process and adds them as events. For programs that are a single run: among tests it would
-    /// report those of others.
+    /// Counts panics on all threads of the process and records them as events.
+    ///
+    /// Use this only if the process performs a single run. In a test binary, it would also report
+    /// the panics of other tests.
     pub fn watch_process(mut self) -> Self {
         self.whole_process = true;
         self
     }
 
-    /// Starts the run and writes its file before it returns. The artifact of an earlier run is replaced.
+    /// Starts the run and writes its file before returning. An existing artifact at `path` is
+    /// replaced.
     ///
     /// # Errors
-    /// The file cannot be written, something else than an artifact is in its place, or no thread can be started. A disk that is
-    /// full or can only be read is none: the run goes on, and the file is written as soon as that is possible.
+    /// Returns an error if the file cannot be written, `path` holds something other than an
+    /// artifact, or the writer thread cannot be started. A full or read-only disk is not an error:
+    /// the run continues, and the file is written as soon as possible.
     pub fn create(self, path: impl AsRef<Path>) -> Result<Artifact, Error> {
         let path = path.as_ref().to_owned();
         file::check(&path)?;
@@ -148,7 +154,7 @@ fn random_id() -> String {
 }
 
 impl Artifact {
-    /// A run of this name.
+    /// Returns a builder for a run with the given name.
     pub fn builder(name: impl Into<String>) -> ArtifactBuilder {
         ArtifactBuilder {
             name: name.into(),
@@ -160,12 +166,12 @@ impl Artifact {
         }
     }
 
-    /// The path of the file.
+    /// Returns the path of the file.
     pub fn path(&self) -> &Path {
         &self.shared.path
     }
 
-    /// Sets a figure or a setting of the run. A later one of the same name replaces it.
+    /// Records a measurement or setting of the run, replacing any earlier one with the same name.
     pub fn fact(&self, name: impl Into<String>, fact: impl Into<Fact>) {
         self.shared.change(|state, _| state.fact(name.into(), fact.into()));
     }
@@ -180,39 +186,40 @@ impl Artifact {
         self.shared.change(|state, at| state.memory(at, memory));
     }
 
-    /// Sets the metrics; the latest snapshot replaces the one before.
+    /// Sets the run's metrics, replacing the previous snapshot.
     pub fn metrics(&self, snapshot: &Arc<Snapshot>) {
         self.shared.change(|state, _| state.metrics = Some(snapshot.clone()));
     }
 
-    /// The number of panics of its thread since the run began, caught ones included; with [`ArtifactBuilder::watch_process`], of all threads.
+    /// Returns the number of panics, including caught ones, on the creating thread since the run
+    /// started. With [`ArtifactBuilder::watch_process`], this covers all threads.
     pub fn panics(&self) -> u64 {
         lock(&self.shared.state).panics
     }
 
-    /// The duration of the run so far.
+    /// Returns the duration of the run so far.
     pub fn elapsed(&self) -> Duration {
         let started = lock(&self.shared.state).started.elapsed;
         self.shared.clock.now().elapsed.saturating_sub(started)
     }
 
-    /// The error of the last write, if it failed.
+    /// Returns the error of the last write, if it failed.
     pub fn last_error(&self) -> Option<Error> {
         lock(&self.shared.last_error).clone()
     }
 
-    /// Writes everything now.
+    /// Writes the file immediately.
     ///
     /// # Errors
-    /// The write fails. The last file stays.
+    /// Returns an error if the write fails. The previous file is left intact.
     pub fn flush(&self) -> Result<(), Error> {
         self.shared.write()
     }
 
-    /// Ends the run as passed, unless the thread that made this had panicked.
+    /// Ends the run as passed, unless the thread that created the artifact has panicked.
     ///
     /// # Errors
-    /// The write fails. The last file stays, with its status.
+    /// Returns an error if the write fails. The previous file is left intact, with its old status.
     pub fn pass(self) -> Result<(), Error> {
         self.end(Status::Passed, None)
     }
@@ -220,15 +227,15 @@ impl Artifact {
     /// Ends the run as failed.
     ///
     /// # Errors
-    /// As [`Artifact::pass`].
+    /// See [`Artifact::pass`].
     pub fn fail(self, error: impl Into<String>) -> Result<(), Error> {
         self.end(Status::Failed, Some(error.into()))
     }
 
-    /// Ends the run as stopped: early, on request, without an error until then.
+    /// Ends the run as stopped, which means that it was ended early on request and had not failed.
     ///
     /// # Errors
-    /// As [`Artifact::pass`].
+    /// See [`Artifact::pass`].
     pub fn stop(self) -> Result<(), Error> {
         self.end(Status::Stopped, None)
     }

@@ -18,16 +18,17 @@ pub(super) const HEAD: &[u8] = br#"{"format":"tachometer-artifact","version":"#;
 pub(super) const FORMAT: &str = "tachometer-artifact";
 pub(super) const VERSION: u64 = 1;
 
-/// How a run ended.
+/// The status of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// It is running, or was killed.
+    /// The run is in progress, or was killed.
     Running,
-    /// It ended without an error.
+    /// The run ended without an error.
     Passed,
-    /// It ended with an error, a broken limit or a panic, or without a verdict.
+    /// The run ended with an error, an exceeded limit or a panic, or its artifact was dropped
+    /// without a result.
     Failed,
-    /// It was stopped early, without an error until then.
+    /// The run was stopped early and had not failed.
     Stopped,
 }
 
@@ -35,7 +36,7 @@ impl Status {
     pub(super) const ALL: [Status; 4] =
         [Status::Running, Status::Passed, Status::Failed, Status::Stopped];
 
-    /// Its name in the file: `running`, `passed`, `failed` or `stopped`.
+    /// Returns the name used in the file: `running`, `passed`, `failed` or `stopped`.
     pub fn name(self) -> &'static str {
         match self {
             Status::Running => "running",
@@ -52,14 +53,14 @@ impl fmt::Display for Status {
     }
 }
 
-/// A setting of a run, or a figure that it measured.
+/// A setting or measurement of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Fact {
-    /// A text.
+    /// A string.
     Text(String),
     /// A number.
     Number(f64),
-    /// True or false.
+    /// A boolean.
     Flag(bool),
 }
 
