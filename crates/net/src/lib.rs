@@ -1,5 +1,7 @@
-//! Shared by the crates of tachometer that talk to other processes: URLs, secrets, retries, TLS, the HTTP
-//! client, and threads that call a host's code. An internal crate: programs use the front, `tachometer`.
+//! Networking support shared by tachometer's crates: URLs, secrets, retries, TLS, an HTTP client,
+//! and threads that run application code.
+//!
+//! This is an internal crate. Applications should use `tachometer` instead.
 
 pub mod caller;
 #[cfg(feature = "client")]

@@ -14,18 +14,22 @@ use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_query::inside::calendar::rfc3339_millis;
 
-/// Alertmanager (API v2), which groups, inhibits, routes and repeats: it is told of each alert that fires, again after
-/// each [`resend_delay`](Alertmanager::resend_delay), and of each that resolved, again for 15 minutes, as Prometheus
-/// does it.
+/// A handler that sends alerts to Alertmanager (API v2), which groups, inhibits, routes and repeats
+/// notifications.
 ///
-/// Of a cluster, name every member: each is told of everything, and has a queue and a thread of its own, as they agree
-/// among themselves on who notifies. What waits for one that is down is kept, an alert that is sent again in the place
-/// of what waits of it. A firing alert that is not sent again ends by itself after four resend delays, or four of the
-/// group's intervals if those are longer.
+/// As in Prometheus, a firing alert is resent after each
+/// [`resend_delay`](Alertmanager::resend_delay), and a resolved alert is resent for 15 minutes. A
+/// firing alert that is not resent expires after four resend delays or four of its group's
+/// evaluation intervals, whichever is longer.
 ///
-/// `$externalLabels` and `$externalURL` are those of [`RuleSettings`](tachometer_rules::RuleSettings): the labels are added
-/// to each alert that lacks them, and the URL begins its `generatorURL`, which has the expression as it is written
-/// (Prometheus prints it anew).
+/// For a cluster, list every member. Each member has its own queue and thread and receives every
+/// alert, because the members coordinate among themselves which one notifies. Alerts stay queued
+/// while a member is down, and a resent alert replaces its queued copy.
+///
+/// `$externalLabels` and `$externalURL` come from [`RuleSettings`](tachometer_rules::RuleSettings).
+/// The labels are added to each alert that lacks them. The URL is the prefix of the alert's
+/// `generatorURL`, which contains the rule's expression as written, whereas Prometheus reformats
+/// it.
 ///
 /// ```
 /// use std::time::Duration;
@@ -46,7 +50,8 @@ pub struct Alertmanager {
 tachometer_net::http_settings!(Alertmanager);
 
 impl Alertmanager {
-    /// Alertmanagers at these URLs: `http[s]://host[:port][/prefix]`, without `/api/v2/alerts`.
+    /// Creates a handler for the Alertmanagers at `urls`. Each URL has the form
+    /// `http[s]://host[:port][/prefix]`, without `/api/v2/alerts`.
     pub fn new<U: Into<String>>(urls: impl IntoIterator<Item = U>) -> Alertmanager {
         Alertmanager {
             urls: urls.into_iter().map(Into::into).collect(),
@@ -56,7 +61,7 @@ impl Alertmanager {
         }
     }
 
-    /// After how long it is told again of an alert; a minute unless it is called.
+    /// Sets how long to wait before resending an alert. The default is one minute.
     #[must_use]
     pub fn resend_delay(mut self, delay: Duration) -> Self {
         self.resend_delay = delay;

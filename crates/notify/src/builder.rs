@@ -19,7 +19,7 @@ use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_net::client::Client;
 use tachometer_rules::inside::millis;
 
-/// Who is told of alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`], a [`Callback`].
+/// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].
 #[derive(Debug)]
 pub struct Handler {
     kind: Kind,
@@ -62,7 +62,7 @@ impl Handler {
     }
 }
 
-/// Settings of a [`Notifier`].
+/// A builder for a [`Notifier`].
 #[must_use = "nobody is told until `start`"]
 pub struct NotifierBuilder {
     engine: EngineHandle,
@@ -90,25 +90,30 @@ impl NotifierBuilder {
         }
     }
 
-    /// Adds a handler. Its name is a label's value on the notifier's own metrics, in every message about it, and a
-    /// webhook's `receiver`.
+    /// Adds a handler. `name` identifies it in the `handler` label of the notifier's own metrics,
+    /// in log and error messages, and in a webhook's `receiver` field.
     pub fn handler(mut self, name: impl Into<String>, handler: impl Into<Handler>) -> Self {
         self.handlers.push((name.into(), handler.into()));
         self
     }
 
-    /// How long the last flush may take when the notifier is dropped; 5 s unless it is called.
+    /// Sets the timeout for the final flush when the notifier is dropped. The default is 5 s.
     pub fn flush_within(mut self, limit: Duration) -> Self {
         self.flush_limit = limit;
         self
     }
 
-    /// Starts the handlers' threads: one for each, and of an [`Alertmanager`] for each URL.
+    /// Starts the notifier, with one thread per handler, or one per URL for an [`Alertmanager`].
     ///
     /// # Errors
-    /// There is no handler, or more than [`MAX_NOTIFY_ENDPOINTS`], or two of one name; a handler's setting is wrong, or
-    /// a file cannot be read; the system gives no thread; a name of the notifier's own metrics is registered with
-    /// another definition.
+    ///
+    /// Returns an error if:
+    ///
+    /// - there are no handlers, or more than [`MAX_NOTIFY_ENDPOINTS`] endpoints;
+    /// - a handler's name is empty or is used twice;
+    /// - a handler has an invalid setting, or a file that it needs cannot be read;
+    /// - the operating system cannot start a thread;
+    /// - one of the notifier's own metrics is already registered with a different definition.
     pub fn start(self) -> Result<Notifier, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.handlers.is_empty() {

@@ -6,12 +6,14 @@ use super::queue::Notification;
 use super::worker::{Deliver, Outcome};
 use std::time::Duration;
 
-/// A function of the host, called for each alert that fires or resolved, on a thread of its own: it may take its time,
-/// and holds up nobody else.
+/// A handler that calls a function for each alert that fires or resolves.
 ///
-/// A panic in it is caught and counted; the notice at which it panicked is given up, and the next call is with the next
-/// one. A call cannot be interrupted: [`Notifier::shutdown`](super::Notifier::shutdown) waits for it no longer than its
-/// limit.
+/// The function runs on its own thread, so it can block without delaying anything else. If it
+/// panics, the panic is caught and counted, that notice is dropped, and delivery continues with the
+/// next one.
+///
+/// A call cannot be interrupted. [`Notifier::shutdown`](super::Notifier::shutdown) stops waiting
+/// for it when the timeout expires.
 ///
 /// ```
 /// use tachometer::notify::Callback;
@@ -30,7 +32,7 @@ pub struct Callback {
 tachometer_engine::debug! { Callback { pace } }
 
 impl Callback {
-    /// Calls this function.
+    /// Creates a handler that calls `function`.
     pub fn new(function: impl Fn(&Notice) + Send + 'static) -> Callback {
         Callback { function: Box::new(function), pace: Pace::default() }
     }

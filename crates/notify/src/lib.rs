@@ -1,9 +1,11 @@
-//! Sends alerts to [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`] in Rust. Programs use it as
-//! `tachometer::notify`, feature `notify`.
+//! Sends alerts to [`Alertmanager`], a [`Webhook`], a [`Log`] or a Rust [`Callback`].
 //!
-//! A [`Notifier`] is told of each evaluation of the [rules](tachometer_rules), finds out what is due, and puts it into the
-//! queues of its handlers, which each have a thread, retries and a bound of their own: a handler that is slow, silent
-//! or mad holds up neither the rules nor the others.
+//! Available as `tachometer::notify` with the `notify` feature.
+//!
+//! A [`Notifier`] observes each evaluation of the [rules](tachometer_rules), determines which
+//! notifications are due, and queues them for its handlers. Each handler has its own thread,
+//! bounded queue and retries, so a slow, unresponsive or misbehaving handler delays neither rule
+//! evaluation nor the other handlers.
 //!
 //! ```
 //! use std::time::Duration;
@@ -31,32 +33,39 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! # What is told when
+//! # When notifications are sent
 //!
-//! - Alertmanager: every alert that fires or resolved, at once and again after each resend delay, as Prometheus
-//!   does it.
-//! - The others: each change to firing and to resolved, once; logs and callbacks also pending ones if they want them.
-//! - Nothing while a silence covers the alert. If it still fires when the silence ends, it is told then; if it resolved
-//!   meanwhile, that is not told, as Alertmanager has it.
-//! - When rules are loaded anew and one is gone, nobody knows whether its alerts are over: logs and callbacks are told that
-//!   they are inactive, webhooks nothing; at an Alertmanager they end by themselves.
-//! - After a restart of the process, what fires is told once more: nobody knows what was told before.
+//! - Alertmanager receives every firing or resolved alert immediately, and again after each resend
+//!   delay, as it does from Prometheus.
+//! - Other handlers are notified once when an alert fires and once when it resolves. Logs and
+//!   callbacks can also opt in to pending alerts.
+//! - Nothing is sent for a silenced alert. If it is still firing when the silence ends, it is sent
+//!   then. If it resolved during the silence, no notification is sent, which matches Alertmanager.
+//! - If a reload removes a rule, it is unknown whether the rule's alerts have resolved. Logs and
+//!   callbacks are notified that the alerts are inactive, webhooks are not notified, and in
+//!   Alertmanager the alerts expire.
+//! - After a process restart, firing alerts are sent again, because there is no record of earlier
+//!   notifications.
 //!
-//! One notifier is for one set of [`Rules`].
+//! Use a separate notifier for each set of [`Rules`].
 //!
 //! # Delivery
 //!
-//! At least once and in order, within the bound of each handler's queue. After a failure (no connection, no answer in
-//! time, an answer that is none, 408, 429, 5xx, a log that cannot be written) it is tried again after a pause that
-//! doubles, less a random part, or as long as `Retry-After` says. Other answers of 3xx and 4xx would be the same again:
-//! what they are about is given up; of several alerts in one request, each is tried by itself before. Redirects are not
-//! followed. Alerts that fire and had no room in a full queue are told again when it is empty, to all handlers.
+//! Notifications are delivered in order and at least once, as long as they fit in the handler's
+//! queue. If firing alerts are dropped from a full queue, they are sent again, to all handlers,
+//! once that queue is empty.
 //!
-//! `https://` needs feature `tls`. Proxies of the environment are not used.
+//! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
+//! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.
+//! Other 3xx and 4xx responses are permanent, and the notification is dropped. If such a response
+//! rejects a batch of alerts, each alert is first retried on its own. Redirects are not followed.
+//!
+//! `https://` URLs require the `tls` feature. Proxy environment variables are ignored.
 //!
 //! # Limits
 //!
-//! See [`tachometer_limits`]: of endpoints, queues, batches, messages, times.
+//! See [`tachometer_limits`] for the limits on endpoints, queues, batches, message sizes and
+//! durations.
 
 #![forbid(unsafe_code)]
 
@@ -97,17 +106,23 @@ use tachometer_engine::inside::EngineHandle;
 use tachometer_rules::{AlertState, Evaluation, RuleObserver, Rules};
 use tracker::{Due, Tracker};
 
-/// Tells handlers of alerts. See the [module](self).
+/// Delivers alerts to handlers. See the [module documentation](self).
 ///
-/// It is a [`RuleObserver`]: whoever evaluates the rules tells it of each evaluation. That costs a look at each alert
-/// that fires or resolved lately (and at the silences, for those that are due), and copies of what is due; nothing is
-/// sent on that thread, and nothing waits there.
+/// `Notifier` implements [`RuleObserver`], so the code that evaluates the rules passes each
+/// evaluation to it. On that thread, the notifier inspects every firing or recently resolved alert,
+/// checks the silences for those that are due, and copies the due notifications. It does not send
+/// anything or wait for a handler there.
 ///
-/// If the engine records its own metrics, so does the notifier, into the same registry, with the labels `handler` and
-/// `endpoint`: `tachometer_notify_sent_total`, `tachometer_notify_failures_total` and `tachometer_notify_dropped_total`
-/// by `reason`, `tachometer_notify_queue_length`, `tachometer_notify_last_success_timestamp_seconds`.
+/// If the engine records its own metrics, the notifier adds these to the same registry, with the
+/// labels `handler` and `endpoint`:
 ///
-/// In the child of a fork it does nothing: its threads are the parent's.
+/// - `tachometer_notify_sent_total`
+/// - `tachometer_notify_failures_total`, by `reason`
+/// - `tachometer_notify_dropped_total`, by `reason`
+/// - `tachometer_notify_queue_length`
+/// - `tachometer_notify_last_success_timestamp_seconds`
+///
+/// In a forked child process the notifier does nothing, because its threads belong to the parent.
 #[derive(Debug)]
 pub struct Notifier {
     tracker: Mutex<Tracker>,
@@ -136,13 +151,14 @@ enum Way {
 }
 
 impl Notifier {
-    /// Settings for a new notifier. Its own metrics go where the engine's are.
+    /// Returns a builder for a notifier. The notifier records its own metrics in `engine`'s
+    /// registry.
     pub fn builder(engine: &Engine) -> NotifierBuilder {
         NotifierBuilder::new(engine)
     }
 
-    /// How each endpoint stands: of each handler in the order in which they were given, of an [`Alertmanager`] each
-    /// URL.
+    /// Returns the status of each endpoint, in the order in which the handlers were added. An
+    /// [`Alertmanager`] has one endpoint per URL.
     pub fn status(&self) -> Vec<HandlerStatus> {
         if self.engine.is_foreign() {
             return Vec::new();
@@ -150,11 +166,14 @@ impl Notifier {
         self.threads.iter().map(|(queue, _)| queue.status()).collect()
     }
 
-    /// Delivers what waits, and ends the threads.
+    /// Delivers the queued notifications and stops the handlers' threads.
     ///
-    /// Takes as long as the handlers, and no longer than `limit`: an attempt or a callback that hangs is left to
-    /// itself. Pauses between attempts are cut short, but not those that a server asked for. What waits at the end is
-    /// dropped, and so is what comes later. Shutting down again gives what it came to.
+    /// Blocks until delivery finishes or `limit` expires. An attempt or callback that hangs is left
+    /// running in the background. A backoff in progress is cut short, unless the server requested
+    /// the delay.
+    ///
+    /// Notifications that are still queued at the end are dropped, as are any that arrive later.
+    /// Calling this method again returns the final status.
     pub fn shutdown(&self, limit: Duration) -> Flush {
         if self.engine.is_foreign() {
             return Flush::default();

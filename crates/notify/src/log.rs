@@ -15,14 +15,16 @@ use tachometer_query::inside::calendar::rfc3339_millis;
 use tachometer_query::inside::number_text;
 use tachometer_rules::AlertState;
 
-/// A line for each alert that fires or resolved, as logfmt, on standard error or wherever else it is to go.
+/// A handler that writes a logfmt line for each alert that fires or resolves, to standard error or
+/// another writer.
 ///
 /// ```text
 /// time=2026-11-21T16:47:01.000Z alert=NoLeader state=firing from=pending group=raft since=2026-11-21T16:46:51.000Z value=0 labels.group=orders annotations.summary="orders has had no leader for 10 s"
 /// ```
 ///
-/// A line is always one line: what labels and annotations have of control characters is escaped. It is written by the
-/// handler's thread: a writer that blocks holds up nobody else. One that fails is tried again, where it failed.
+/// Control characters in labels and annotations are escaped, so each entry is exactly one line.
+/// Lines are written on the handler's own thread, so a writer that blocks delays nothing else. A
+/// failed write is retried from the byte at which it failed.
 pub struct Log {
     writer: Box<dyn Write + Send>,
     pub(super) pace: Pace,
@@ -42,12 +44,12 @@ impl Default for Log {
 }
 
 impl Log {
-    /// Lines on standard error.
+    /// Creates a handler that writes to standard error.
     pub fn new() -> Log {
         Log::to(io::stderr())
     }
 
-    /// Lines to this writer, which is flushed after each.
+    /// Creates a handler that writes to `writer` and flushes it after each line.
     ///
     /// ```
     /// use std::fs::File;

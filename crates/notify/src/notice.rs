@@ -6,25 +6,26 @@ use std::sync::Arc;
 use tachometer_query::Labels;
 use tachometer_rules::{Alert, AlertState};
 
-/// One change of one alert, as handlers are told of it.
+/// A state change of one alert, as passed to handlers.
 ///
-/// An alert that began to fire while a silence covered it is told of when the silence ends, with that time; one that fired
-/// when its rule was removed is told of as inactive.
+/// If an alert starts firing while silenced, it is reported when the silence ends, with that time.
+/// If an alert is firing when its rule is removed, it is reported as inactive.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Notice {
-    /// When it was found, in milliseconds since 1970.
+    /// When the change was detected, in milliseconds since the Unix epoch.
     pub time_ms: i64,
-    /// The name of the rule's file.
+    /// The name of the file that defines the rule.
     pub file: String,
-    /// The rule's group.
+    /// The name of the rule's group.
     pub group: String,
-    /// The rule.
+    /// The name of the rule.
     pub rule: String,
-    /// What the alert was.
+    /// The alert's previous state.
     pub from: AlertState,
-    /// What it is: firing, resolved, or inactive if its rule is gone; for handlers that want that, also pending, and inactive
-    /// again.
+    /// The alert's new state: firing, resolved, or inactive if its rule was removed. Handlers that
+    /// opt in to pending alerts also see pending, and inactive when a pending alert ends without
+    /// firing.
     pub to: AlertState,
     /// The alert, after the change.
     pub alert: Alert,

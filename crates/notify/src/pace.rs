@@ -65,16 +65,19 @@ pub(super) fn at_least(setting: &'static str, given: Duration) -> Result<(), Err
 macro_rules! pace_settings {
     ($($handler:ident),*) => {$(
         impl $handler {
-            /// How many alerts may wait; [`DEFAULT_NOTIFY_QUEUE`](tachometer_limits::DEFAULT_NOTIFY_QUEUE) unless it is
-            /// called. At the bound, the oldest that say only that alerts resolved are dropped, then the oldest, and
-            /// counted.
+            /// Sets the queue's capacity in alerts. The default is
+            /// [`DEFAULT_NOTIFY_QUEUE`](tachometer_limits::DEFAULT_NOTIFY_QUEUE).
+            ///
+            /// When the queue is full, the oldest notifications that report only resolved alerts
+            /// are dropped first, then the oldest of the rest. Dropped notifications are counted.
             #[must_use]
             pub fn queue(mut self, alerts: usize) -> Self {
                 self.pace.queue = alerts;
                 self
             }
 
-            /// The pause after a first attempt that failed, and the longest; it doubles in between, less a random part.
+            /// Sets the initial and maximum retry backoff. The delay doubles after each failed
+            /// attempt, and is shortened by random jitter.
             #[must_use]
             pub fn retry(mut self, first: Duration, longest: Duration) -> Self {
                 (self.pace.first, self.pace.longest) = (first, longest);
@@ -88,7 +91,8 @@ macro_rules! pace_settings {
 macro_rules! limit_settings {
     ($($handler:ident),*) => {$(
         impl $handler {
-            /// How long one attempt may take, from the look-up of the name to the answer; 10 s unless it is called.
+            /// Sets the timeout for one attempt, from hostname resolution to the response. The
+            /// default is 10 s.
             #[must_use]
             pub fn time_limit(mut self, limit: Duration) -> Self {
                 self.pace.limit = limit;
@@ -102,8 +106,8 @@ macro_rules! limit_settings {
 macro_rules! pending_settings {
     ($($handler:ident),*) => {$(
         impl $handler {
-            /// Whether it is told of alerts that become pending, and that end without having fired, too; not unless it is
-            /// called.
+            /// Sets whether the handler is also notified when an alert becomes pending, and when a
+            /// pending alert ends without firing. The default is `false`.
             #[must_use]
             pub fn pending(mut self, wanted: bool) -> Self {
                 self.pace.pending = wanted;

@@ -2,36 +2,38 @@
 
 use std::time::Duration;
 
-/// How an endpoint of a handler stands. Holds no header, and of a URL no path and no query.
+/// The delivery status of one endpoint of a handler. It contains no headers, URL paths or query
+/// strings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct HandlerStatus {
     /// The handler's name.
     pub handler: String,
-    /// What it is told through: `http://host:port`, `log` or `callback`.
+    /// The endpoint: `http://host:port`, `log` or `callback`.
     pub endpoint: String,
-    /// What waits: alerts for Alertmanager, messages for a webhook, notices for others.
+    /// The number of queued items: alerts for Alertmanager, messages for a webhook, and notices for
+    /// other handlers.
     pub waiting: usize,
-    /// What arrived.
+    /// The number of items delivered.
     pub sent: u64,
-    /// What was given up.
+    /// The number of items dropped.
     pub dropped: u64,
-    /// When it last took something: since 1970-01-01 UTC.
+    /// The time of the last successful delivery, since the Unix epoch.
     pub last_success: Option<Duration>,
-    /// What went wrong last, if nothing has succeeded since.
+    /// The most recent error, if no delivery has succeeded since.
     pub last_error: Option<String>,
 }
 
-/// What the last flush came to.
+/// The result of the final flush.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Flush {
-    /// How each endpoint stood at the end: what waited then was dropped.
+    /// The final status of each endpoint. Items that were still queued were dropped.
     pub handlers: Vec<HandlerStatus>,
 }
 
 impl Flush {
-    /// Whether nothing was left waiting.
+    /// Returns `true` if no items were left in any queue.
     pub fn is_complete(&self) -> bool {
         self.handlers.iter().all(|handler| handler.waiting == 0)
     }

@@ -15,17 +15,23 @@ use tachometer_query::Labels;
 use tachometer_query::inside::calendar::rfc3339_millis;
 use tachometer_rules::AlertState;
 
-/// A webhook: a POST of JSON, as Alertmanager's webhooks of version 4 have it, so that receivers for those work without
-/// change.
+/// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers
+/// work unchanged.
 ///
-/// One message for each rule group in which an evaluation changed something: with the alerts that changed, and the
-/// others of the group that fire. `status` is `firing` as long as an alert of the group fires. `groupLabels` has the
-/// rule file and the group (`rule_file`, `rule_group`), `groupKey` is the same for each message of a group, `receiver`
-/// is the handler's name, `externalURL` that of [`RuleSettings`](tachometer_rules::RuleSettings), whose external labels
-/// each alert has. More than [`MAX_WEBHOOK_ALERTS`] changes go into several messages; of the others, `truncatedAlerts`
-/// says how many are left out.
+/// After each evaluation, one message is sent for every rule group in which an alert changed. It
+/// contains the changed alerts and the group's other firing alerts, with these fields:
 ///
-/// A message arrives at least once: after a lost answer it is sent again.
+/// - `status` is `firing` as long as any alert in the group is firing.
+/// - `groupLabels` identifies the rule file and the group, as `rule_file` and `rule_group`.
+/// - `groupKey` is the same in every message for a group.
+/// - `receiver` is the handler's name.
+/// - `externalURL` comes from [`RuleSettings`](tachometer_rules::RuleSettings), as do the external
+///   labels that are added to each alert.
+/// - `truncatedAlerts` is the number of unchanged firing alerts that did not fit in the message.
+///
+/// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
+///
+/// Delivery is at least once: a message is sent again if its response is lost.
 ///
 /// ```
 /// use tachometer::notify::Webhook;
@@ -41,7 +47,7 @@ pub struct Webhook {
 
 tachometer_net::http_settings!(Webhook);
 
-/// Without the URL, which may be a secret as a whole.
+/// Omits the URL, because any part of it may be secret.
 impl std::fmt::Debug for Webhook {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Webhook { url: _, http, pace } = self;
@@ -50,7 +56,8 @@ impl std::fmt::Debug for Webhook {
 }
 
 impl Webhook {
-    /// A webhook at this URL: `http[s]://host[:port][/path][?query]`.
+    /// Creates a handler that posts to `url`, which has the form
+    /// `http[s]://host[:port][/path][?query]`.
     pub fn new(url: impl Into<String>) -> Webhook {
         Webhook { url: url.into(), http: Settings::default(), pace: Pace::default() }
     }

@@ -40,28 +40,33 @@ const FIXED: [&str; 5] =
 macro_rules! http_settings {
     ($of:ident) => {
         impl $of {
-            /// Sends a name and a password with each request.
+            /// Sends a username and password with each request, using HTTP basic authentication.
             #[must_use = "it is a setting"]
             pub fn basic_auth(self, user: &str, password: &str) -> Self {
                 self.header("Authorization", $crate::secret::basic(user, password))
             }
 
-            /// Sends a token with each request: `Authorization: Bearer …`.
+            /// Sends `token` with each request, in an `Authorization: Bearer` header.
             #[must_use = "it is a setting"]
             pub fn bearer_token(self, token: &str) -> Self {
                 self.header("Authorization", format!("Bearer {token}"))
             }
 
-            /// Sends a header with each request, in the place of another one of that name: a token, a tenant. Its value is
-            /// shown nowhere.
+            /// Sends a header, such as a token or tenant ID, with each request. It replaces any
+            /// other header of the same name.
+            ///
+            /// The value never appears in messages or `Debug` output.
             #[must_use = "it is a setting"]
             pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
                 self.http.headers.push((name.into(), $crate::secret::Secret::new(value)));
                 self
             }
 
-            /// Trusts the certificate authorities in a PEM file, and no others; those of the system if it is not called. For
-            /// `https://`, with feature `tls`. The file is read once, when the settings are used.
+            /// Trusts only the certificate authorities in the given PEM file. By default, the
+            /// system's authorities are trusted.
+            ///
+            /// Applies to `https://` URLs and requires the `tls` feature. The file is read once,
+            /// when the source is built or the notifier starts.
             #[must_use = "it is a setting"]
             pub fn ca_file(mut self, path: impl Into<std::path::PathBuf>) -> Self {
                 self.http.ca = Some(path.into());
