@@ -14,11 +14,15 @@ use tachometer_engine::Error;
 use tachometer_limits::MAX_SOURCE_MESSAGE_BYTES;
 use tachometer_net::client::shown;
 
-/// What a program prints: Prometheus's text, or JSON with a [`Mapping`]. It is run anew for each poll, without a shell, as the
-/// leader of a process group of its own, with the environment of this process and nothing to read.
+/// A source that runs a program and parses its output as Prometheus text, or as JSON with a
+/// [`Mapping`].
 ///
-/// When its time is over, or it prints more than it may, it is killed with all that it started (but for what left its group).
-/// One that ends with an error has failed, whatever it printed; its last line on the error output is in the message.
+/// Each poll starts the program directly, without a shell, as the leader of a new process group.
+/// The program inherits this process's environment, and its standard input is empty.
+///
+/// If the program times out or exceeds the byte limit, its whole process group is killed. Processes
+/// that have left the group keep running. If the program exits with an error, the poll fails
+/// regardless of its output, and the error message includes the last line of its standard error.
 ///
 /// ```
 /// use tachometer::source::{CommandSource, PollLimits, Source};
@@ -42,10 +46,13 @@ enum Output {
 }
 
 impl CommandSource {
-    /// The output of `program` with `arguments`, as Prometheus's text.
+    /// Creates a source that runs `program` with `arguments` and parses the output as Prometheus
+    /// text.
     ///
     /// # Errors
-    /// The program's name is empty, or not absolute: which program it is must not hang on a search path.
+    ///
+    /// Returns an error if `program` is empty or not an absolute path. This ensures that the search
+    /// path cannot affect which program runs.
     pub fn new<A: Into<OsString>>(
         name: impl Into<String>,
         program: impl Into<PathBuf>,
@@ -63,14 +70,14 @@ impl CommandSource {
         Ok(CommandSource { name: name.into(), program, arguments, output })
     }
 
-    /// Reads the output as a page of another format.
+    /// Parses the output in the given format.
     #[must_use]
     pub fn format(mut self, format: PageFormat) -> CommandSource {
         self.output = Output::Page(format);
         self
     }
 
-    /// Reads the output as JSON, by `mapping`.
+    /// Parses the output as JSON and applies `mapping`.
     #[must_use]
     pub fn mapping(mut self, mapping: Mapping) -> CommandSource {
         self.output = Output::Mapped(Box::new(mapping));

@@ -3,68 +3,71 @@
 use std::fmt;
 use std::time::Duration;
 
-/// Why a poll gave nothing: what happened, and what to do where there is something to do. It shows no credentials, and of
-/// an address its scheme, host and port.
+/// The reason why a poll failed.
+///
+/// The message describes what happened and, where possible, how to fix it. It contains no
+/// credentials, and shows only the scheme, host and port of a URL.
 #[derive(Clone, PartialEq)]
 #[non_exhaustive]
 pub enum SourceError {
-    /// It did not answer in time.
+    /// The source did not respond in time.
     TimedOut {
-        /// The time that it had.
+        /// The timeout that expired.
         limit: Duration,
     },
-    /// Nobody is there: no such host, nobody listening, a connection that broke, no such file.
+    /// The source could not be reached: for example, the host is unknown, the connection was
+    /// refused or broken, or a file does not exist.
     Unreachable {
-        /// What was tried, and what the system said.
+        /// The failed operation and the system's error message.
         reason: String,
     },
-    /// It answered, and refused.
+    /// The server responded with an HTTP status other than 200.
     Denied {
         /// The HTTP status.
         status: u16,
-        /// What it means here.
+        /// What the status means for this request.
         advice: &'static str,
     },
-    /// It gave more bytes than a poll may read.
+    /// The source returned more bytes than a poll may read.
     TooLarge {
-        /// The most bytes.
+        /// The maximum number of bytes.
         limit: usize,
     },
-    /// It gave more series than a source may have.
+    /// The source returned more series than allowed.
     TooManySeries {
-        /// How many, if that was still counted.
+        /// The number of series, as far as they were counted.
         series: usize,
-        /// The most series.
+        /// The maximum number of series.
         limit: usize,
     },
-    /// What it gave is not what it should be.
+    /// The source returned invalid data.
     Malformed {
-        /// The line, beginning with 1, of a text.
+        /// The line number, starting at 1, if the data is text.
         line: Option<usize>,
-        /// What is there, and what was expected; of JSON, with the path.
+        /// What was found and what was expected. For JSON, this includes the path.
         reason: String,
     },
-    /// A command that ended with an error, or a host's own source that says so.
+    /// A command exited with an error, or a custom source reported a failure.
     Failed {
-        /// What it said.
+        /// The error message.
         reason: String,
     },
-    /// A host's own source that panicked.
+    /// A custom source panicked.
     Panicked,
 }
 
 impl SourceError {
-    /// Something that is not what it should be, without a line.
+    /// Creates a `Malformed` error without a line number.
     pub fn malformed(reason: impl Into<String>) -> SourceError {
         SourceError::Malformed { line: None, reason: reason.into() }
     }
 
-    /// Something that went wrong otherwise.
+    /// Creates a `Failed` error, for failures that no other variant describes.
     pub fn failed(reason: impl Into<String>) -> SourceError {
         SourceError::Failed { reason: reason.into() }
     }
 
-    /// The reason in a word, as `tachometer_source_failures_total` has it.
+    /// Returns the value of this error's `reason` label in `tachometer_source_failures_total`.
     pub fn reason(&self) -> &'static str {
         match self {
             SourceError::TimedOut { .. } => "timeout",

@@ -7,18 +7,19 @@ use std::path::{Path, PathBuf};
 use tachometer_catalogue::node::Flow;
 use tachometer_engine::LabelEnum;
 
-/// The machine that this process runs on: its CPU, memory, disk and network, under the names of the catalogue's node.
+/// A source for the local machine's CPU, memory, disk and network usage. It uses the same metric
+/// names as the catalogue's node metrics.
 ///
-/// | series | from |
+/// | Series | Read from |
 /// |---|---|
-/// | `node_cpu_usage`: the part of all CPUs' time that was not idle since the poll before, 0–1 | `/proc/stat` |
-/// | `node_memory_usage`: the part of memory that programs cannot have any more, 0–1 | `MemTotal`, `MemAvailable` of `/proc/meminfo` |
-/// | `node_disk_usage`: the part of a file system that is full, for who is not root, 0–1 | `statvfs` of [`disk`](HostSource::disk) |
-/// | `node_network_io_bytes_total{direction}`: over all interfaces but `lo`, in the procfs's network namespace | `/proc/net/dev` |
+/// | `node_cpu_usage`: the fraction of total CPU time that was not idle since the previous poll, 0–1 | `/proc/stat` |
+/// | `node_memory_usage`: the fraction of memory that is not available to programs, 0–1 | `MemTotal` and `MemAvailable` in `/proc/meminfo` |
+/// | `node_disk_usage`: the used fraction of a file system, excluding space reserved for root, 0–1 | `statvfs` on [`disk`](HostSource::disk) |
+/// | `node_network_io_bytes_total{direction}`: the total for all interfaces except `lo`, in the procfs's network namespace | `/proc/net/dev` |
 /// | `system_uptime_seconds` | `/proc/uptime` |
 ///
-/// All carry the label `node_id`, if it is [given](HostSource::node_id). A poll reads four files, about 0.1 ms. What a machine
-/// does not have has no series.
+/// Every series has a `node_id` label if one is [set](HostSource::node_id). A series is omitted if
+/// the machine does not provide its data. A poll reads four files and takes about 0.1 ms.
 ///
 /// ```
 /// use tachometer::source::{HostSource, PollLimits, Source};
@@ -39,7 +40,7 @@ pub struct HostSource {
 }
 
 impl HostSource {
-    /// The machine, of which `/proc` is mounted at `/proc`.
+    /// Creates a source that reads the procfs mounted at `/proc`.
     pub fn new(name: impl Into<String>) -> HostSource {
         let mut source = HostSource {
             name: name.into(),
@@ -52,7 +53,7 @@ impl HostSource {
         source
     }
 
-    /// Where the machine's procfs is mounted, as a container may have it: `/host/proc`.
+    /// Sets the mount point of the machine's procfs, such as `/host/proc` in a container.
     #[must_use]
     pub fn root(mut self, root: impl Into<PathBuf>) -> HostSource {
         self.root = root.into();
@@ -60,14 +61,14 @@ impl HostSource {
         self
     }
 
-    /// A path on the file system whose use is shown; `/` by default.
+    /// Selects the file system whose usage is reported, by any path on it. The default is `/`.
     #[must_use]
     pub fn disk(mut self, path: impl Into<PathBuf>) -> HostSource {
         self.disk = path.into();
         self
     }
 
-    /// Which node this is: the label `node_id` of all series.
+    /// Sets the `node_id` label of all series.
     #[must_use]
     pub fn node_id(mut self, node: impl Into<String>) -> HostSource {
         self.node_id = Some(node.into());

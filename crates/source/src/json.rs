@@ -5,7 +5,9 @@ use super::{Mapping, PollLimits, Samples, Source, SourceError};
 use tachometer_engine::Error;
 use tachometer_net::client::{Client, Settings};
 
-/// A JSON page over HTTP, of which a [`Mapping`] says what is what: the API of a service that has no metrics of its own.
+/// A source that fetches JSON over HTTP and converts it to metrics with a [`Mapping`].
+///
+/// Use it for a service that has a JSON API but no metrics endpoint.
 ///
 /// ```no_run
 /// use tachometer::source::{JsonSource, Mapping, MetricMapping, PollSettings, SampleKind, Sources};
@@ -26,7 +28,7 @@ pub struct JsonSource {
     mapping: Mapping,
 }
 
-/// Settings of a [`JsonSource`].
+/// A builder for a [`JsonSource`].
 #[derive(Clone, Debug)]
 #[must_use = "there is no source until `build`"]
 pub struct JsonSourceBuilder {
@@ -37,7 +39,7 @@ pub struct JsonSourceBuilder {
 }
 
 impl JsonSource {
-    /// Settings for the page at `url`.
+    /// Returns a builder for a source that fetches `url` and applies `mapping`.
     pub fn builder(
         name: impl Into<String>,
         url: impl Into<String>,
@@ -50,10 +52,12 @@ impl JsonSource {
 tachometer_net::http_settings!(JsonSourceBuilder);
 
 impl JsonSourceBuilder {
-    /// Checks everything; asks nobody yet.
+    /// Validates the settings and creates the source. This does not send a request.
     ///
     /// # Errors
-    /// The URL or a header makes no sense, the file of authorities cannot be used, or `https://` without feature `tls`.
+    ///
+    /// Returns an error if the URL or a header is invalid, the CA file cannot be used, or the URL
+    /// uses `https://` without the `tls` feature.
     pub fn build(self) -> Result<JsonSource, Error> {
         let client = http::client(&self.url, &self.http)?;
         Ok(JsonSource { name: self.name, client, mapping: self.mapping })
@@ -65,7 +69,8 @@ impl Source for JsonSource {
         &self.name
     }
 
-    /// Whatever its type says: many servers call JSON something else.
+    /// Parses the response as JSON regardless of its `Content-Type`, which many servers set
+    /// incorrectly.
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let answer = http::get(&self.client, "application/json", limits)?;
         self.mapping.read_within(&answer.body, Some(limits))

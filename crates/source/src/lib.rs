@@ -1,10 +1,17 @@
-//! Polls other programs and the machine, and makes series of the engine of what they say. Programs use it as
-//! `tachometer::source`, feature `source`.
+//! Polls other programs and the host machine, and exposes the results as series in the engine.
 //!
-//! A [`Source`] gives [`Samples`] when it is polled: [`HostSource`] reads `/proc`, [`PageSource`] any Prometheus page over HTTP
-//! (text, OpenMetrics, protobuf, or tachometer's own JSON with its histograms whole), [`JsonSource`] any JSON page by a
-//! [`Mapping`] from fields to series, [`CommandSource`] what a program prints, and [`from_fn`] makes one of a closure.
-//! [`Sources`] polls any number of them side by side, each at its interval and with its time limit.
+//! Available as `tachometer::source` with the `source` feature.
+//!
+//! A [`Source`] returns [`Samples`] each time it is polled. These sources are built in:
+//!
+//! - [`HostSource`] reads `/proc`.
+//! - [`PageSource`] scrapes a Prometheus endpoint over HTTP. It accepts text, OpenMetrics,
+//!   protobuf, and tachometer's JSON, which preserves histograms exactly.
+//! - [`JsonSource`] fetches any JSON document and converts its fields to series with a [`Mapping`].
+//! - [`CommandSource`] runs a program and parses its output.
+//! - [`from_fn`] creates a source from a closure.
+//!
+//! [`Sources`] polls multiple sources concurrently, each with its own interval and timeout.
 //!
 //! ```
 //! use std::time::Duration;
@@ -33,55 +40,72 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! # Side by side
+//! # Scheduling
 //!
-//! Each source has a thread, which sleeps between its polls; so one that is slow, fails or hangs holds up no other. One that does
-//! not return within its time limit counts as failed at that moment, and what it gives later counts for nothing; it is not
-//! polled again before it has returned, so it never has more than its one thread. After a failure the next attempt comes
-//! sooner (after half an interval), and then ever later, up to eight intervals or a minute; a random part keeps many sources
-//! from failing in step.
+//! Each source has its own thread, which sleeps between polls, so a source that is slow, fails or
+//! hangs does not delay the others. A poll fails as soon as its timeout expires, and a late result
+//! is discarded. The source is not polled again until that call returns, so it never uses more than
+//! one thread.
 //!
-//! With an engine that is driven by hand there are no threads: [`Sources::poll_due`] polls what is due by the engine's clock,
-//! on the calling thread. [`Sources::poll_all`] polls all of them now, with any engine.
+//! After a failure, the first retry comes after half an interval. The delay then grows, up to eight
+//! intervals or one minute, whichever is shorter (or one interval, if that exceeds a minute).
+//! Random jitter keeps sources from retrying in lockstep.
 //!
-//! # What becomes of samples
+//! If the engine uses a manual clock, there are no threads. Call [`Sources::poll_due`] to poll, on
+//! the calling thread, the sources that are due by that clock. [`Sources::poll_all`] polls every
+//! source immediately and works with any engine.
 //!
-//! Unless [told otherwise](PollSettings::shown) they are series of the engine: in its snapshots, and so on `/metrics`, in history,
-//! on the ways out. All that one poll read is in a snapshot together. A series that the source no longer gives ends, as all of
-//! them do when the source had no good poll for [a while](PollSettings::stale_after), is removed, or the last handle of its
-//! `Sources` is dropped. The engine's own series come first: what has the name and labels of one of them, or another
-//! definition, is left out and counted.
+//! # How samples become series
 //!
-//! | sample | in the engine |
+//! [By default](PollSettings::shown), samples become series in the engine. They appear in its
+//! snapshots, and therefore on `/metrics`, in history and in exports. All samples from one poll
+//! enter a snapshot together.
+//!
+//! A series ends when the source stops returning it. All of a source's series end when it has had
+//! no successful poll [for too long](PollSettings::stale_after), when it is removed, or when the
+//! last handle to its `Sources` is dropped.
+//!
+//! The engine's own series take precedence. A sample is skipped and counted if it has the same name
+//! and labels as one of them, or if its metric is registered with a different definition.
+//!
+//! | Sample | In the engine |
 //! |---|---|
-//! | counter | a counter. It holds whole numbers, of `…_seconds` and `…_seconds_total` nanoseconds; one that ever has another value is a gauge, as are all of its name |
-//! | gauge, state set, unknown type | a gauge |
-//! | info | an info metric, if its name ends in `_info` and it is 1; else a gauge |
-//! | tachometer's histogram | a histogram, bucket for bucket |
-//! | histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as counters, `NAME_sum` as a gauge |
-//! | native histogram | its `le` buckets, where the page has them beside; `NAME_count` and `NAME_sum`. Its own buckets are for receivers |
-//! | summary | `NAME{quantile}` and `NAME_sum` as gauges, `NAME_count` as a counter |
+//! | Counter | A counter. Counters store integers, in nanoseconds for `…_seconds` and `…_seconds_total`. If a value cannot be stored that way, all series of that name become gauges |
+//! | Gauge, state set or unknown type | A gauge |
+//! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
+//! | tachometer histogram | A histogram with identical buckets |
+//! | Histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as counters, `NAME_sum` as a gauge |
+//! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
+//! | Summary | `NAME{quantile}` and `NAME_sum` as gauges, `NAME_count` as a counter |
 //!
-//! A counter or histogram that falls was reset at its source: its series ends and another one begins, so that neither a rate nor
-//! a target that is sent differences sees a negative one.
+//! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
+//! new one begins, so rates and pushed deltas are never negative.
 //!
-//! A [`Receiver`] gets the samples of each poll as they were read, histograms of every kind whole, and the errors.
+//! A [`Receiver`] gets each poll's error or its samples as they were read, including complete
+//! histograms of every kind.
 //!
-//! # Sources as series
+//! # Metrics about sources
 //!
-//! If the engine records its own metrics there are, by `source`: `tachometer_source_up` (1 or 0),
-//! `tachometer_source_age_seconds` of the last good samples, `tachometer_source_poll_duration_seconds`,
-//! `tachometer_source_polls_total`, `tachometer_source_failures_total` by `reason`, `tachometer_source_series`, and
-//! `tachometer_source_left_out_total` of series by `reason`.
+//! If the engine records its own metrics, it includes these, labeled by `source`:
+//!
+//! - `tachometer_source_up`, which is 1 or 0
+//! - `tachometer_source_age_seconds`, the age of the last successful poll's samples
+//! - `tachometer_source_poll_duration_seconds`
+//! - `tachometer_source_polls_total`
+//! - `tachometer_source_failures_total`, by `reason`
+//! - `tachometer_source_series`
+//! - `tachometer_source_left_out_total`, the number of skipped series, by `reason`
 //!
 //! # Limits
 //!
-//! See [`tachometer_limits`]: of sources, of the bytes and series of a poll, of names and labels. A source that passes one of its own
-//! has failed; nothing else is disturbed.
+//! See [`tachometer_limits`] for the limits on the number of sources, on the bytes and series per
+//! poll, and on names and labels. A poll that exceeds one of its source's limits fails without
+//! affecting anything else.
 //!
-//! # Fork
+//! # Forking
 //!
-//! A child polls nothing. The series of sources end there with its first snapshot, unless the fork came while one was being shown.
+//! A forked child process does not poll. The sources' series end with the child's first snapshot,
+//! unless the fork happened while a source's series were being updated.
 
 #![forbid(unsafe_code)]
 
@@ -128,22 +152,27 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_engine::Moment;
 
-/// Something that can be polled.
+/// A source of samples that can be polled.
 ///
-/// It is polled by one thread at a time, and may block: its thread is its own. It should keep to `limits.time`; one that does
-/// not counts as failed all the same. It may keep what makes the next poll cheaper: a connection, the last reading.
+/// A source is polled by one thread at a time. It has its own thread, so it may block. It should
+/// return within `limits.time`; a poll that takes longer counts as failed. A source may keep state
+/// between polls, such as a connection or the previous reading.
 pub trait Source: Send {
-    /// Its name: how operators, its series and errors call it.
+    /// Returns the name that identifies this source in its status, series and errors.
     fn name(&self) -> &str;
 
-    /// Reads what there is now.
+    /// Reads the current samples.
     ///
     /// # Errors
-    /// There is nothing to be had: why.
+    ///
+    /// Returns an error that explains why no samples could be read.
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError>;
 
-    /// Whether its series tell by labels of their own where they are from (a node's identity): then the engine's series do
-    /// not carry the label `source`, unless [asked to](PollSettings::source_label).
+    /// Returns whether the series already have labels that identify their origin, such as a node
+    /// ID.
+    ///
+    /// If so, the engine omits the `source` label unless it is
+    /// [explicitly enabled](PollSettings::source_label).
     fn is_distinct(&self) -> bool {
         false
     }
@@ -163,7 +192,7 @@ impl<S: Source + ?Sized> Source for Box<S> {
     }
 }
 
-/// A source that calls `poll`. See [the module](self) for an example.
+/// Creates a source that calls `poll`. See the [module documentation](self) for an example.
 pub fn from_fn<F>(name: impl Into<String>, poll: F) -> FnSource<F>
 where
     F: FnMut(&PollLimits) -> Result<Samples, SourceError> + Send,
@@ -171,7 +200,7 @@ where
     FnSource { name: name.into(), poll }
 }
 
-/// A source that is a closure: see [`from_fn`].
+/// A source backed by a closure. Created by [`from_fn`].
 pub struct FnSource<F> {
     name: String,
     poll: F,
@@ -196,24 +225,28 @@ impl<F> fmt::Debug for FnSource<F> {
     }
 }
 
-/// What came of a poll.
+/// The result of one poll.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Polled<'a> {
     /// The name of the source.
     pub source: &'a str,
-    /// When the poll began, on the engine's clocks: the time of its samples, but for those with a time of their own.
+    /// When the poll started, on the engine's clocks. This is the timestamp of every sample that
+    /// has none of its own.
     pub time: Moment,
-    /// How long it took.
+    /// How long the poll took.
     pub took: Duration,
-    /// The samples as they were read, without labels that [settings](PollSettings::label) add; or why there are none.
+    /// The samples as they were read, without the labels that the [settings](PollSettings::label)
+    /// add, or the error if the poll failed.
     pub outcome: Result<&'a Samples, &'a SourceError>,
 }
 
-/// Who is given what sources read, beside the engine: a store of its own, a test.
+/// Receives poll results in addition to the engine, for example to store them elsewhere or to check
+/// them in a test.
 ///
-/// It is called on the source's thread, after each poll, for one source by one thread at a time; of a poll that hangs it is told when
-/// its time is over, on another thread. A panic in it is caught and counted with the failures as `receiver`.
+/// A receiver is called on the source's thread after each poll, by one thread at a time for any
+/// given source. If a poll hangs, the receiver is called from another thread when the timeout
+/// expires. A panic in a receiver is caught and counted as a failure with the reason `receiver`.
 ///
 /// ```
 /// use std::sync::mpsc;
@@ -226,10 +259,11 @@ pub struct Polled<'a> {
 /// # let _ = (polls, tachometer::source::Sources::builder().receiver(receiver));
 /// ```
 pub trait Receiver: Send + Sync {
-    /// A poll is over.
+    /// Called when a poll completes or fails.
     fn polled(&self, polled: &Polled<'_>);
 
-    /// The series of a source end now: it had no good poll for too long, or was removed.
+    /// Called when a source's series end, because it has had no successful poll for too long or was
+    /// removed.
     fn ended(&self, _source: &str, _time: Moment) {}
 }
 

@@ -5,8 +5,11 @@ use super::{PageFormat, PollLimits, Samples, Source, SourceError, format};
 use tachometer_engine::Error;
 use tachometer_net::client::{Client, Settings};
 
-/// A page over HTTP in any format of [`PageFormat`], which is negotiated: of another tachometer engine its JSON, in which
-/// histograms lose nothing; of others protobuf with native histograms, OpenMetrics, or text, as they like.
+/// A source that scrapes a metrics endpoint over HTTP, in any [`PageFormat`].
+///
+/// The format is negotiated with the server. Another tachometer engine responds with its JSON
+/// format, which preserves histograms exactly. Other servers can choose protobuf with native
+/// histograms, OpenMetrics or text.
 ///
 /// ```no_run
 /// use tachometer::source::{PageSource, PollSettings, Sources};
@@ -17,8 +20,8 @@ use tachometer_net::client::{Client, Settings};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// A connection is kept from poll to poll. It follows no redirects and uses no proxy. The page is unpacked (gzip) only up to the
-/// limit on bytes.
+/// The connection is reused between polls. The source does not follow redirects or use a proxy. A
+/// gzip response is decompressed only up to the poll's byte limit.
 #[derive(Debug)]
 pub struct PageSource {
     name: String,
@@ -28,7 +31,7 @@ pub struct PageSource {
     other_json: bool,
 }
 
-/// Settings of a [`PageSource`].
+/// A builder for a [`PageSource`].
 #[derive(Clone, Debug)]
 #[must_use = "there is no source until `build`"]
 pub struct PageSourceBuilder {
@@ -43,15 +46,19 @@ const FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
 
 impl PageSource {
-    /// The page at `url`, without credentials.
+    /// Creates a source that scrapes `url` without credentials.
     ///
     /// # Errors
-    /// As [`PageSourceBuilder::build`].
+    ///
+    /// Returns the same errors as [`PageSourceBuilder::build`].
     pub fn new(name: impl Into<String>, url: impl Into<String>) -> Result<PageSource, Error> {
         PageSource::builder(name, url).build()
     }
 
-    /// Settings for the page at `url`, which may be that of a socket: `unix:/run/node.sock`, or with a path `unix:/run/node.sock:/stats`.
+    /// Returns a builder for a source that scrapes `url`.
+    ///
+    /// The URL can also name a Unix socket: `unix:/run/node.sock`, or `unix:/run/node.sock:/stats`
+    /// to request a path other than `/metrics`.
     pub fn builder(name: impl Into<String>, url: impl Into<String>) -> PageSourceBuilder {
         let (name, url, formats) = (name.into(), url.into(), FORMATS.to_vec());
         PageSourceBuilder { name, url, http: http::settings(), formats }
@@ -80,17 +87,18 @@ impl PageSource {
 tachometer_net::http_settings!(PageSourceBuilder);
 
 impl PageSourceBuilder {
-    /// Asks for these formats, the best first; by default for all.
+    /// Sets the formats to request, in order of preference. By default, all formats are requested.
     pub fn formats(mut self, formats: impl IntoIterator<Item = PageFormat>) -> Self {
         self.formats = formats.into_iter().collect();
         self
     }
 
-    /// Checks everything; asks nobody yet.
+    /// Validates the settings and creates the source. This does not send a request.
     ///
     /// # Errors
-    /// The URL or a header makes no sense, there is no format, the file of authorities cannot be used, or `https://` without
-    /// feature `tls`.
+    ///
+    /// Returns an error if the URL or a header is invalid, the list of formats is empty, the CA
+    /// file cannot be used, or the URL uses `https://` without the `tls` feature.
     pub fn build(self) -> Result<PageSource, Error> {
         if self.formats.is_empty() {
             let reason = "a page has some format; name one, or leave it out".to_owned();

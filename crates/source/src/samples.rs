@@ -7,7 +7,7 @@ use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::inside::has_labels;
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 
-/// What one poll of a source read: families, each with its series.
+/// The metric families and series that one poll of a source returned.
 ///
 /// ```
 /// use tachometer::source::{Sample, SampleKind, Samples};
@@ -22,51 +22,54 @@ use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTE
 /// ```
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Samples {
-    /// Families, in the order of the page. A name may stand twice; its series are then those of both.
+    /// The families, in input order. If a name appears more than once, the metric consists of the
+    /// series of all those entries.
     pub families: Vec<SampleFamily>,
 }
 
 /// A metric with its series.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SampleFamily {
-    /// The name under which Prometheus keeps the series: a counter's with `_total` and an info metric's with `_info`, where they
-    /// have it; a histogram's or summary's without `_bucket`, `_count` and `_sum`.
+    /// The name under which Prometheus stores the series. It includes the `_total` suffix of a
+    /// counter or the `_info` suffix of an info metric, if present. It excludes the `_bucket`,
+    /// `_count` and `_sum` suffixes of a histogram or summary.
     pub name: String,
-    /// The type; [`SampleKind::Unknown`] where the page gave none.
+    /// The metric type, or [`SampleKind::Unknown`] if the input did not specify one.
     pub kind: SampleKind,
-    /// The unit of the values, as OpenMetrics says it (`seconds`, `bytes`); empty where the page gave none.
+    /// The OpenMetrics unit, such as `seconds` or `bytes`. Empty if the input did not specify one.
     pub unit: String,
-    /// The help; empty where the page gave none.
+    /// The help text. Empty if the input had none.
     pub help: String,
-    /// The series, in the order of the page.
+    /// The series, in input order.
     pub series: Vec<Sample>,
 }
 
-/// The type of a metric that was read.
+/// The type of a polled metric.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum SampleKind {
-    /// The page gave none.
+    /// The input did not specify a type.
     #[default]
     Unknown,
-    /// A count that only rises, but for resets.
+    /// A count that only increases, except when it is reset.
     Counter,
-    /// A value that rises and falls.
+    /// A value that can increase and decrease.
     Gauge,
-    /// A distribution, cumulative since it began.
+    /// A distribution of all values observed since the series started.
     Histogram,
-    /// A distribution of what is there now; OpenMetrics and protobuf alone have it.
+    /// A distribution of current values. Among the Prometheus formats, only OpenMetrics and
+    /// protobuf support this type.
     GaugeHistogram,
-    /// Quantiles that the program itself computed.
+    /// Quantiles computed by the polled program.
     Summary,
-    /// Labels with the value 1.
+    /// Information in the form of labels, with the constant value 1.
     Info,
-    /// Which one of some states holds.
+    /// A set of states that indicates which one is active.
     StateSet,
 }
 
 impl SampleKind {
-    /// The type in OpenMetrics' words, which Prometheus's metadata have, too.
+    /// Returns the OpenMetrics name of the type, which Prometheus metadata also uses.
     pub fn name(self) -> &'static str {
         KINDS.iter().find(|(kind, _)| *kind == self).map_or("", |(_, name)| name)
     }
@@ -89,85 +92,96 @@ const KINDS: [(SampleKind, &str); 8] = [
     (SampleKind::StateSet, "stateset"),
 ];
 
-/// One series, with its value now.
+/// One series and its current value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
-    /// Names and values, by name; no name twice, none empty. Neither `le` nor `quantile` of what is a bucket or quantile.
+    /// The labels as name-value pairs, sorted by name. Names are unique and no label is empty. The
+    /// `le` label of a bucket and the `quantile` label of a quantile are not included.
     pub labels: Vec<(String, String)>,
     /// The value.
     pub value: SampleValue,
-    /// The time that the page gave the value, in milliseconds since 1970-01-01 UTC. Few pages give one: the time of the poll
-    /// holds.
+    /// The sample's own timestamp, in milliseconds since the Unix epoch. Most inputs have none, in
+    /// which case the time of the poll applies.
     pub time_ms: Option<i64>,
-    /// When the series began, in seconds since 1970-01-01 UTC, where the page says it.
+    /// When the series started, in seconds since the Unix epoch, if the input specifies it.
     pub created: Option<f64>,
 }
 
-/// The value of a series that was read, in the exported unit: seconds, bytes.
+/// The value of a polled series, in its exported unit, such as seconds or bytes.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum SampleValue {
-    /// A number: of a counter, a gauge, an info metric, a state, or of no known type.
+    /// The value of a counter, gauge, info metric, state or untyped metric.
     Number(f64),
-    /// A distribution of another engine, as it was recorded there: see [`JsonEncoder`](tachometer_export::JsonEncoder). In its own unit
-    /// ([`HistogramSnapshot::unit`]); [`HistogramSnapshot::merge`] adds several without loss.
+    /// A histogram exactly as another tachometer engine recorded it. See
+    /// [`JsonEncoder`](tachometer_export::JsonEncoder).
+    ///
+    /// Its values are in the histogram's own unit, [`HistogramSnapshot::unit`].
+    /// [`HistogramSnapshot::merge`] combines such histograms without loss.
     Hdr(Arc<HistogramSnapshot>),
-    /// A distribution in the buckets that its program chose.
+    /// A histogram with bucket bounds chosen by the polled program.
     Classic(ClassicHistogram),
-    /// A distribution in Prometheus's exponential buckets.
+    /// A Prometheus native histogram, with exponential buckets.
     Native(NativeHistogram),
-    /// Quantiles.
+    /// A summary with precomputed quantiles.
     Summary(SummaryValue),
-    /// None: a part of the family could not be read, for this reason, and all of it is left out.
+    /// No value. Part of the family could not be parsed for the given reason, so the whole family
+    /// is skipped.
     Malformed(SourceError),
 }
 
 /// A histogram with `le` buckets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClassicHistogram {
-    /// How many values there are.
+    /// The number of observations.
     pub count: f64,
-    /// The sum of all values; some programs do not give it.
+    /// The sum of all observations, if the program reports it.
     pub sum: Option<f64>,
-    /// Upper bounds, ascending, and how many values are at or below each. The last bound is infinite.
+    /// Pairs of an upper bound and the number of observations at or below it, in ascending order.
+    /// The last bound is infinity.
     pub buckets: Vec<(f64, f64)>,
 }
 
-/// A histogram with exponential buckets: bucket `i` has the values above `base^(i-1)` and up to `base^i`, where `base` is
-/// 2^(2^-schema).
+/// A histogram with exponential buckets.
+///
+/// Bucket `i` holds the values greater than `base^(i-1)` and at most `base^i`, where `base` is
+/// `2^(2^-schema)`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NativeHistogram {
-    /// From -4 (coarse) to 8.
+    /// The resolution, from -4 (coarsest) to 8 (finest).
     pub schema: i32,
-    /// How many values there are.
+    /// The number of observations.
     pub count: f64,
-    /// The sum of all values.
+    /// The sum of all observations.
     pub sum: f64,
-    /// Values from minus this to this are in the zero bucket.
+    /// The largest absolute value that falls into the zero bucket.
     pub zero_threshold: f64,
-    /// How many those are.
+    /// The number of observations in the zero bucket.
     pub zero_count: f64,
-    /// Index and count of each bucket with positive values, ascending; not cumulative.
+    /// The index and count of each bucket of positive values, in ascending order. The counts are
+    /// not cumulative.
     pub positive: Vec<(i32, f64)>,
-    /// The same of negative values, by their magnitude.
+    /// Like `positive`, but for negative values, indexed by absolute value.
     pub negative: Vec<(i32, f64)>,
-    /// The `le` buckets that the page has beside them, as [`ClassicHistogram::buckets`]; empty where it has none.
+    /// The `le` buckets that the input has in addition, in the form of
+    /// [`ClassicHistogram::buckets`]. Empty if there are none.
     pub classic: Vec<(f64, f64)>,
 }
 
-/// What a summary says.
+/// The value of a summary.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SummaryValue {
-    /// How many values there were; some programs do not give it.
+    /// The number of observations, if the program reports it.
     pub count: Option<f64>,
-    /// The sum of all values; some programs do not give it.
+    /// The sum of all observations, if the program reports it.
     pub sum: Option<f64>,
-    /// Fractions from 0 to 1, ascending, and the values there; NaN where nothing is known.
+    /// Pairs of a quantile from 0 to 1 and its value, in ascending order. An unknown value is NaN.
     pub quantiles: Vec<(f64, f64)>,
 }
 
 impl NativeHistogram {
-    /// The largest magnitude in the bucket of this index; the bucket begins above that of the index before.
+    /// Returns the inclusive upper bound, as an absolute value, of the bucket at `index`. The
+    /// exclusive lower bound is the bound of the previous index.
     ///
     /// ```
     /// use tachometer::source::NativeHistogram;
@@ -187,23 +201,24 @@ impl SampleFamily {
 }
 
 impl Samples {
-    /// Nothing yet.
+    /// Creates an empty set of samples.
     pub fn new() -> Samples {
         Samples::default()
     }
 
-    /// How many series there are.
+    /// Returns the number of series.
     pub fn len(&self) -> usize {
         self.families.iter().map(|family| family.series.len()).sum()
     }
 
-    /// Whether there is no series.
+    /// Returns `true` if there are no series.
     pub fn is_empty(&self) -> bool {
         self.families.iter().all(|family| family.series.is_empty())
     }
 
-    /// How many series Prometheus would make of it: each bucket and quantile is one, too. It is what
-    /// [`PollSettings::max_series`](super::PollSettings::max_series) bounds.
+    /// Returns the number of series as Prometheus would count them, with each bucket and quantile
+    /// as a separate series. [`PollSettings::max_series`](super::PollSettings::max_series) limits
+    /// this number.
     pub fn weight(&self) -> usize {
         let series = self.families.iter().flat_map(|family| &family.series);
         series.map(|series| series.value.weight()).sum()
@@ -218,7 +233,7 @@ impl Samples {
         })
     }
 
-    /// Adds a family, to be given its series.
+    /// Adds an empty family and returns it, so that you can add its series.
     pub fn family(
         &mut self,
         name: impl Into<String>,
@@ -245,7 +260,7 @@ impl Samples {
         (before - self.len()) as u64
     }
 
-    /// The first series of `name` that carries all of `labels`.
+    /// Returns the first series of the metric `name` that has all of `labels`.
     pub fn get(&self, name: &str, labels: &[(&str, &str)]) -> Option<&Sample> {
         let families = self.families.iter().filter(|family| family.name == name);
         families.flat_map(|family| &family.series).find(|series| has_labels(&series.labels, labels))
@@ -253,7 +268,7 @@ impl Samples {
 }
 
 impl Sample {
-    /// A series with this value now, and no time of its own. Labels may come in any order.
+    /// Creates a sample without a timestamp. The labels can be in any order.
     pub fn new<N: Into<String>, V: Into<String>>(
         labels: impl IntoIterator<Item = (N, V)>,
         value: SampleValue,
@@ -264,17 +279,17 @@ impl Sample {
         Sample { labels, value, time_ms: None, created: None }
     }
 
-    /// A series that is a number.
+    /// Creates a sample with a numeric value.
     pub fn number<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>, value: f64) -> Sample {
         Sample::new(labels, SampleValue::Number(value))
     }
 
-    /// The value of a label.
+    /// Returns the value of the label `name`.
     pub fn label(&self, name: &str) -> Option<&str> {
         self.labels.iter().find(|label| label.0 == name).map(|label| label.1.as_str())
     }
 
-    /// The number, if it is one.
+    /// Returns the value if it is a number.
     pub fn as_number(&self) -> Option<f64> {
         match self.value {
             SampleValue::Number(value) => Some(value),
@@ -300,7 +315,7 @@ impl SampleValue {
         }
     }
 
-    /// How many values a distribution has.
+    /// Returns the number of observations in a histogram or summary, if known.
     pub fn count(&self) -> Option<f64> {
         match self {
             SampleValue::Number(_) | SampleValue::Malformed(_) => None,
@@ -312,7 +327,7 @@ impl SampleValue {
     }
 }
 
-/// What pages of tachometer's own JSON say, kept whole.
+/// Converts a tachometer JSON snapshot, preserving its histograms exactly.
 impl From<tachometer_export::JsonSnapshot> for Samples {
     fn from(page: tachometer_export::JsonSnapshot) -> Samples {
         use tachometer_engine::{Kind, Unit};

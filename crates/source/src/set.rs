@@ -14,15 +14,17 @@ use tachometer_engine::{Engine, Error, Moment};
 use tachometer_limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use tachometer_net::caller::Caller;
 
-/// Sources that are polled side by side. Clones are the same set; when the last is dropped polling stops, and the sources'
-/// series end. See [the module](super).
+/// A set of sources that are polled concurrently. See the [module documentation](super).
+///
+/// Clones share the same set. When the last clone is dropped, polling stops and the sources' series
+/// end.
 #[derive(Clone)]
 pub struct Sources {
     shared: Arc<SourceSet>,
     end: Arc<End>,
 }
 
-/// Settings of a set of [`Sources`].
+/// A builder for [`Sources`].
 #[must_use = "nothing is polled until `start`"]
 #[derive(Default)]
 pub struct SourcesBuilder {
@@ -50,24 +52,28 @@ struct End {
 }
 
 impl SourcesBuilder {
-    /// Polls `source`.
+    /// Adds a source to poll with the given settings.
     pub fn source(mut self, source: impl Source + 'static, settings: PollSettings) -> Self {
         self.sources.push((Box::new(source), settings));
         self
     }
 
-    /// Gives `receiver` what sources read.
+    /// Adds a receiver, which gets the result of every poll.
     pub fn receiver(mut self, receiver: impl Receiver + 'static) -> Self {
         self.receivers.push(Arc::new(receiver));
         self
     }
 
-    /// Starts polling for `engine`, which it does not keep running. Each source is polled at once, and then at its interval.
+    /// Starts polling. Each source is polled immediately, and then at its interval.
     ///
-    /// If `engine` records its own metrics, so does this, into the same registry: `tachometer_source_…`.
+    /// The sources do not keep `engine` running. If `engine` records its own metrics, the
+    /// `tachometer_source_*` metrics are added to the same registry.
     ///
     /// # Errors
-    /// As [`Sources::add`]; or the engine is not running, or a name of its own metrics is registered with another definition.
+    ///
+    /// Returns the same errors as [`Sources::add`]. Also returns an error if the engine is not
+    /// running, or if one of the `tachometer_source_*` metrics is already registered with a
+    /// different definition.
     pub fn start(self, engine: &Engine) -> Result<Sources, Error> {
         if !engine.is_running() {
             let why = "nobody would show what sources give; start an engine first";
@@ -98,16 +104,21 @@ impl SourcesBuilder {
 }
 
 impl Sources {
-    /// A set without sources yet.
+    /// Returns a builder with no sources.
     pub fn builder() -> SourcesBuilder {
         SourcesBuilder::default()
     }
 
-    /// Polls one source more, from now on.
+    /// Adds a source and starts polling it.
     ///
     /// # Errors
-    /// Its name is empty, too long, or that of another one; a setting makes no sense; there are
-    /// [`MAX_SOURCES`](tachometer_limits::MAX_SOURCES); or the system gives no thread.
+    ///
+    /// Returns an error if:
+    ///
+    /// - the source's name is empty, too long or already in use;
+    /// - a setting is invalid;
+    /// - the set already has [`MAX_SOURCES`](tachometer_limits::MAX_SOURCES) sources;
+    /// - the operating system cannot start a thread.
     pub fn add(&self, source: impl Source + 'static, settings: PollSettings) -> Result<(), Error> {
         let shared = &self.shared;
         if shared.engine.is_foreign() {
@@ -160,8 +171,10 @@ impl Sources {
         Ok(())
     }
 
-    /// Polls a source no more, and ends its series; `false` if there is none of that name. A poll that is under way counts for
-    /// nothing.
+    /// Stops polling a source and ends its series. Returns `false` if there is no source with that
+    /// name.
+    ///
+    /// The result of a poll in progress is discarded.
     pub fn remove(&self, name: &str) -> bool {
         if self.shared.engine.is_foreign() {
             return false;
@@ -183,22 +196,24 @@ impl Sources {
         removed.is_some()
     }
 
-    /// The names of all sources, in the order in which they were added.
+    /// Returns the names of all sources, in the order in which they were added.
     pub fn names(&self) -> Vec<String> {
         self.shared.entries().iter().map(|entry| entry.name.clone()).collect()
     }
 
-    /// How each source does, in the order in which they were added.
+    /// Returns the status of each source, in the order in which they were added.
     pub fn status(&self) -> Vec<SourceStatus> {
         let now = self.shared.engine.now().elapsed;
         self.shared.entries().iter().map(|entry| entry.status(now)).collect()
     }
 
-    /// Polls what is due by the engine's clock, one after the other, on the calling thread: where the engine is driven by hand,
-    /// and sources have no threads. With other engines it does nothing.
+    /// Polls the sources that are due by the engine's clock, sequentially, on the calling thread.
     ///
-    /// A source that never returns is not come back from; one that took longer than its time limit, on the engine's clock, has
-    /// failed as ever.
+    /// Use this when the engine has a manual clock, in which case sources have no threads. With any
+    /// other engine, this method does nothing.
+    ///
+    /// If a source never returns, neither does this method. A poll that exceeds its timeout, as
+    /// measured by the engine's clock, still counts as failed.
     pub fn poll_due(&self) {
         if self.shared.engine.is_by_hand() {
             let now = self.shared.engine.now().elapsed;
@@ -209,7 +224,8 @@ impl Sources {
         }
     }
 
-    /// Polls all sources now, one after the other, on the calling thread; but those that are being polled already.
+    /// Polls all sources immediately and sequentially, on the calling thread. Sources that are
+    /// already being polled are skipped.
     pub fn poll_all(&self) {
         self.shared.entries().iter().for_each(|entry| self.shared.poll(entry));
         self.shared.check();

@@ -7,15 +7,16 @@ use tachometer_limits::{
     DEFAULT_SOURCE_TIME_LIMIT, MAX_SOURCE_TIME, MIN_SOURCE_TIME, SOURCE_STALE_INTERVALS,
 };
 
-/// What a poll must keep to.
+/// The limits that apply to one poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PollLimits {
-    /// How long it may take. A source that takes longer counts as failed at once, and is not polled again before it returns.
+    /// The timeout. A poll fails as soon as it expires, and the source is not polled again until
+    /// the call returns.
     pub time: Duration,
-    /// How many bytes it may read, after unpacking.
+    /// The maximum number of bytes to read, after decompression.
     pub bytes: usize,
-    /// How many series it may give, each bucket and quantile counted.
+    /// The maximum number of series. Each bucket and quantile counts as one.
     pub series: usize,
 }
 
@@ -26,7 +27,7 @@ impl Default for PollLimits {
     }
 }
 
-/// How often a source is polled, what it may take, and what becomes of its series.
+/// A source's polling interval and limits, and how its series appear in the engine.
 ///
 /// ```
 /// use std::time::Duration;
@@ -54,7 +55,7 @@ impl Default for PollSettings {
 }
 
 impl PollSettings {
-    /// The [limits](tachometer_limits) hold unless something else is said.
+    /// Creates settings with the default [limits](tachometer_limits).
     pub fn new() -> PollSettings {
         PollSettings {
             interval: DEFAULT_SOURCE_INTERVAL,
@@ -67,32 +68,41 @@ impl PollSettings {
     }
 
     tachometer_engine::setters! {
-        /// From one poll to the next, beginning to beginning; [`DEFAULT_SOURCE_INTERVAL`] by default. A poll that takes longer
-        /// is followed by the next one at once.
+        /// Sets the time from the start of one poll to the start of the next. The default is
+        /// [`DEFAULT_SOURCE_INTERVAL`].
+        ///
+        /// If a poll takes longer than the interval, the next one starts immediately.
         interval(interval: Duration) => interval;
-        /// How long a poll may take; [`DEFAULT_SOURCE_TIME_LIMIT`] by default.
+        /// Sets the timeout for one poll. The default is [`DEFAULT_SOURCE_TIME_LIMIT`].
         time_limit(limit: Duration) => limits.time;
-        /// The most bytes that a poll may read, after unpacking; [`DEFAULT_SOURCE_BYTES`] by default.
+        /// Sets the maximum number of bytes that a poll may read, after decompression. The default
+        /// is [`DEFAULT_SOURCE_BYTES`].
         max_bytes(bytes: usize) => limits.bytes;
-        /// The most series that the source may give, each bucket and quantile counted; [`DEFAULT_SOURCE_SERIES`] by default.
+        /// Sets the maximum number of series that a poll may return. Each bucket and quantile
+        /// counts as one. The default is [`DEFAULT_SOURCE_SERIES`].
         max_series(series: usize) => limits.series;
-        /// After how long without a good poll the source's series end; [`SOURCE_STALE_INTERVALS`] intervals by default.
+        /// Sets how long the source's series are kept without a successful poll. The default is
+        /// [`SOURCE_STALE_INTERVALS`] intervals.
         stale_after(span: Duration) => stale_after;
     }
 
-    /// Adds a label to each of the source's series in the engine. Where the source has it too, the source's own is kept as
-    /// `exported_NAME`, as Prometheus does.
+    /// Adds a label to each of the source's series in the engine.
+    ///
+    /// If a series already has a label of that name, the original is renamed to `exported_NAME`, as
+    /// in Prometheus.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.push((name.into(), value.into()));
         self
     }
 
     tachometer_engine::setters! {
-        /// Whether the engine's series carry the label `source` with the source's name; by default unless the source says that
-        /// its series [tell](super::Source::is_distinct) where they are from.
+        /// Sets whether the series in the engine get a `source` label with the source's name. By
+        /// default they do, unless the source's series already
+        /// [identify their origin](super::Source::is_distinct).
         source_label(wanted: bool) => source_label;
-        /// Whether the samples become series of the engine, and so are on its pages, in its history and in what it pushes; by
-        /// default they do. [Receivers](super::Receiver) get them in any case.
+        /// Sets whether the samples become series in the engine, and so appear in scrape responses,
+        /// history and pushes. The default is `true`. [Receivers](super::Receiver) get the samples
+        /// either way.
         shown(shown: bool) => shown;
     }
 

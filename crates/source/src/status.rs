@@ -3,32 +3,36 @@
 use super::SourceError;
 use std::time::Duration;
 
-/// How a source does.
+/// The status of a source.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct SourceStatus {
-    /// Its name.
+    /// The source's name.
     pub name: String,
-    /// Whether its last poll gave samples; `false` before the first, and while one hangs.
+    /// Whether the last poll succeeded. This is `false` before the first poll, and while a poll
+    /// hangs past its timeout.
     pub up: bool,
-    /// Whether its series have ended: it had no good poll for too long.
+    /// Whether the source's series have ended because it has had no successful poll for too long.
+    /// This is also `true` before the first successful poll.
     pub stale: bool,
-    /// How long ago its last good samples were read; `None` before the first.
+    /// The time elapsed since the last successful poll, or `None` if there has been none.
     pub age: Option<Duration>,
-    /// When that was, since 1970-01-01 UTC.
+    /// The time of the last successful poll, since the Unix epoch.
     pub last_good: Option<Duration>,
-    /// How long its last poll took.
+    /// How long the last poll took.
     pub took: Duration,
-    /// Why its last poll gave nothing.
+    /// The error from the last poll, if it failed.
     pub error: Option<SourceError>,
-    /// What is wrong now, in words: why the last poll gave nothing, or which part of its page could not be read.
+    /// A description of the current problem: why the last poll failed, or which part of its
+    /// response could not be parsed.
     pub problem: Option<String>,
-    /// What the last good poll gave that could not be shown, and why: how many series, and what was wrong with the first.
+    /// The series that were skipped in the last successful poll, grouped by reason. Each entry
+    /// holds the number of series and what was wrong with the first.
     pub left_out: Vec<(u64, String)>,
-    /// Polls so far.
+    /// The total number of polls.
     pub polls: u64,
-    /// Those that gave nothing.
+    /// The number of failed polls.
     pub failures: u64,
-    /// Series that are shown now.
+    /// The number of series that the source currently has in the engine.
     pub series: usize,
 }

@@ -38,17 +38,19 @@ pub(super) fn read(
     error.map_or(Ok(samples), Err)
 }
 
-/// The format of a page.
+/// The format of a scrape response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PageFormat {
-    /// Prometheus's text format 0.0.4.
+    /// The Prometheus text format, version 0.0.4.
     Text,
-    /// OpenMetrics 1.0, as text.
+    /// The OpenMetrics 1.0 text format.
     OpenMetrics,
-    /// Prometheus's protobuf messages `io.prometheus.client.MetricFamily`, each after its length. Has native histograms.
+    /// Length-delimited `io.prometheus.client.MetricFamily` protobuf messages. Supports native
+    /// histograms.
     Protobuf,
-    /// What [`JsonEncoder`](tachometer_export::JsonEncoder) writes. Has tachometer's histograms, without loss.
+    /// The output of [`JsonEncoder`](tachometer_export::JsonEncoder). Preserves tachometer's
+    /// histograms exactly.
     Json,
 }
 
@@ -65,8 +67,9 @@ impl PageFormat {
         }
     }
 
-    /// The format that a `Content-Type` names; `None` if it is none of them. Without one, or as plain text or bytes, it
-    /// is [`PageFormat::Text`].
+    /// Returns the format for a `Content-Type` value, or `None` if it is not supported.
+    ///
+    /// An empty value, `text/plain` and `application/octet-stream` all map to [`PageFormat::Text`].
     ///
     /// ```
     /// use tachometer::source::PageFormat;
@@ -102,7 +105,9 @@ impl PageFormat {
 }
 
 impl Samples {
-    /// Reads a page of `format`. Labels with an empty value are removed, and series that differ only in those are added up.
+    /// Parses a scrape response in the given format.
+    ///
+    /// Labels with empty values are removed, and series that differ only in such labels are summed.
     ///
     /// ```
     /// use tachometer::source::{PageFormat, SampleKind, Samples};
@@ -115,8 +120,11 @@ impl Samples {
     /// ```
     ///
     /// # Errors
-    /// `Malformed`, with the line of a text: a part of it is not what it should be. Sources take the rest of such a page.
-    /// `Failed`: its samples would take far more memory than the page itself.
+    ///
+    /// Returns `Malformed` if any part of the input is invalid, with the line number for text
+    /// formats. Sources are more lenient, and keep the valid families of such a response.
+    ///
+    /// Returns `Failed` if the samples would use far more memory than the input itself.
     pub fn parse(format: PageFormat, page: &[u8]) -> Result<Samples, SourceError> {
         let samples = read(format, page, None)?;
         let error = samples.malformed().next().cloned();

@@ -12,10 +12,11 @@ use tachometer_input::Allowance;
 use tachometer_input::json::{Document, Json, Value};
 use tachometer_limits::MAX_MAPPING_METRICS;
 
-/// Which fields of a JSON page are which metrics.
+/// A mapping from the fields of a JSON document to metrics.
 ///
-/// A path leads from the root to the numbers: `.name` and `["odd.name"]` to a member, `[2]` to an element, and `[*]` or `.*` to
-/// each of them. A metric has a series for each number that its path leads to.
+/// Each metric has a path that starts at the document's root. `.name` or `["odd.name"]` selects an
+/// object member, `[2]` selects an array element, and `[*]` or `.*` selects every member or
+/// element. The metric has one series for each number that its path matches.
 ///
 /// ```
 /// use tachometer::source::{Mapping, MetricMapping, Sample, SampleKind};
@@ -41,12 +42,14 @@ use tachometer_limits::MAX_MAPPING_METRICS;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// A number may be written as a text; `true` and `false` are 1 and 0; `null` is as good as absent. Behind a path with `[*]` there
-/// may be nothing; behind another one there must be a value, unless it is [optional](MetricMapping::optional).
+/// A number can also be written as a string. `true` and `false` are read as 1 and 0, and `null` is
+/// treated as missing. A path with `[*]` may match nothing. Any other path must match a value,
+/// unless the metric is [optional](MetricMapping::optional).
 ///
-/// A histogram is an object with `count`, `sum` and cumulative `buckets`: `{"0.1": 3, "+Inf": 4}`, `[[0.1, 3], …]` or
-/// `[{"le": 0.1, "count": 3}, …]`. A summary is one with `count`, `sum` and `quantiles`: `{"0.99": 0.2}`, `[[0.99, 0.2], …]` or
-/// `[{"quantile": 0.99, "value": 0.2}, …]`. Count and sum may be missing.
+/// A histogram is an object with `count`, `sum` and cumulative `buckets`, written as
+/// `{"0.1": 3, "+Inf": 4}`, `[[0.1, 3], …]` or `[{"le": 0.1, "count": 3}, …]`. A summary is an
+/// object with `count`, `sum` and `quantiles`, written as `{"0.99": 0.2}`, `[[0.99, 0.2], …]` or
+/// `[{"quantile": 0.99, "value": 0.2}, …]`. In both, `count` and `sum` are optional.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Mapping {
     metrics: Vec<Ready>,
@@ -74,7 +77,7 @@ struct Ready {
 }
 
 impl MetricMapping {
-    /// The metric `name` from what `path` leads to.
+    /// Maps the values at `path` to the metric `name`.
     pub fn new(name: impl Into<String>, kind: SampleKind, path: impl Into<String>) -> Self {
         MetricMapping {
             family: SampleFamily { name: name.into(), kind, ..SampleFamily::default() },
@@ -87,29 +90,33 @@ impl MetricMapping {
     }
 
     tachometer_engine::setters! {
-        /// Sets the help.
+        /// Sets the help text.
         help(help: impl Into<String>) => family.help;
-        /// Sets the unit, after scaling: `seconds`, `bytes`.
+        /// Sets the unit of the scaled values, such as `seconds` or `bytes`.
         unit(unit: impl Into<String>) => family.unit;
     }
 
-    /// Adds a label that is always the same.
+    /// Adds a label with a constant value.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.push((name.into(), value.into()));
         self
     }
 
-    /// Adds a label from a field. Up to its last `[*]` its path is that of the metric: then it is read beside each number. A
-    /// path that ends in `[*]` or `.*` gives the name of the member, or the number of the element.
+    /// Adds a label whose value is read from the field at `path`.
+    ///
+    /// Up to its last `[*]`, the path must be the same as the metric's path. The label is then read
+    /// from the same element as each value. A path that ends in `[*]` or `.*` yields the member's
+    /// name or the element's index.
     pub fn label_path(mut self, name: impl Into<String>, path: impl Into<String>) -> Self {
         self.label_paths.push((name.into(), path.into()));
         self
     }
 
     tachometer_engine::setters! {
-        /// Multiplies what is read: 1e-3 where the page has milliseconds. Of a histogram its bounds and its sum.
+        /// Multiplies each value by `factor`, such as `1e-3` to convert milliseconds to seconds.
+        /// For a histogram, this scales the bucket bounds and the sum.
         scale(factor: f64) => scale;
-        /// Lets the field be missing.
+        /// Sets whether the field may be missing.
         optional(optional: bool) => optional;
     }
 
@@ -150,10 +157,12 @@ impl MetricMapping {
 }
 
 impl Mapping {
-    /// A mapping of these metrics.
+    /// Creates a mapping from the given metrics.
     ///
     /// # Errors
-    /// A name, a path, a label or a scale makes no sense; or there are no metrics, or more than [`MAX_MAPPING_METRICS`].
+    ///
+    /// Returns an error if a name, path, label or scale is invalid, or if there are no metrics or
+    /// more than [`MAX_MAPPING_METRICS`].
     pub fn new(metrics: impl IntoIterator<Item = MetricMapping>) -> Result<Mapping, Error> {
         let metrics = metrics.into_iter().map(MetricMapping::ready);
         let metrics = metrics.take(MAX_MAPPING_METRICS + 1).collect::<Result<Vec<_>, _>>()?;
@@ -164,10 +173,12 @@ impl Mapping {
         Ok(Mapping { metrics })
     }
 
-    /// Reads a page.
+    /// Parses a JSON document and extracts the mapped samples.
     ///
     /// # Errors
-    /// It is not JSON, or what a path leads to is not what it should be: the error has line and column, or the path.
+    ///
+    /// Returns an error with the line and column if the input is not valid JSON. Returns an error
+    /// with the path if a required value is missing or a value has the wrong type.
     pub fn read(&self, page: &[u8]) -> Result<Samples, SourceError> {
         self.read_within(page, None)
     }
