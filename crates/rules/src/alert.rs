@@ -18,18 +18,19 @@ use tachometer_query::Labels;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AlertState {
-    /// Its expression does not hold.
+    /// The alert's condition does not hold.
     Inactive,
-    /// Its expression holds, but not yet for `for`.
+    /// The condition holds, but the `for` duration has not yet elapsed.
     Pending,
-    /// Its expression has held for long enough.
+    /// The condition has held for at least the `for` duration.
     Firing,
-    /// It fired, and no longer does. Prometheus calls this inactive, too, and tells Alertmanager.
+    /// The alert was firing and has stopped. Prometheus also calls this state inactive, and reports
+    /// the change to Alertmanager.
     Resolved,
 }
 
 impl AlertState {
-    /// In Prometheus's words, as in the label `alertstate`.
+    /// Returns the lowercase name of the state, as used in the Prometheus `alertstate` label.
     pub fn as_str(self) -> &'static str {
         match self {
             AlertState::Inactive => "inactive",
@@ -40,43 +41,44 @@ impl AlertState {
     }
 }
 
-/// An alert of one label set.
+/// An alert for one label set.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
-    /// The labels of the expression, of the rule, and `alertname`.
+    /// The labels of the expression's result and of the rule, plus `alertname`.
     pub labels: Labels,
     /// The rule's annotations, with their templates expanded.
     pub annotations: Labels,
-    /// Pending, firing or resolved.
+    /// The current state: pending, firing or resolved.
     pub state: AlertState,
-    /// The expression's value when it last held; 0 for a histogram, as in Prometheus.
+    /// The expression's value when the condition last held. As in Prometheus, this is 0 for a
+    /// histogram.
     pub value: f64,
-    /// When the expression began to hold, in milliseconds since 1970.
+    /// The time the condition began to hold, in milliseconds since the Unix epoch.
     pub active_at_ms: i64,
-    /// When it began to fire.
+    /// The time the alert began firing.
     pub fired_at_ms: Option<i64>,
-    /// When it resolved.
+    /// The time the alert resolved.
     pub resolved_at_ms: Option<i64>,
-    /// Since when it fires only because of `keep_firing_for`.
+    /// The time since which the alert has been firing only because of `keep_firing_for`.
     pub keep_firing_since_ms: Option<i64>,
 }
 
 /// A change of an alert's state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Transition {
-    /// When, in milliseconds since 1970.
+    /// The time of the change, in milliseconds since the Unix epoch.
     pub time_ms: i64,
-    /// The rule's group.
+    /// The name of the rule's group.
     pub group: String,
-    /// The rule.
+    /// The name of the rule.
     pub rule: String,
-    /// The state before.
+    /// The previous state.
     pub from: AlertState,
-    /// The state after.
+    /// The new state.
     pub to: AlertState,
-    /// The alert, after the change.
+    /// The alert after the change.
     pub alert: Alert,
-    /// Whether a silence covers it at this time.
+    /// Whether a silence covered the alert at the time of the change.
     pub is_silenced: bool,
 }
 

@@ -15,13 +15,14 @@ use super::AlertState;
 use std::collections::{BTreeMap, BTreeSet};
 use tachometer_query::Labels;
 
-/// Alerts that have one cause.
+/// A group of alerts with a common cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
-    /// The node that it comes from, such as `replica 2`; `None` if the alerts name none, or several alike.
+    /// The node responsible, such as `replica 2`. This is `None` if the alerts name no node, or
+    /// implicate several equally.
     pub node: Option<String>,
-    /// Places of the alerts in what was given: first those that fire, the worst of them before the others, and of these the one that says
-    /// most of the cause.
+    /// The indices of the alerts in the input. Firing alerts come first. Ties are ordered by
+    /// descending severity, and then by how directly the alert identifies the cause.
     pub alerts: Vec<usize>,
 }
 
@@ -158,7 +159,8 @@ impl<'a> Accusations<'a> {
     }
 }
 
-/// Puts alerts with one cause together, given by their labels. In the order of their first alerts.
+/// Groups alerts by their common cause, given the labels of each alert. The groups are ordered by
+/// their first alert in the input.
 ///
 /// ```
 /// use tachometer::query::Labels;
@@ -177,7 +179,7 @@ pub fn causes(alerts: &[&Labels]) -> Vec<Cause> {
     causes_by_state(&alerts.iter().map(|labels| (*labels, AlertState::Firing)).collect::<Vec<_>>())
 }
 
-/// As [`causes`], of alerts that fire and such that are pending, which may never fire.
+/// Like [`causes`], but distinguishes firing alerts from pending alerts, which may never fire.
 ///
 /// ```
 /// use tachometer::query::Labels;

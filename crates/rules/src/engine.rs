@@ -16,20 +16,21 @@ use tachometer_engine::WeakRegistry;
 use tachometer_limits::DEFAULT_RECORDED_RETENTION;
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
 
-/// How rules are evaluated.
+/// Settings for rule evaluation.
 #[derive(Clone, Debug)]
 pub struct RuleSettings {
-    /// How often groups are evaluated that do not say; a second.
+    /// The evaluation interval for groups that do not set their own. Defaults to one second.
     pub interval: Duration,
-    /// How expressions are evaluated, and what one may cost.
+    /// The settings and limits for evaluating each expression.
     pub query: Settings,
-    /// How long what rules record is kept for later rules; see [`DEFAULT_RECORDED_RETENTION`]. A rule that looks
-    /// further back needs a host that keeps it: [`Evaluation::recorded`](super::Evaluation::recorded).
+    /// How long recorded samples remain available to other rules; see
+    /// [`DEFAULT_RECORDED_RETENTION`]. For a rule to look further back, the application must store
+    /// the samples in [`Evaluation::recorded`](super::Evaluation::recorded).
     pub recorded_retention: Duration,
-    /// `$externalLabels` of templates.
+    /// The value of `$externalLabels` in templates.
     pub external_labels: Labels,
-    /// `$externalURL` of templates, and what links of notifications begin with. If it is empty, a listener that shows the rules puts its
-    /// own address here.
+    /// The value of `$externalURL` in templates, and the base URL for links in notifications. If it
+    /// is empty, a listener that serves the rules fills in its own address.
     pub external_url: String,
 }
 
@@ -45,34 +46,34 @@ impl Default for RuleSettings {
     }
 }
 
-/// Evaluations of a rule: how many, how many failed, and the last one.
+/// Evaluation statistics for one rule.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RuleStatus {
-    /// How often it was evaluated.
+    /// The number of evaluations.
     pub evaluations: u64,
-    /// How often that failed.
+    /// The number of failed evaluations.
     pub failures: u64,
-    /// The error of the last evaluation, if it failed.
+    /// The error from the last evaluation, if it failed.
     pub last_error: Option<String>,
-    /// When it was evaluated last, in milliseconds since 1970.
+    /// The time of the last evaluation, in milliseconds since the Unix epoch.
     pub last_ms: Option<i64>,
-    /// How many series it recorded then.
+    /// The number of series produced by the last successful evaluation.
     pub series: usize,
-    /// How long that took, by the clock of [`RuleSettings::query`].
+    /// The duration of the last evaluation, measured with the clock in [`RuleSettings::query`].
     pub duration: Duration,
 }
 
 /// The result of one evaluation of all groups that were due.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Evaluation {
-    /// Changes of alerts, in order.
+    /// The alert state changes, in order.
     pub transitions: Vec<Transition>,
-    /// Recorded samples, for a host that stores them: series, time in milliseconds since 1970, and value. A series
-    /// ends with the stale marker ([`STALE`]).
+    /// The recorded samples, for applications that store them: labels, time in milliseconds since
+    /// the Unix epoch, and value. A staleness marker ([`STALE`]) ends a series.
     pub recorded: Vec<(Labels, i64, Sample)>,
-    /// How many groups were due.
+    /// The number of groups that were due.
     pub groups: usize,
-    /// How many rules failed; [`Rules::status`] says why.
+    /// The number of rules that failed. [`Rules::status`] has the errors.
     pub failures: u64,
 }
 
@@ -97,15 +98,18 @@ impl Evaluation {
     }
 }
 
-/// Receives each evaluation of rules: notification handlers, the roll-up of health.
+/// Receives the result of each rule evaluation, for example to send notifications or to update
+/// health.
 ///
-/// It is called on the thread that evaluates, with the rules locked: copy what is needed and do longer work elsewhere.
+/// Observers are called on the evaluating thread while the rules are locked. Copy what you need and
+/// do any slow work elsewhere.
 pub trait RuleObserver: Send + Sync {
-    /// `rules` were evaluated at `now_ms`, in milliseconds since 1970, with the result `evaluation`. Called for each
-    /// evaluation, also when nothing changed.
+    /// Called after every evaluation of `rules`, even if nothing changed. `evaluation` is the
+    /// result, and `now_ms` is its time in milliseconds since the Unix epoch.
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules);
 
-    /// The process ends, and this was the last evaluation: tells whom there is to tell, in about this time.
+    /// Called after the last evaluation when the process is shutting down. Implementations should
+    /// deliver any pending notifications within about `limit`.
     fn finish(&self, limit: Duration) {
         let _ = limit;
     }
@@ -163,7 +167,7 @@ impl GroupState {
     }
 }
 
-/// Rules of any number of files, evaluated when the host says so. See the [module](super).
+/// The rules of any number of files, evaluated on demand. See the [module documentation](super).
 #[derive(Debug)]
 pub struct Rules {
     #[doc(hidden)]
@@ -187,22 +191,27 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Rules of these files, none of which was evaluated yet. To load files again: [`Rules::replace`].
+    /// Creates a rule set from `files`, without evaluating it. To reload files later, use
+    /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
         let groups = GroupState::of(files, &settings);
         let (silences, recorded, removed, evaluations, passed_ms, registry) = Default::default();
         Rules { groups, silences, recorded, settings, removed, evaluations, passed_ms, registry }
     }
 
-    /// Evaluates the groups that are due, at `now_ms` milliseconds since 1970, over `source` and what rules recorded
-    /// before.
+    /// Evaluates the groups that are due at `now_ms` (milliseconds since the Unix epoch) against
+    /// `source` and previously recorded series.
     ///
-    /// A group is due once in each of its intervals, counted from 1970; intervals in which this was not called are left
-    /// out. A rule that fails is counted and keeps its alerts as they were; the others go on.
+    /// A group is due once per interval, with intervals aligned to the Unix epoch. Intervals in
+    /// which this method was not called are skipped. A rule that fails is counted and keeps its
+    /// alerts unchanged, and the other rules are still evaluated.
     ///
-    /// A firing alert resolves only when its expression was seen to be false, or its rule is removed: not while a rule
-    /// fails that records what it reads, nor after a restart before there are samples for as long as it looks back. A
-    /// rule with more alerts than its limit keeps those that it has, leaves new ones out, and counts as failed.
+    /// A firing alert resolves only when its expression is observed to be false or its rule is
+    /// removed. It does not resolve while a recording rule that it depends on is failing, or after
+    /// a restart until there are samples for the whole range that it reads.
+    ///
+    /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
+    /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
         self.evaluate_each(Duration::ZERO, now_ms, source, true)
     }
@@ -315,12 +324,14 @@ impl Rules {
         out
     }
 
-    /// `source` with what rules recorded, `ALERTS` and `ALERTS_FOR_STATE` included, for queries of the host.
+    /// Returns a source that combines `source` with the recorded series, including `ALERTS` and
+    /// `ALERTS_FOR_STATE`, for use in the application's own queries.
     pub fn source<'a>(&'a self, source: &'a dyn Source) -> Overlay<'a> {
         Overlay { recorded: &self.recorded, base: source }
     }
 
-    /// All alerts: pending, firing, and those that resolved lately; each with its group and rule.
+    /// Returns all pending, firing and recently resolved alerts, each with its group name and rule
+    /// name.
     pub fn alerts(&self) -> impl Iterator<Item = (&str, &str, &Alert)> {
         self.groups.iter().flat_map(|running| {
             let rules = running.group.rules.iter().zip(&running.rules);
@@ -330,7 +341,7 @@ impl Rules {
         })
     }
 
-    /// The groups with their files and the status of their rules, in the order of evaluation.
+    /// Returns each group with its file name and the status of its rules, in evaluation order.
     pub fn status(&self) -> impl Iterator<Item = (&str, &Group, Vec<&RuleStatus>)> {
         self.groups.iter().map(|running| {
             let rules = running.rules.iter().map(|state| &state.status).collect();
@@ -338,40 +349,45 @@ impl Rules {
         })
     }
 
-    /// How many samples of rules were not kept for later rules: of series beyond
-    /// [`MAX_RECORDED_SERIES`](tachometer_limits::MAX_RECORDED_SERIES), or not later than those that are there (the
-    /// clock went back, or two rules record the same series).
+    /// Returns the number of recorded samples that were dropped instead of being kept for other
+    /// rules.
+    ///
+    /// A sample is dropped if its series would exceed
+    /// [`MAX_RECORDED_SERIES`](tachometer_limits::MAX_RECORDED_SERIES), or if it is not newer than
+    /// the last sample of its series. The latter happens when the clock goes backwards or two rules
+    /// record the same series.
     pub fn dropped(&self) -> u64 {
         self.recorded.read().dropped
     }
 
-    /// Silences alerts; gives the silence's number. Silences that ended are forgotten.
+    /// Adds a silence and returns its ID. Also removes expired silences.
     ///
     /// # Errors
-    /// It ends before it starts, covers every alert, or there are [`MAX_SILENCES`](tachometer_limits::MAX_SILENCES)
-    /// already.
+    ///
+    /// Returns an error if the silence does not end after it starts, if it would match every alert,
+    /// or if there are already [`MAX_SILENCES`](tachometer_limits::MAX_SILENCES) silences.
     pub fn silence(&mut self, silence: Silence, now_ms: i64) -> Result<u64, QueryError> {
         self.silences.add(silence, now_ms)
     }
 
-    /// Removes a silence; whether there was one of this number.
+    /// Removes the silence with the given ID. Returns `true` if it existed.
     pub fn unsilence(&mut self, number: u64) -> bool {
         let before = self.silences.all.len();
         self.silences.all.retain(|(known, _)| *known != number);
         self.silences.all.len() < before
     }
 
-    /// The silences, each with its number; those that ended lately among them.
+    /// Returns the silences with their IDs, including recently expired ones.
     pub fn silences(&self) -> impl Iterator<Item = (u64, &Silence)> {
         self.silences.all.iter().map(|(number, silence)| (*number, silence))
     }
 
-    /// Whether a silence covers an alert now.
+    /// Returns `true` if a silence covers `alert` at `now_ms`.
     pub fn is_silenced(&self, alert: &Alert, now_ms: i64) -> bool {
         self.silences.cover(alert, now_ms)
     }
 
-    /// How many alerts are in a state.
+    /// Returns the number of alerts in `state`.
     pub fn count(&self, state: AlertState) -> usize {
         self.alerts().filter(|(_, _, alert)| alert.state == state).count()
     }

@@ -2,22 +2,22 @@
 
 use std::fmt;
 
-/// What is wrong with a rule file: each mistake that was found, one at a time.
+/// All errors found in a rule file.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RuleErrors(pub Vec<RuleError>);
 
-/// One mistake in a rule file.
+/// An error in a rule file.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RuleError {
-    /// The file, as the caller named it.
+    /// The file name that the caller provided.
     pub file: String,
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// The group, if it has a name.
+    /// The name of the group, if it has one.
     pub group: Option<String>,
-    /// The rule: its number in the group, from 1, and its name.
+    /// The rule's position in its group, starting at 1, and its name.
     pub rule: Option<(usize, String)>,
-    /// What is wrong, and what was expected.
+    /// A description of the problem and of what was expected.
     pub reason: String,
 }
 

@@ -5,7 +5,7 @@ use super::template::Template;
 use std::time::Duration;
 use tachometer_query::{Labels, METRIC_NAME, Query};
 
-/// A rule file, read and checked.
+/// A parsed and validated rule file.
 ///
 /// ```
 /// use tachometer::rules::RuleFile;
@@ -36,7 +36,7 @@ pub struct RuleFile {
     pub(crate) expanded_bytes: usize,
 }
 
-/// Rules that are evaluated together, one after the other.
+/// A group of rules that are evaluated together, in order.
 #[derive(Clone, Debug)]
 pub struct Group {
     pub(crate) name: String,
@@ -48,7 +48,7 @@ pub struct Group {
     pub(crate) rules: Vec<Rule>,
 }
 
-/// One rule.
+/// A recording rule or an alerting rule.
 #[derive(Clone, Debug)]
 pub struct Rule {
     pub(crate) name: String,
@@ -65,21 +65,22 @@ pub struct Rule {
 }
 
 impl RuleFile {
-    /// Reads a rule file; `name` is what errors call it.
+    /// Parses a rule file. `name` identifies the file in error messages.
     ///
     /// # Errors
-    /// Each mistake that was found, with file, line, group and rule, and what was expected. Of a text that is no YAML,
-    /// the first.
+    ///
+    /// Returns every error found, with its file, line, group and rule and what was expected. If the
+    /// text is not valid YAML, only the first error is returned.
     pub fn parse(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
         super::read::file(name, text)
     }
 
-    /// What errors call it.
+    /// Returns the name that identifies the file in error messages.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its groups, in the file's order.
+    /// Returns the groups, in file order.
     pub fn groups(&self) -> &[Group] {
         &self.groups
     }
@@ -97,32 +98,33 @@ impl Group {
         Group { name, interval, query_offset, limit, labels, rules }
     }
 
-    /// Its name, one of a kind in its file.
+    /// Returns the group's name, which is unique within its file.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// How often it is evaluated, if it says so.
+    /// Returns the evaluation interval, if the group sets one.
     pub fn interval(&self) -> Option<Duration> {
         self.interval
     }
 
-    /// How far back in time its rules are evaluated, for samples that come late: `query_offset`.
+    /// Returns the `query_offset`: how far in the past the rules are evaluated, to allow for late
+    /// samples.
     pub fn query_offset(&self) -> Duration {
         self.query_offset.unwrap_or_default()
     }
 
-    /// The labels that each of its rules has, unless that names them itself.
+    /// Returns the labels that are added to each rule in the group, unless the rule overrides them.
     pub fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
         self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// How many series or alerts each of its rules may have; 0 for any number.
+    /// Returns the maximum number of series or alerts per rule, or 0 if the group sets no limit.
     pub fn limit(&self) -> u64 {
         self.limit
     }
 
-    /// Its rules, in the order of evaluation.
+    /// Returns the rules, in evaluation order.
     pub fn rules(&self) -> &[Rule] {
         &self.rules
     }
@@ -145,37 +147,40 @@ impl Rule {
         }
     }
 
-    /// The name of the alert, or of the metric that is recorded.
+    /// Returns the name of the alert or of the recorded metric.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The expression.
+    /// Returns the rule's expression.
     pub fn query(&self) -> &Query {
         &self.query
     }
 
-    /// Whether it is an alert; otherwise it records.
+    /// Returns `true` for an alerting rule and `false` for a recording rule.
     pub fn is_alert(&self) -> bool {
         self.is_alert
     }
 
-    /// How long an alert must hold before it fires: `for`. Zero for recording rules.
+    /// Returns the `for` duration: how long the condition must hold before the alert fires. This is
+    /// zero for recording rules.
     pub fn hold(&self) -> Duration {
         self.wait
     }
 
-    /// How long an alert goes on firing after it no longer holds: `keep_firing_for`.
+    /// Returns the `keep_firing_for` duration: how long the alert keeps firing after its condition
+    /// clears.
     pub fn keep_firing(&self) -> Duration {
         self.keep_firing
     }
 
-    /// The labels that it adds, those of its group among them, before templates are expanded.
+    /// Returns the labels that the rule adds, including those of its group, with templates
+    /// unexpanded.
     pub fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
         self.labels.iter().map(|(name, template)| (name.as_str(), template.text()))
     }
 
-    /// The annotations of its alerts, before templates are expanded.
+    /// Returns the annotations of the rule's alerts, with templates unexpanded.
     pub fn annotations(&self) -> impl Iterator<Item = (&str, &str)> {
         self.annotations.iter().map(|(name, template)| (name.as_str(), template.text()))
     }

@@ -1,12 +1,20 @@
-//! Prometheus rule files inside the process (feature `rules`): recording rules and alerts, over any [`Source`], with
-//! the time as an argument. So alerts work when the node is cut off from its monitoring.
+//! In-process evaluation of Prometheus recording and alerting rules. Requires the `rules` feature.
 //!
-//! A [`RuleFile`] is Prometheus's own YAML and runs there unchanged; what `promtool check rules` refuses is refused,
-//! with file, line, column, group and rule. [`Rules`] evaluates the groups that are due: recording rules first give series to
-//! the rules that follow, alerts go from pending to firing to resolved as Prometheus has them, each failing rule is
-//! counted and stops no other. A rule that reads a metric which is not there says so: [`Rules::notes`]. Nothing is sent anywhere:
-//! [`Rules::evaluate`] returns what changed.
-//! With feature `history` a `RuleManager` does so with each generation of an engine, and keeps the state in a file.
+//! Rules are evaluated against any [`Source`], at a time that the caller provides. Because they run
+//! inside the process, alerts keep working when the node is cut off from its monitoring system.
+//!
+//! A [`RuleFile`] uses the Prometheus YAML format and runs unchanged in Prometheus. Files that
+//! `promtool check rules` rejects are rejected here too, with the file, line, column, group and
+//! rule of the error.
+//!
+//! [`Rules`] evaluates the groups that are due. Series produced by a recording rule are visible to
+//! the rules after it, and alerts move from pending to firing to resolved as in Prometheus. A
+//! failing rule is counted and does not stop the others. [`Rules::notes`] reports rules that read a
+//! metric that does not exist. This module sends no notifications: [`Rules::evaluate`] returns the
+//! changes.
+//!
+//! With the `history` feature, a `RuleManager` evaluates the rules after each snapshot of an engine
+//! and can persist their state in a file.
 //!
 //! ```
 //! # use std::time::Duration;
@@ -43,25 +51,29 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! [`recipes`] makes rules for what is asked for most, and of thresholds that an operator sets; [`RuleFile::to_yaml`]
-//! writes them for a Prometheus.
+//! The [`recipes`] module builds rules for common alerts and from operator-defined thresholds.
+//! [`RuleFile::to_yaml`] exports them for Prometheus.
 //!
-//! # Where it differs from Prometheus 3.14
+//! # Differences from Prometheus 3.14
 //!
-//! - A group is evaluated at the caller's times, once in each of its intervals counted from 1970; there each has a moment of its own
-//!   within the interval.
-//! - All YAML documents of a file are read; there the first one, and a warning tells of the others.
-//! - What is in quotes or braces and goes on in another line must be indented there, with spaces, at least as far as its key.
-//! - At a group's `limit` the alerts that are there stay, and new ones are left out; there all are forgotten.
-//! - Of the methods that times and durations have in templates, those for other time zones, rounding and binary forms are missing.
-//!   Error texts are Prometheus's, but for those of Go's parsers of numbers and regular expressions.
-//! - A pending alert's time while the process was down does not count, whatever is left of its `for`.
-//! - Expressions are those of [`query`](tachometer_query).
+//! - A group is evaluated at the times that the caller provides, once per interval, with intervals
+//!   aligned to the Unix epoch. Prometheus gives each group its own offset within the interval.
+//! - All YAML documents in a file are read. Prometheus reads the first and warns about the rest.
+//! - Continuation lines inside quotes or braces must be indented with spaces, at least as far as
+//!   their key.
+//! - When a group's `limit` is exceeded, existing alerts are kept and new ones are dropped.
+//!   Prometheus clears all of them.
+//! - In templates, times and durations lack the methods for other time zones, rounding and binary
+//!   encoding. Error messages match those of Prometheus, except for messages from Go's number and
+//!   regular expression parsers.
+//! - Time during which the process was down never counts towards the `for` duration of a pending
+//!   alert, regardless of how much of it remains.
+//! - Expressions are evaluated by the [`query`](tachometer_query) module.
 //!
 //! # Limits
 //!
-//! See [`tachometer_limits`]: of files, templates, alerts, recorded series, silences; and those of each query, in
-//! [`RuleSettings`].
+//! See [`tachometer_limits`] for the limits on files, templates, alerts, recorded series and
+//! silences. Per-query limits are part of [`RuleSettings`].
 //!
 //! [`Source`]: tachometer_query::Source
 
@@ -107,9 +119,11 @@ mod write;
 #[cfg(feature = "rules")]
 mod yaml;
 
-/// Alerts for a Raft node that records `catalogue::raft`, as a rule file: no leader,
-/// leader flapping, follower lag, commit latency, stalled commits, RPC errors, stale data. Those of the first release: what came since,
-/// such as an alert for a follower that is silent, is in [`RuleFile::of_bundles`], too.
+/// A rule file with alerts for a Raft node that records `catalogue::raft`.
+///
+/// It covers a missing leader, leader flapping, follower lag, commit latency, stalled commits, RPC
+/// errors and stale data. These are the alerts of the first release. [`RuleFile::of_bundles`] also
+/// includes alerts that were added later, such as the one for a silent follower.
 ///
 /// ```
 /// use tachometer::rules::{RAFT_RULES, RuleFile};

@@ -78,8 +78,10 @@ fn described(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
 }
 
 impl Rules {
-    /// The rules that read a metric which is not there, a misspelt one perhaps: group, rule, and what is missing, with the nearest
-    /// name that is there. It ends when the metric comes.
+    /// Returns the rules that read a metric that does not exist, for example because of a typo.
+    ///
+    /// Each item has the group name, the rule name, and a message that names the missing metric and
+    /// the closest existing name. A note is cleared once the metric appears.
     ///
     /// ```
     /// # use tachometer::{Engine, History, ManualClock, Registry, rules::{RuleFile, RuleSettings, Rules}};

@@ -149,8 +149,11 @@ impl Kept {
     }
 }
 
-/// What rules recorded, laid over the [`Source`] that they were evaluated on; a source itself. Where both have a series of the
-/// same labels (a host that keeps what the rules record), the recorded samples go on from those of the source.
+/// A source that combines recorded series with the [`Source`] that the rules were evaluated
+/// against.
+///
+/// If both have a series with the same labels, because the application stores recorded samples, the
+/// recorded samples continue that series.
 pub type Overlay<'a> = Layers<&'a Recorded, &'a dyn Source>;
 
 /// An [`Overlay`] that borrows, or owns, what it is made of.

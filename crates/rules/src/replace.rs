@@ -65,11 +65,11 @@ impl Removed {
 }
 
 impl Rules {
-    /// Replaces all rules by those of these files.
+    /// Replaces all rules with those in `files`.
     ///
-    /// A rule with the same file, group, name and labels keeps its alerts and its status, even if its expression
-    /// changed. The next evaluation reports the alerts of removed rules as resolved, or no longer pending, and ends
-    /// their series. Silences stay.
+    /// A rule with the same file, group, name and labels keeps its alerts and its status, even if
+    /// its expression changed. For removed rules, the next evaluation reports firing alerts as
+    /// resolved and pending alerts as inactive, and marks their series as stale. Silences are kept.
     ///
     /// ```
     /// # use tachometer::{Engine, History, Registry};

@@ -4,25 +4,27 @@ use super::alert::Alert;
 use tachometer_limits::MAX_SILENCES;
 use tachometer_query::{Labels, Matcher, QueryError};
 
-/// Silences alerts whose labels all matchers match, for a time. Their state does not change: only
-/// [`Transition::is_silenced`](super::Transition::is_silenced) and [`Rules::is_silenced`](super::Rules::is_silenced)
-/// say so.
+/// Silences the alerts whose labels satisfy all matchers, for a period of time.
+///
+/// A silence does not change an alert's state. It only affects
+/// [`Transition::is_silenced`](super::Transition::is_silenced) and
+/// [`Rules::is_silenced`](super::Rules::is_silenced).
 #[derive(Clone, Debug)]
 pub struct Silence {
-    /// Conditions on the alerts' labels.
+    /// The matchers that an alert's labels must satisfy.
     pub matchers: Vec<Matcher>,
-    /// From when, in milliseconds since 1970.
+    /// The start time, in milliseconds since the Unix epoch.
     pub starts_ms: i64,
-    /// Until when, this moment not included.
+    /// The end time (exclusive), in milliseconds since the Unix epoch.
     pub ends_ms: i64,
-    /// Who wants it.
+    /// The author of the silence.
     pub created_by: String,
-    /// Why.
+    /// The reason for the silence.
     pub comment: String,
 }
 
 impl Silence {
-    /// Whether it covers an alert with these labels now.
+    /// Returns `true` if the silence covers an alert with these labels at `now_ms`.
     pub fn covers(&self, labels: &Labels, now_ms: i64) -> bool {
         (self.starts_ms..self.ends_ms).contains(&now_ms)
             && self.matchers.iter().all(|matcher| matcher.matches(labels))

@@ -4,17 +4,17 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::time::Duration;
 
-/// A length of time, written as numbers with a unit each: `500ms`, `1m30s`.
+/// A duration that is written as one or more numbers with units, such as `500ms` or `1m30s`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(pub Duration);
 
 impl Span {
-    /// A length of this many seconds.
+    /// Creates a span from a number of seconds.
     pub const fn from_secs(seconds: u64) -> Span {
         Span(Duration::from_secs(seconds))
     }
 
-    /// A length of this many milliseconds.
+    /// Creates a span from a number of milliseconds.
     pub const fn from_millis(milliseconds: u64) -> Span {
         Span(Duration::from_millis(milliseconds))
     }

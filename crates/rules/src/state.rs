@@ -9,10 +9,11 @@ use std::collections::BTreeMap;
 use tachometer_limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
 use tachometer_query::{Labels, MatchOp, Matcher};
 
-/// Alerts and silences at one time. Made by [`Rules::state`], taken up by [`Rules::restore`].
+/// The alerts and silences at one point in time. Created by [`Rules::state`] and consumed by
+/// [`Rules::restore`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RulesState {
-    /// When, in milliseconds since 1970.
+    /// The time the state was captured, in milliseconds since the Unix epoch.
     pub saved_at_ms: i64,
     alerts: Vec<SavedAlert>,
     silences: Vec<SavedSilence>,
@@ -49,14 +50,14 @@ struct SavedSilence {
     comment: String,
 }
 
-/// How much [`Rules::restore`] restored.
+/// A summary of what [`Rules::restore`] restored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Restored {
-    /// Alerts that were restored.
+    /// The number of alerts restored.
     pub alerts: usize,
-    /// Alerts that were not: their rule was removed, or the state is too old.
+    /// The number of alerts discarded because their rule was removed or the state is too old.
     pub forgotten: usize,
-    /// Silences that have not ended.
+    /// The number of unexpired silences restored.
     pub silences: usize,
 }
 
@@ -77,7 +78,7 @@ fn shift(alert: &mut Alert, passed: i64) {
 }
 
 impl Rules {
-    /// The current alerts and silences.
+    /// Captures the current alerts and silences.
     pub fn state(&self, now_ms: i64) -> RulesState {
         let mut alerts = Vec::new();
         for GroupState { file, group, rules, .. } in &self.groups {
@@ -115,10 +116,12 @@ impl Rules {
         RulesState { saved_at_ms: now_ms, alerts, silences: silences.collect(), next_silence }
     }
 
-    /// Restores a saved state, before the first evaluation after a restart. Alerts and silences that there are already stay.
+    /// Restores a saved state. Call this after a restart, before the first evaluation. Existing
+    /// alerts and silences are kept.
     ///
-    /// Firing alerts go on firing until an evaluation sees that they are over. For pending ones, the time in between does
-    /// not count towards `for`. Of a state older than [`RULE_OUTAGE_TOLERANCE`], only the silences are restored.
+    /// Firing alerts keep firing until an evaluation observes that their condition has cleared. For
+    /// pending alerts, the downtime does not count towards `for`. If the state is older than
+    /// [`RULE_OUTAGE_TOLERANCE`], only the silences are restored.
     pub fn restore(&mut self, state: RulesState, now_ms: i64) -> Restored {
         let mut restored = Restored::default();
         let away = now_ms.saturating_sub(state.saved_at_ms);

@@ -7,63 +7,69 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tachometer_limits::MAX_ALERT_TIME;
 
-/// Thresholds of alerts about a consensus node, each with a meaning and a unit. There is an alert for each one that is
-/// set, and none for the others.
+/// Alert thresholds for a consensus node. Each threshold that is set produces one alert.
 ///
-/// [`AlertConfig::hotstuff2`] and [`AlertConfig::raft`] have thresholds to begin with. With feature `rules`,
-/// `AlertConfig::rules` makes a rule file of it, which the process evaluates and Prometheus takes; `docs/alerts.md` has
-/// all of it. It can be read with serde; in a configuration file (feature `config`) it is the section `[alerts]`.
+/// [`AlertConfig::hotstuff2`] and [`AlertConfig::raft`] provide starting values. With the `rules`
+/// feature, `AlertConfig::rules` builds a rule file that can be evaluated in the process or loaded
+/// into Prometheus. See `docs/alerts.md` for details. The type can be deserialized with serde, and
+/// corresponds to the `[alerts]` section of a configuration file (feature `config`).
 ///
-/// The series are those of `catalogue`, a HotStuff-2 or a Raft node's by
-/// [`consensus`](AlertConfig::consensus), and those of the host: `node_cpu_usage`, `node_memory_usage` and
-/// `node_disk_usage`, as ratios from 0 to 1.
+/// The alerts read the `catalogue` series of a HotStuff-2 or Raft node, depending on
+/// [`consensus`](AlertConfig::consensus). They also read the machine's `node_cpu_usage`,
+/// `node_memory_usage` and `node_disk_usage`, which are ratios from 0 to 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of thresholds")]
 pub struct AlertConfig {
-    /// Whose series they are about.
+    /// The consensus protocol whose series the alerts read.
     pub consensus: ConsensusKind,
-    /// What the names of these series begin with, if the host registered them under another prefix than `hotstuff_` or
-    /// `raft_`.
+    /// The name prefix of those series, if the application registered them with a prefix other than
+    /// `hotstuff_` or `raft_`.
     pub prefix: Option<String>,
-    /// The longest mean time between blocks, over a minute or five times as long as it is itself. Of Raft: the longest
-    /// 99th percentile of a minute's times from proposal to commit.
+    /// The maximum mean time between blocks, measured over one minute or five times this value,
+    /// whichever is longer. For Raft: the maximum 99th percentile of the time from proposal to
+    /// commit, over one minute.
     pub max_block_time: Option<Span>,
-    /// Most changes of view a second, over 5 minutes. Of Raft: changes of leader.
+    /// The maximum number of view changes per second, over 5 minutes. For Raft: leader changes.
     pub view_change_rate: Option<f64>,
-    /// Least transactions a second, over a minute. Of Raft: entries committed.
+    /// The minimum number of transactions per second, over one minute. For Raft: committed entries.
     pub min_throughput: Option<f64>,
-    /// Most disconnections of peers a second, over 5 minutes. Of Raft: calls a second to one peer that found no
-    /// connection.
+    /// The maximum number of peer disconnections per second, over 5 minutes. For Raft: RPCs per
+    /// second to one peer that fail with a connection error.
     pub peer_disconnect_rate: Option<f64>,
-    /// The largest part of messages that may be lost, from 0 to 1. Of Raft: of the calls to one peer that may fail,
-    /// over a minute.
+    /// The maximum fraction of messages lost, from 0 to 1. For Raft: the fraction of RPCs to one
+    /// peer that fail, over one minute.
     pub message_loss_rate: Option<f64>,
-    /// The longest 99th percentile of a minute's latencies to one peer. Of Raft: of append-entries calls.
+    /// The maximum 99th percentile of the latency to one peer, over one minute. For Raft: the
+    /// latency of append-entries RPCs.
     pub network_latency: Option<Span>,
-    /// The largest part of the host's processors that may be in use, from 0 to 1.
+    /// The maximum CPU usage of the machine, from 0 to 1.
     pub cpu: Option<f64>,
-    /// The largest part of the host's memory that may be in use, from 0 to 1.
+    /// The maximum memory usage of the machine, from 0 to 1.
     pub memory: Option<f64>,
-    /// The largest part of the host's disk that may be in use, from 0 to 1.
+    /// The maximum disk usage of the machine, from 0 to 1.
     pub disk: Option<f64>,
-    /// Most byzantine behaviours of one validator a second, over 5 minutes; 0 for none at all. Raft has none.
+    /// The maximum number of Byzantine events per second for one validator, over 5 minutes. Use 0
+    /// to alert on any event. Not available for Raft.
     pub byzantine_rate: Option<f64>,
-    /// Most violations of safety within 5 minutes; 0 for none at all. Raft has none.
+    /// The maximum number of safety violations within 5 minutes. Use 0 to alert on any violation.
+    /// Not available for Raft.
     pub safety_violations: Option<u64>,
-    /// Most liveness timeouts within 5 minutes. Of Raft: elections that this node lost.
+    /// The maximum number of liveness timeouts within 5 minutes. For Raft: elections that this node
+    /// lost.
     pub liveness_timeouts: Option<u64>,
-    /// How old the newest sample may be. An engine that no longer makes snapshots has no other alert that is right.
+    /// The maximum age of the newest sample. When an engine stops taking snapshots, this is the
+    /// only alert that remains accurate.
     pub stale_data: Option<Span>,
 }
 
-/// Whose series the alerts of an [`AlertConfig`] are about.
+/// The consensus protocol whose series the alerts of an [`AlertConfig`] read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ConsensusKind {
-    /// A HotStuff-2 node's: `hotstuff_blocks_committed_total` and its like.
+    /// HotStuff-2, with series such as `hotstuff_blocks_committed_total`.
     #[default]
     Hotstuff2,
-    /// A Raft node's: `raft_commit_index` and its like, as `catalogue::raft` has them.
+    /// Raft, with the series of `catalogue::raft`, such as `raft_commit_index`.
     Raft,
 }
 
@@ -89,7 +95,8 @@ enum Threshold {
 }
 
 impl AlertConfig {
-    /// Thresholds to begin with for a HotStuff-2 node: all but `min_throughput`, which only the host can know.
+    /// Returns starting thresholds for a HotStuff-2 node. All are set except `min_throughput`,
+    /// which depends on the application.
     pub fn hotstuff2() -> AlertConfig {
         AlertConfig {
             max_block_time: Some(Span::from_secs(2)),
@@ -108,8 +115,8 @@ impl AlertConfig {
         }
     }
 
-    /// Thresholds to begin with for a Raft node: all but `min_throughput`, which only the host can know, and what Raft
-    /// does not have.
+    /// Returns starting thresholds for a Raft node. All that apply to Raft are set except
+    /// `min_throughput`, which depends on the application.
     pub fn raft() -> AlertConfig {
         AlertConfig {
             consensus: ConsensusKind::Raft,

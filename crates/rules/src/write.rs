@@ -12,7 +12,7 @@ use tachometer_query::inside::duration;
 const LONGEST_SIMPLE_KEY: usize = 1_000;
 
 impl RuleFile {
-    /// The file as Prometheus's YAML: reading it gives the same groups and rules again.
+    /// Serializes the file as Prometheus YAML. Parsing the result yields the same groups and rules.
     ///
     /// ```
     /// use tachometer::rules::RuleFile;

@@ -16,7 +16,7 @@ use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::Source;
 
-/// Settings of a [`RuleManager`].
+/// A builder for a [`RuleManager`].
 #[derive(Default)]
 #[must_use = "nothing is evaluated until `start`"]
 pub struct RuleManagerBuilder {
@@ -49,44 +49,57 @@ impl RuleManagerBuilder {
         self
     }
 
-    /// How rules are evaluated, and what one may cost; the defaults of [`RuleSettings`] otherwise.
+    /// Sets the evaluation settings and limits. Defaults to the default [`RuleSettings`].
     pub fn settings(mut self, settings: RuleSettings) -> Self {
         self.settings = settings;
         self
     }
 
-    /// Adds an observer, called after those that were added before. A panic in it is caught and counted in
-    /// `tachometer_rule_panics_total`; the others are still called.
+    /// Adds an observer. Observers are called in the order in which they were added.
+    ///
+    /// A panic in an observer is caught and counted in `tachometer_rule_panics_total`, and the
+    /// other observers are still called.
     pub fn observer(mut self, observer: Arc<dyn RuleObserver>) -> Self {
         self.observers.push(observer);
         self
     }
 
-    /// Keeps alerts and silences in a file, so that they survive a restart: see [`Rules::restore`] for what that
-    /// means for `for`.
+    /// Persists alerts and silences in a file so that they survive a restart. See
+    /// [`Rules::restore`] for how a restart affects `for`.
     ///
-    /// It is written on the thread that evaluates, at most once a second, when an alert or a silence changed; every
-    /// 15 seconds while any alert is pending or fires, as that tells how long the process was away; and when the
-    /// manager stops. It is written to `PATH.new` first, which then takes its place.
+    /// The evaluation thread writes the file to `PATH.new` and then renames it. The file is
+    /// written:
     ///
-    /// One file is for one manager: `PATH.lock` has its process number. A second one, and one whose disk is full, read-only
-    /// or away, goes on in memory. It says so on standard error and on `/stats`, counts it in
-    /// `tachometer_rule_state_failures_total`, and tries again. When it gets hold of the file, it takes over the alerts and
-    /// silences that are there.
+    /// - when an alert or a silence has changed, at most once per second;
+    /// - every 15 seconds while any alert is pending or firing, so that the downtime can be
+    ///   determined after a restart;
+    /// - when the manager stops.
+    ///
+    /// Only one manager can use a file; `PATH.lock` contains its process ID. If the file is locked,
+    /// or the disk is full, read-only or unavailable, the manager continues in memory and retries.
+    /// It reports the problem on standard error and at `/stats`, and counts it in
+    /// `tachometer_rule_state_failures_total`. Once it acquires the file, it restores the alerts
+    /// and silences stored there.
     pub fn state_file(mut self, path: impl Into<PathBuf>) -> Self {
         self.state_file = Some(path.into());
         self
     }
 
-    /// Starts to evaluate, with the next generation of `engine`. `history` is one of that engine's.
+    /// Starts evaluating rules, beginning with the next snapshot of `engine`. `history` must belong
+    /// to that engine.
     ///
-    /// A state file that is damaged does not hinder the start: it is set aside as `PATH.damaged`, and
-    /// [`RuleManager::saved_state`] says so.
+    /// A corrupt state file does not prevent startup. It is renamed to `PATH.damaged`, and
+    /// [`RuleManager::saved_state`] reports it.
     ///
     /// # Errors
-    /// The engine is not running; the history is another engine's; the state file has something that no manager wrote,
-    /// or that a later version did; a name of the manager's own metrics is registered with another definition; the
-    /// system gives no thread.
+    ///
+    /// Returns an error if:
+    ///
+    /// - the engine is not running;
+    /// - the history belongs to another engine;
+    /// - the state file was not written by a rule manager, or was written by a later version;
+    /// - one of the manager's own metrics is already registered with a different definition;
+    /// - the thread cannot be spawned.
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
         // A history of this engine has subscribed before the manager, so that rules find the generation that they are
         // evaluated for.
@@ -100,12 +113,16 @@ impl RuleManagerBuilder {
         self.begin(engine, Arc::new(history.clone()), Some(history.clone()))
     }
 
-    /// As [`start`](Self::start), over series that are not this engine's: those of [a directory that was
-    /// opened](tachometer_history::HistoryBuilder::open), or of several. Rules are evaluated with the engine's generations, at its clock's
-    /// time.
+    /// Like [`start`](Self::start), but evaluates rules against series that do not come from this
+    /// engine, such as those in one or more [opened history
+    /// directories](tachometer_history::HistoryBuilder::open).
+    ///
+    /// Rules are still evaluated after each of the engine's snapshots, at the time of the engine's
+    /// clock.
     ///
     /// # Errors
-    /// As [`start`](Self::start).
+    ///
+    /// Returns the same errors as [`start`](Self::start).
     pub fn start_over(
         self,
         engine: &Engine,

@@ -20,29 +20,37 @@ use std::sync::Arc;
 use tachometer_engine::inside::OwnThread;
 use tachometer_query::{QueryError, Source};
 
-/// Evaluates rules with each generation of an engine, over its history. Features `rules` and `history`.
+/// Evaluates rules against an engine's history after each snapshot. Requires the `rules` and
+/// `history` features.
 ///
-/// Groups without an interval of their own, and those whose interval is not longer than the engine's, are evaluated
-/// with every generation, at its time in the history; others once in each of their intervals.
-/// [Observers](super::RuleObserver) are told at once: nothing waits in between. Dropping it stops it.
+/// Groups with no interval, or with an interval no longer than the engine's, are evaluated after
+/// every snapshot, at that snapshot's timestamp in the history. Other groups are evaluated once per
+/// interval. [Observers](super::RuleObserver) are called immediately after each evaluation.
+/// Dropping the manager stops it.
 ///
 /// # Threads
 ///
-/// One thread, `tachometer-rules`, evaluates. Recording threads and the aggregator never wait for it; of the
-/// generations that come during an evaluation the last is evaluated next, and the others are counted in
-/// `tachometer_rule_skipped_generations_total`. When no generation has come for
-/// [`RULE_OVERDUE_INTERVALS`](tachometer_limits::RULE_OVERDUE_INTERVALS) intervals, be it that the engine's thread
-/// hangs, died or was stopped, rules are evaluated at the clock's time each interval, so that those about stale data
-/// fire: stop the manager before the engine.
+/// Rules are evaluated on one thread, `tachometer-rules`. Recording threads and the aggregator
+/// never wait for it. If several snapshots arrive during an evaluation, the latest is evaluated
+/// next and the others are counted in `tachometer_rule_skipped_generations_total`.
 ///
-/// An engine that is driven by hand has no such thread: [`Engine::refresh`](tachometer_engine::Engine::refresh)
-/// evaluates before it returns, so that the same records and times give the same alerts, run after run. Observers
-/// must not ask for a fresh snapshot there.
+/// If no snapshot arrives for [`RULE_OVERDUE_INTERVALS`](tachometer_limits::RULE_OVERDUE_INTERVALS)
+/// intervals, because the engine's thread hangs, has died or was stopped, the rules are evaluated
+/// once per interval at the current time so that stale data alerts can fire. For this reason, stop
+/// the manager before the engine.
 ///
-/// # Own metrics
+/// If the engine has a manual clock, there is no such thread.
+/// [`Engine::refresh`](tachometer_engine::Engine::refresh) evaluates the rules before it returns,
+/// so the same updates and times produce the same alerts in every run. In that mode, observers must
+/// not request a fresh snapshot.
 ///
-/// `tachometer_rule_…`, if the engine records its own: evaluations, failures, their duration, skipped and overdue
-/// ones, alerts by state, panics of observers, samples that were dropped, writes of the state that failed.
+/// # Metrics
+///
+/// If the engine records its own metrics, the manager adds `tachometer_rule_…` metrics. They cover
+/// evaluations, their failures and duration, skipped and overdue evaluations, alerts by state,
+/// observer panics, dropped samples and failed state writes.
+///
+/// # Examples
 ///
 /// ```
 /// use std::time::Duration;
@@ -76,22 +84,24 @@ pub struct RuleManager {
 }
 
 impl RuleManager {
-    /// Settings for a new manager.
+    /// Returns a builder for a new manager.
     pub fn builder() -> RuleManagerBuilder {
         RuleManagerBuilder::default()
     }
 
-    /// Reads rules, alerts and silences. Waits for an evaluation that is under way, and holds up the next one.
+    /// Calls `read` with the rules, alerts and silences. This waits for any evaluation in progress,
+    /// and delays the next one until `read` returns.
     ///
-    /// Must not be called by an observer, which is given the rules.
+    /// Must not be called from an observer, which receives the rules as an argument.
     pub fn read<R>(&self, read: impl FnOnce(&Rules) -> R) -> R {
         read(&self.evaluator.rules())
     }
 
-    /// Silences alerts from now on; gives the silence's number. Waits as [`RuleManager::read`].
+    /// Adds a silence and returns its ID. Blocks like [`RuleManager::read`].
     ///
     /// # Errors
-    /// Those of [`Rules::silence`].
+    ///
+    /// Returns the same errors as [`Rules::silence`].
     pub fn silence(&self, silence: Silence) -> Result<u64, QueryError> {
         let now_ms = self.evaluator.clock_ms();
         let number = self.evaluator.rules().silence(silence, now_ms)?;
@@ -99,14 +109,16 @@ impl RuleManager {
         Ok(number)
     }
 
-    /// Removes a silence; whether there was one of this number. Waits as [`RuleManager::read`].
+    /// Removes the silence with the given ID, and returns `true` if it existed. Blocks like
+    /// [`RuleManager::read`].
     pub fn unsilence(&self, number: u64) -> bool {
         let was_there = self.evaluator.rules().unsilence(number);
         self.evaluator.changed();
         was_there
     }
 
-    /// Evaluates the rules of these files from now on: see [`Rules::replace`]. Waits as [`RuleManager::read`].
+    /// Replaces all rules with those in `files`; see [`Rules::replace`]. Blocks like
+    /// [`RuleManager::read`].
     pub fn replace(&self, files: impl IntoIterator<Item = RuleFile>) {
         // Outside of the lock: the iterator may read files.
         let files: Vec<_> = files.into_iter().collect();
@@ -114,29 +126,38 @@ impl RuleManager {
         self.evaluator.changed();
     }
 
-    /// The history with what rules recorded, `ALERTS` and `ALERTS_FOR_STATE` among it: for queries, as those of
-    /// `ListenerBuilder::query`. It waits for no evaluation, and stays when the manager goes.
+    /// Returns a query source that combines the history with the recorded series, including
+    /// `ALERTS` and `ALERTS_FOR_STATE`.
     ///
-    /// What rules record is here at once. With the next generation it is in the history, too, which keeps it as it keeps every
-    /// series: for a day by default, and over a restart if it has a directory. Recorded histograms are not kept there, only here for
+    /// The source is suitable for `ListenerBuilder::query`. It does not wait for evaluations, and
+    /// remains usable after the manager is dropped.
+    ///
+    /// Recorded samples are visible in this source immediately. With the next snapshot they are
+    /// also added to the history, which retains them like any other series: for a day by default,
+    /// and across restarts if it has a directory. Recorded histograms are not added to the history.
+    /// They are only available from this source, for
     /// [`RuleSettings::recorded_retention`](super::RuleSettings::recorded_retention).
     pub fn source(&self) -> Arc<dyn Source> {
         let base = self.evaluator.source.clone();
         Arc::new(Layers { recorded: self.evaluator.recorded.clone(), base })
     }
 
-    /// What was found in the state file when the manager started; `None` if it has none.
+    /// Returns what was loaded from the state file at startup, or `None` if no state file is
+    /// configured.
     pub fn saved_state(&self) -> Option<&SavedState> {
         self.evaluator.state.as_ref().map(|file| &file.found)
     }
 
-    /// Why alerts and silences are only in memory now, although there is a state file; `None` if they are in it.
+    /// Returns the reason why alerts and silences currently cannot be saved to the state file, or
+    /// `None` if there is no such problem.
     pub fn state_trouble(&self) -> Option<String> {
         self.evaluator.state.as_ref()?.keeping.trouble()
     }
 
-    /// Stops: waits for an evaluation that is under way, writes the state, and joins the thread. Stopping again does
-    /// nothing. In the child of a fork it does nothing at all.
+    /// Stops the manager: waits for any evaluation in progress, saves the state and joins the
+    /// thread.
+    ///
+    /// Further calls have no effect. In a forked child process this does nothing.
     pub fn stop(&self) {
         self.thread.stop(|| {
             // A thread saves at its end.

@@ -23,12 +23,13 @@ use tachometer_log::{Keeping, Owner, StagedFile, beside};
 const HEAD: &[u8] = br#"{"format":"tachometer-rules","version":"#;
 const VERSION: u32 = 1;
 
-/// What was found in a state file when the rules started.
+/// The result of loading the state file at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SavedState {
-    /// What was restored; nothing if there was no file, or a damaged one.
+    /// What was restored. All counts are zero if the file was missing or corrupt.
     pub restored: Restored,
-    /// What was wrong with the file, and where it is now.
+    /// If the file was corrupt, a description of the problem and the path that the file was moved
+    /// to.
     pub damaged: Option<String>,
 }
 

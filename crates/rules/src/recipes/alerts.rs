@@ -15,7 +15,7 @@ const fn seconds(seconds: u64) -> Duration {
 }
 
 impl AlertConfig {
-    /// The alerts as a rule file of one group, `alerts`.
+    /// Builds a rule file with the configured alerts in one group, named `alerts`.
     ///
     /// ```
     /// use tachometer::rules::recipes::{AlertConfig, Span};
@@ -32,15 +32,18 @@ impl AlertConfig {
     /// ```
     ///
     /// # Errors
-    /// A threshold cannot be: the error names its field.
+    ///
+    /// Returns an error that names the field if a threshold is invalid.
     pub fn rules(&self) -> Result<RuleFile, RecipeError> {
         RuleFile::of_recipes("alerts.yml", "alerts", &self.recipes()?)
     }
 
-    /// The alerts as recipes, in the order of the fields, for a host that changes severities or words, or adds its own.
+    /// Returns the configured alerts as recipes, in field order. Use this to change their
+    /// severities or texts, or to add your own recipes.
     ///
     /// # Errors
-    /// As [`AlertConfig::rules`].
+    ///
+    /// Returns the same errors as [`AlertConfig::rules`].
     pub fn recipes(&self) -> Result<Vec<Recipe>, RecipeError> {
         use Bound::{Above, Below};
         let named =

@@ -6,15 +6,17 @@ use super::error::{Wrong, wrong};
 use super::parts::{self, Subject};
 use std::time::Duration;
 
-/// An anomaly: a value so many standard deviations from the mean of a trailing window.
+/// Detects values that are more than a given number of standard deviations from the mean of a
+/// trailing window.
 ///
-/// The window ends [`offset`](Anomaly::offset) ago, so that what is judged has no part in what it is judged by. A
-/// series is only judged once it had a sample when the window began. Where it did not change at all in the window,
-/// there is no deviation to measure by, and no alert, unless there is a [`floor`](Anomaly::floor).
+/// The window ends [`offset`](Anomaly::offset) ago, so the current value is not part of its own
+/// baseline. A series is only considered if it already had a sample at the start of the window. If
+/// the series was constant during the window, its standard deviation is zero and no alert fires
+/// unless a [`floor`](Anomaly::floor) is set.
 ///
-/// An anomaly that lasts becomes a part of the window and ends as one; near that point noise decides from moment to
-/// moment, so give the recipe some [`keep_firing`](super::Recipe::keep_firing). The way back to normal is then itself
-/// unusual, to the other side.
+/// A lasting anomaly eventually becomes part of the window and stops being anomalous. Near that
+/// point noise can make the alert flap, so set [`keep_firing`](super::Recipe::keep_firing) on the
+/// recipe. The return to normal is then itself an anomaly in the opposite direction.
 ///
 /// ```
 /// use std::time::Duration;
@@ -46,9 +48,12 @@ enum Direction {
 }
 
 impl Anomaly {
-    /// A value of `expression` that is more than 4 standard deviations from the mean of the `window` that ended a
-    /// minute ago. The expression is a selector of a gauge, or anything that results in a vector: a counter's
-    /// `rate(requests_total[1m])`, which is then evaluated at up to 60 moments of the window each time.
+    /// Detects values of `expression` that are more than 4 standard deviations from the mean of the
+    /// `window` that ended one minute ago.
+    ///
+    /// The expression can be a gauge selector or any expression that returns a vector, such as
+    /// `rate(requests_total[1m])` for a counter. Each rule evaluation evaluates such an expression
+    /// at up to 60 points in the window.
     pub fn of(expression: impl Into<String>, window: Duration) -> Anomaly {
         Anomaly {
             expression: expression.into(),
@@ -60,28 +65,30 @@ impl Anomaly {
         }
     }
 
-    /// More than this many standard deviations to either side.
+    /// Detects values more than `z` standard deviations above or below the mean.
     pub fn beyond(mut self, z: f64) -> Self {
         (self.z, self.direction) = (z, Direction::Either);
         self
     }
 
-    /// More than this many standard deviations above the mean.
+    /// Detects values more than `z` standard deviations above the mean.
     pub fn above(mut self, z: f64) -> Self {
         (self.z, self.direction) = (z, Direction::Above);
         self
     }
 
-    /// More than this many standard deviations below the mean.
+    /// Detects values more than `z` standard deviations below the mean.
     pub fn below(mut self, z: f64) -> Self {
         (self.z, self.direction) = (z, Direction::Below);
         self
     }
 
     tachometer_engine::setters! {
-        /// How long ago the window ends; a minute by default. An anomaly that lasts longer becomes a part of it.
+        /// Sets how long ago the window ends. Defaults to one minute. An anomaly that lasts longer
+        /// becomes part of the window.
         offset(offset: Duration) => offset;
-        /// The smallest standard deviation to measure by, so that small changes after a quiet window are no anomalies.
+        /// Sets a minimum standard deviation, so that small changes after a quiet window are not
+        /// reported as anomalies.
         floor(floor: f64) => floor;
     }
 

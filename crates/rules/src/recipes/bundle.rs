@@ -32,8 +32,8 @@ impl From<&Alert> for Recipe {
 }
 
 impl RuleFile {
-    /// The derived series and alerts of `bundles` as a rule file, with a group for each bundle that has any. `name`
-    /// is the file's name in errors and in the rules' status.
+    /// Builds a rule file from the derived series and alerts of `bundles`, with one group for each
+    /// bundle that has any. `name` identifies the file in errors and in the rule status.
     ///
     /// ```
     /// use tachometer::catalogue::raft::RaftMetrics;
@@ -45,7 +45,9 @@ impl RuleFile {
     /// ```
     ///
     /// # Errors
-    /// An expression or a template of a declaration is none, and where; or two alerts of a bundle have one name.
+    ///
+    /// Returns an error that names the declaration if one of its expressions or templates is
+    /// invalid, or if two alerts in a bundle have the same name.
     pub fn of_bundles<'a>(
         name: &str,
         bundles: impl IntoIterator<Item = &'a Bundle>,

@@ -9,15 +9,19 @@ use std::time::Duration;
 use tachometer_limits::DEFAULT_HISTORY_TIERS;
 use tachometer_query::inside::is_label_name;
 
-/// A service level objective, and how fast its error budget may burn.
+/// A service level objective, with limits on how fast its error budget may be consumed.
 ///
-/// The budget is what the objective leaves: of 99.9 % it is 0.1 % of all events. A burn rate of 1 uses it up exactly in
-/// the objective's own period (30 days, in the workbook), one of 14.4 uses 2 % of it in an hour. There is an alert for
-/// each pair of windows: it fires when the part of errors is above the burn rate times the budget in both: the long
-/// window says that it matters, the short one that it still goes on, so that the alert ends soon after the errors do.
+/// The error budget is the fraction of events that may fail: an objective of 99.9% leaves 0.1%. A
+/// burn rate of 1 consumes the budget in exactly the objective's period (30 days in the Site
+/// Reliability Workbook). A burn rate of 14.4 consumes 2% of it in an hour.
 ///
-/// Windows that are longer than what is [kept](BurnRate::kept) would say less than they claim, so pairs with such are
-/// left out: of the workbook's four pairs, the default history of a day has room for three.
+/// Each pair of windows produces one alert, which fires when the error ratio exceeds the burn rate
+/// times the budget in both windows. The long window shows that the errors are significant. The
+/// short window shows that they are still occurring, so the alert resolves soon after they stop.
+///
+/// A window that is longer than the [retention](BurnRate::kept) would cover less data than it
+/// claims, so pairs with such windows are omitted. The default retention of one day fits three of
+/// the workbook's four pairs.
 ///
 /// ```
 /// use tachometer::rules::recipes::{BurnRate, Recipe};
@@ -53,21 +57,23 @@ pub struct BurnRate {
     kept: Duration,
 }
 
-/// Two windows, and how fast the budget may burn in both of them.
+/// A pair of windows, and the burn rate that triggers an alert when exceeded in both.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct BurnWindows {
-    /// How many times as fast as the objective allows.
+    /// The burn rate, as a multiple of the rate that the objective allows.
     pub factor: f64,
-    /// The long window: errors are many enough to matter.
+    /// The long window, which shows that the errors are significant.
     pub long: Duration,
-    /// The short window: errors still happen.
+    /// The short window, which shows that the errors are still occurring.
     pub short: Duration,
     /// The severity of the alert.
     pub severity: Severity,
 }
 
-/// The pairs of the Site Reliability Workbook: 2 % of a month's budget in an hour, 5 % in 6 hours, 10 % in a day and
-/// 10 % in 3 days. The first two are for waking somebody, the others for working hours.
+/// The window pairs from the Site Reliability Workbook: 2% of a month's budget in an hour, 5% in 6
+/// hours, 10% in a day and 10% in 3 days.
+///
+/// The first two are meant to page someone; the others can wait for working hours.
 pub const BURN_WINDOWS: [BurnWindows; 4] = [
     windows(14.4, 60, 5, Severity::Critical),
     windows(6.0, 6 * 60, 30, Severity::Critical),
@@ -82,8 +88,11 @@ const fn windows(factor: f64, long: u64, short: u64, severity: Severity) -> Burn
 }
 
 impl BurnRate {
-    /// The objective that at least this part of all events (0.999 for 99.9 %) are no errors. `errors` and `total`
-    /// select counters: of the events that are errors, and of all, these among them.
+    /// Creates an objective that at least the fraction `objective` of all events succeed (0.999 for
+    /// 99.9%).
+    ///
+    /// `errors` selects the counters of failed events, and `total` selects the counters of all
+    /// events, including failed ones.
     pub fn of(errors: impl Into<String>, total: impl Into<String>, objective: f64) -> BurnRate {
         BurnRate {
             errors: errors.into(),
@@ -96,20 +105,24 @@ impl BurnRate {
         }
     }
 
-    /// An objective for each value of these labels; without any, one for all events together.
+    /// Tracks the objective separately for each combination of values of `labels`. By default, all
+    /// events are combined.
     pub fn by<S: Into<String>>(mut self, labels: impl IntoIterator<Item = S>) -> Self {
         self.by = labels.into_iter().map(Into::into).collect();
         self
     }
 
-    /// Other pairs of windows than [`BURN_WINDOWS`].
+    /// Sets the window pairs to use instead of [`BURN_WINDOWS`].
     pub fn windows(mut self, pairs: impl IntoIterator<Item = BurnWindows>) -> Self {
         (self.pairs, self.is_own) = (pairs.into_iter().collect(), true);
         self
     }
 
-    /// How far back the samples reach where the rules are evaluated; a day by default, as the history does by
-    /// default. The workbook's pairs with longer windows are left out; an own pair with one is an error.
+    /// Sets the retention of the source that the rules are evaluated against. Defaults to one day,
+    /// like the history.
+    ///
+    /// Default pairs with a longer window are omitted. A custom pair with a longer window is an
+    /// error.
     pub fn kept(mut self, kept: Duration) -> Self {
         self.kept = kept;
         self

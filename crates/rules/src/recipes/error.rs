@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-/// What is wrong with a recipe, and what was expected.
+/// An invalid setting in a recipe.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RecipeError {
-    /// The recipe, by the name of its alert; of an `AlertConfig`, `alerts`.
+    /// The recipe's alert name, or `alerts` for an `AlertConfig`.
     pub recipe: String,
-    /// What of it: `window`, `objective`, the name of an annotation.
+    /// The invalid setting, such as `window`, `objective` or the name of an annotation.
     pub setting: String,
-    /// What is wrong, and what was expected.
+    /// A description of the problem and of what was expected.
     pub reason: String,
 }
 

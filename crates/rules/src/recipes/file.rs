@@ -11,10 +11,11 @@ use tachometer_query::inside::{duration, is_label_name};
 use tachometer_query::{METRIC_NAME, Query};
 
 impl Recipe {
-    /// Its rules: what it records, then its alerts.
+    /// Builds the recipe's rules: its recording rules, followed by its alerting rules.
     ///
     /// # Errors
-    /// The first of its settings that cannot be, and what was expected.
+    ///
+    /// Returns an error that names the first invalid setting and says what was expected.
     pub fn rules(&self) -> Result<Vec<Rule>, RecipeError> {
         self.read().map_err(|wrong| RecipeError::of(&self.name, wrong))
     }
@@ -93,8 +94,11 @@ fn templates(
 }
 
 impl RuleFile {
-    /// A rule file of recipes; `name` is what errors and the rules' status call it. Recipes that are evaluated as often
-    /// as rules are by default make up the group `group`; those with an interval of their own, `group-15s`.
+    /// Builds a rule file from recipes. `name` identifies the file in errors and in the rule
+    /// status.
+    ///
+    /// Recipes with the default evaluation interval go into a group named `group`. Recipes with
+    /// their own interval go into a group with that interval as a suffix, such as `group-15s`.
     ///
     /// ```
     /// use tachometer::rules::recipes::{BurnRate, Recipe};
@@ -109,7 +113,8 @@ impl RuleFile {
     /// ```
     ///
     /// # Errors
-    /// Those of [`Recipe::rules`]; or two recipes have one name.
+    ///
+    /// Returns the same errors as [`Recipe::rules`]. Also fails if two recipes have the same name.
     pub fn of_recipes(
         name: &str,
         group: &str,

@@ -1,24 +1,25 @@
-//! Recipes: common alerts, built by a program instead of written by hand.
+//! Builders for common alerting rules.
 //!
-//! A [`Recipe`] is one of
+//! A [`Recipe`] is one of the following:
 //!
-//! | recipe | fires when |
+//! | Recipe | Fires when |
 //! |---|---|
-//! | [`threshold`](Recipe::threshold) | an expression is above or below a bound |
-//! | [`condition`](Recipe::condition) | an expression results in anything |
-//! | [`rate_of_change`](Recipe::rate_of_change) | a counter rises faster, or slower, than a bound |
-//! | [`drift`](Recipe::drift) | a gauge rises or falls faster than a bound, over a window |
-//! | [`anomaly`](Recipe::anomaly) | a value is far from the mean of a trailing window, in standard deviations |
-//! | [`absence`](Recipe::absence) | there is no sample of any series of a selector |
-//! | [`vanished`](Recipe::vanished) | a series that was there is gone |
-//! | [`dead_mans_switch`](Recipe::dead_mans_switch) | always: where it stops to arrive, the way of alerts is broken |
-//! | [`burn_rate`](Recipe::burn_rate) | the error budget of an objective burns too fast, over pairs of windows |
-//! | [`stale_data`](Recipe::stale_data) | no sample came for a while: the engine itself is stuck |
+//! | [`threshold`](Recipe::threshold) | An expression is above or below a bound. |
+//! | [`condition`](Recipe::condition) | An expression returns any series. |
+//! | [`rate_of_change`](Recipe::rate_of_change) | A counter increases faster or slower than a bound. |
+//! | [`drift`](Recipe::drift) | A gauge rises or falls faster than a bound over a window. |
+//! | [`anomaly`](Recipe::anomaly) | A value is many standard deviations from the mean of a trailing window. |
+//! | [`absence`](Recipe::absence) | No series that matches a selector has a sample. |
+//! | [`vanished`](Recipe::vanished) | A series that existed has disappeared. |
+//! | [`dead_mans_switch`](Recipe::dead_mans_switch) | Always. If the alert stops arriving, the alerting pipeline is broken. |
+//! | [`burn_rate`](Recipe::burn_rate) | An objective's error budget is consumed too fast, over pairs of windows. |
+//! | [`stale_data`](Recipe::stale_data) | No sample has arrived for a while, because the engine itself is stuck. |
 //!
-//! Each has a severity and annotations of its own, which can be set, and is checked when its rules are made: a window
-//! of 0, an objective of 1.2, an expression that is none are errors that say what was expected. What comes of it is a
-//! [`RuleFile`](super::RuleFile): evaluate it ([`Rules`](super::Rules)), or give [its YAML](super::RuleFile::to_yaml)
-//! to a Prometheus.
+//! Each recipe has a default severity and default annotations, which you can override. A recipe is
+//! validated when its rules are built: a window of 0, an objective of 1.2 or an invalid expression
+//! produces an error that says what was expected. The result is a [`RuleFile`](super::RuleFile),
+//! which you can evaluate with [`Rules`](super::Rules) or export to Prometheus [as
+//! YAML](super::RuleFile::to_yaml).
 //!
 //! ```
 //! use std::time::Duration;
@@ -40,7 +41,7 @@
 //! # Ok::<(), tachometer::rules::recipes::RecipeError>(())
 //! ```
 //!
-//! [`AlertConfig`] makes such a file of thresholds that an operator sets.
+//! [`AlertConfig`] builds such a file from operator-defined thresholds.
 
 mod alerts;
 mod anomaly;
@@ -64,11 +65,11 @@ use error::Wrong;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The usual series for [`Recipe::stale_data`]: the engine's count of its snapshots, which it has unless its own
-/// metrics are off.
+/// The usual series for [`Recipe::stale_data`]: the engine's snapshot counter. It exists unless the
+/// engine's own metrics are disabled.
 pub const ENGINE_SERIES: &str = "tachometer_generations_total";
 
-/// Rules for one kind of alert. See [the module](self).
+/// A builder for the rules of one kind of alert. See the [module documentation](self).
 #[derive(Clone, Debug, PartialEq)]
 #[must_use = "a recipe is no rule yet: see `Recipe::rules` and `RuleFile::of_recipes`"]
 pub struct Recipe {
@@ -97,13 +98,15 @@ impl Recipe {
         }
     }
 
-    /// An alert for each series that is unlike the time before; a warning.
+    /// Alerts on each series that deviates from its recent values. The default severity is warning.
     pub fn anomaly(name: impl Into<String>, anomaly: Anomaly) -> Recipe {
         Recipe::new(name, anomaly.draft())
     }
 
-    /// Alerts for an error budget that burns too fast, one for each pair of windows, evaluated every 15 seconds unless
-    /// told otherwise. The pair's severity stands unless one is set here.
+    /// Alerts when an error budget is consumed too fast, with one alert for each pair of windows.
+    ///
+    /// The rules are evaluated every 15 seconds by default. Each alert has the severity of its
+    /// pair, unless a severity is set on the recipe.
     pub fn burn_rate(name: impl Into<String>, burn_rate: BurnRate) -> Recipe {
         let name = name.into();
         let draft = burn_rate.draft(&name);
@@ -111,54 +114,58 @@ impl Recipe {
         Recipe::new(name, draft).interval(Duration::from_secs(15))
     }
 
-    /// The label `severity`, in the stead of the recipe's own.
+    /// Sets the `severity` label, overriding the recipe's default.
     pub fn severity(mut self, severity: Severity) -> Self {
         self.severity = Some(severity);
         self
     }
 
-    /// The label `component`: what of the node it is about, as `consensus`, `network` or `storage`.
+    /// Sets the `component` label, which names the affected part of the node, such as `consensus`,
+    /// `network` or `storage`.
     pub fn component(self, component: impl Into<String>) -> Self {
         self.label("component", component)
     }
 
     tachometer_engine::setters! {
-        /// How long it must hold before it fires: `for`. By default it fires at once.
+        /// Sets the `for` duration: how long the condition must hold before the alert fires. By
+        /// default it fires immediately.
         hold(hold: Duration) => hold;
-        /// How long it goes on firing after it no longer holds: `keep_firing_for`.
+        /// Sets the `keep_firing_for` duration: how long the alert keeps firing after its condition
+        /// clears.
         keep_firing(keep_firing: Duration) => keep_firing;
-        /// How often it is evaluated, if not at the default interval.
+        /// Sets the evaluation interval, overriding the default.
         interval(interval: Duration) => interval;
     }
 
-    /// A label of the alert; its value is a template, as in a rule file.
+    /// Adds a label to the alert. The value is a template, as in a rule file.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
         self
     }
 
-    /// What is wrong, in a few words; a template. In the stead of the recipe's own words.
+    /// Sets the template for a short summary of the problem, overriding the recipe's default.
     pub fn summary(self, text: impl Into<String>) -> Self {
         self.annotation("summary", text)
     }
 
-    /// What is wrong, with its figures; a template. In the stead of the recipe's own words.
+    /// Sets the template for a detailed description of the problem, overriding the recipe's
+    /// default.
     pub fn description(self, text: impl Into<String>) -> Self {
         self.annotation("description", text)
     }
 
-    /// What to do about it; a template.
+    /// Sets the template that tells the operator what to do about the alert.
     pub fn action(self, text: impl Into<String>) -> Self {
         self.annotation("action", text)
     }
 
-    /// An annotation of any name, as `runbook_url`; a template.
+    /// Adds an annotation with any name, such as `runbook_url`. The text is a template.
     pub fn annotation(mut self, name: impl Into<String>, text: impl Into<String>) -> Self {
         self.annotations.insert(name.into(), text.into());
         self
     }
 
-    /// The name of its alerts.
+    /// Returns the name of the recipe's alerts.
     pub fn name(&self) -> &str {
         &self.name
     }

@@ -22,7 +22,8 @@ impl Recipe {
         Recipe::new(name, read(setting, &subject.into()).and_then(draft))
     }
 
-    /// An alert for each series of `expression` whose value is beyond `bound`; a warning.
+    /// Alerts on each series of `expression` whose value crosses `bound`. The default severity is
+    /// warning.
     pub fn threshold(
         name: impl Into<String>,
         expression: impl Into<String>,
@@ -38,7 +39,8 @@ impl Recipe {
         })
     }
 
-    /// An alert for each series that `expression` results in, whatever its value; a warning.
+    /// Alerts on each series that `expression` returns, regardless of its value. The default
+    /// severity is warning.
     pub fn condition(name: impl Into<String>, expression: impl Into<String>) -> Recipe {
         Recipe::about(name, EXPRESSION, expression, |subject| {
             Ok(Draft::alert(
@@ -50,12 +52,13 @@ impl Recipe {
         })
     }
 
-    /// An alert for each counter of `series`, a selector, whose rate a second over `window` is beyond `bound`; a
-    /// warning.
+    /// Alerts on each counter that matches the selector `series` and whose per-second rate over
+    /// `window` crosses `bound`. The default severity is warning.
     ///
-    /// A counter that stands still has the rate 0. Restarts are not falls. The window needs two samples, so twice the
-    /// interval at which they come is its least sensible length. Of too low a rate there is an alert only once the
-    /// counter had a sample when the window began.
+    /// A counter that does not change has a rate of 0, and counter resets do not count as
+    /// decreases. The window must contain two samples, so it should be at least twice the sample
+    /// interval. An alert for a low rate fires only if the counter already had a sample at the
+    /// start of the window.
     pub fn rate_of_change(
         name: impl Into<String>,
         series: impl Into<String>,
@@ -70,11 +73,14 @@ impl Recipe {
         })
     }
 
-    /// An alert for each gauge of `series` whose slope a second over `window`, by least squares, is beyond `bound`; a
-    /// warning. An expression may stand for the selector; it is evaluated at up to 60 moments of the window.
+    /// Alerts on each gauge that matches `series` and whose per-second slope over `window` crosses
+    /// `bound`. The default severity is warning.
     ///
-    /// The longer the window, the slower a drift can be found, and the less noise matters. A series is judged once it
-    /// had a sample when the window began.
+    /// The slope is a least-squares fit. `series` can be a selector or an expression; an expression
+    /// is evaluated at up to 60 points in the window.
+    ///
+    /// A longer window detects slower drift and is less sensitive to noise. A series is only
+    /// considered if it already had a sample at the start of the window.
     pub fn drift(
         name: impl Into<String>,
         series: impl Into<String>,
@@ -86,8 +92,10 @@ impl Recipe {
         Recipe::about(name, ("series", Subject::new), series, draft)
     }
 
-    /// An alert if no series of `series`, a selector, had a sample within `window`; critical. It carries the labels
-    /// that the selector asks for with `=`.
+    /// Alerts if no series that matches the selector `series` had a sample within `window`. The
+    /// default severity is critical.
+    ///
+    /// The alert carries the labels of the selector's `=` matchers.
     pub fn absence(name: impl Into<String>, series: impl Into<String>, window: Duration) -> Recipe {
         Recipe::about(name, SERIES, series, |subject| {
             let window_text = parts::window("window", window)?;
@@ -100,11 +108,13 @@ impl Recipe {
         })
     }
 
-    /// An alert for each series of `series`, a selector, that had a sample within `window` and has none now, for as
-    /// long as that is so; a warning.
+    /// Alerts on each series that matches the selector `series` and had a sample within `window`,
+    /// but has no current sample. The alert lasts as long as both are true. The default severity is
+    /// warning.
     ///
-    /// A series that ends with a mark (as the history and scrapes give it) is gone at once, another after the look-back
-    /// of 5 minutes, so the window should be longer than that.
+    /// A series that ends with a staleness marker, as those from the history and from scrapes do,
+    /// disappears immediately. Any other series disappears after the lookback period of 5 minutes,
+    /// so the window should be longer than that.
     pub fn vanished(
         name: impl Into<String>,
         series: impl Into<String>,
@@ -122,8 +132,8 @@ impl Recipe {
         })
     }
 
-    /// An alert that always fires, with the severity `none`. When it stops to arrive, rules or notifications are
-    /// broken.
+    /// Creates an alert that always fires, with severity `none`. If it stops arriving, rule
+    /// evaluation or notification delivery is broken.
     pub fn dead_mans_switch(name: impl Into<String>) -> Recipe {
         let summary = "Alerts are evaluated and sent".to_owned();
         let description = "This alert always fires. Where it stops to arrive, no other would.";
@@ -131,11 +141,15 @@ impl Recipe {
         Recipe::new(name, Ok(Draft::alert(none, always, summary, description.to_owned())))
     }
 
-    /// An alert if `series`, a selector of what always has samples ([`ENGINE_SERIES`](super::ENGINE_SERIES)), had
-    /// none for longer than `age`; critical.
+    /// Alerts if the selector `series` has had no sample for longer than `age`. The default
+    /// severity is critical.
     ///
-    /// Rules must be evaluated even when the engine is stuck: see [`Rules::evaluate`](crate::Rules::evaluate).
-    /// The age must be longer than the interval at which samples come: of the engine, or of a Prometheus's scrapes.
+    /// Choose a series that always has samples, such as [`ENGINE_SERIES`](super::ENGINE_SERIES).
+    /// `age` must be longer than the sample interval, which is the engine's interval or the
+    /// Prometheus scrape interval.
+    ///
+    /// This alert only works if rules are still evaluated while the engine is stuck; see
+    /// [`Rules::evaluate`](crate::Rules::evaluate).
     pub fn stale_data(name: impl Into<String>, series: impl Into<String>, age: Duration) -> Recipe {
         Recipe::about(name, SERIES, series, |subject| {
             let age_text = parts::window("age", age)?;
