@@ -17,7 +17,7 @@ use std::fmt;
 use std::sync::Arc;
 use tachometer_limits::MAX_QUERY_STEPS;
 
-/// A PromQL query, parsed.
+/// A parsed PromQL query.
 ///
 /// ```
 /// # use tachometer::query::*;
@@ -46,54 +46,57 @@ pub struct Query {
 /// The result of a query.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// A number; of an instant query.
+    /// A scalar, from an instant query.
     Scalar {
-        /// When, in milliseconds since 1970.
+        /// The evaluation time, in milliseconds since the Unix epoch.
         time_ms: i64,
-        /// The number.
+        /// The scalar value.
         value: f64,
     },
-    /// A text; of an instant query.
+    /// A string, from an instant query.
     Text {
-        /// When, in milliseconds since 1970.
+        /// The evaluation time, in milliseconds since the Unix epoch.
         time_ms: i64,
-        /// The text.
+        /// The string value.
         value: String,
     },
-    /// One sample for each series; of an instant query. In the order that `sort` or `topk` made, if the query ends so;
-    /// otherwise any.
+    /// One sample per series, from an instant query. The order is unspecified unless the outermost
+    /// operation defines one, as `sort` and `topk` do.
     Vector(Vec<InstantSample>),
-    /// Samples over time for each series, by labels; of a range query, or of an instant query for a range of samples.
+    /// The samples of each series over time, sorted by labels. This is the result of a range query,
+    /// or of an instant query for a range vector.
     Matrix(Vec<SampleRange>),
 }
 
-/// A series at one moment.
+/// The value of a series at one instant.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstantSample {
-    /// The series.
+    /// The labels of the series.
     pub labels: Labels,
-    /// The moment of the evaluation, in milliseconds since 1970.
+    /// The evaluation time, in milliseconds since the Unix epoch.
     pub time_ms: i64,
-    /// Its value.
+    /// The sample value.
     pub value: Sample,
 }
 
-/// A series over time.
+/// The samples of a series over time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SampleRange {
-    /// The series.
+    /// The labels of the series.
     pub labels: Labels,
-    /// Its numbers, by time in milliseconds since 1970.
+    /// The float samples in time order, with times in milliseconds since the Unix epoch.
     pub floats: Vec<(i64, f64)>,
-    /// Its distributions, by time.
+    /// The histogram samples in time order.
     pub histograms: Vec<(i64, Arc<Distribution>)>,
 }
 
 impl Query {
-    /// Reads a query.
+    /// Parses a query.
     ///
     /// # Errors
-    /// It is no PromQL, has the wrong types, has something that is not supported, or is too large.
+    ///
+    /// Returns an error if the query has a syntax or type error, uses an unsupported feature, or is
+    /// too large.
     pub fn parse(text: &str) -> Result<Query, QueryError> {
         let (root, is_timed) = parse::parse(text, None)?;
         let names = form::names(&root);
@@ -120,7 +123,7 @@ impl Query {
         bytes
     }
 
-    /// The query as it was written.
+    /// Returns the original query text.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -169,10 +172,12 @@ impl Query {
         self.root.threshold()
     }
 
-    /// Evaluates it at one moment, in milliseconds since 1970.
+    /// Evaluates the query at `time_ms`, in milliseconds since the Unix epoch.
     ///
     /// # Errors
-    /// The series do not fit the query (a match that is not unique, say), cannot be read, or a limit was met.
+    ///
+    /// Returns an error if the query cannot be evaluated against the series (for example, a vector
+    /// match is not unique), if the series cannot be read, or if a limit is exceeded.
     pub fn instant(
         &self,
         source: &dyn Source,
@@ -208,11 +213,13 @@ impl Query {
         })
     }
 
-    /// Evaluates it at steps of `step_ms` from `start_ms` to `end_ms`, both included.
+    /// Evaluates the query from `start_ms` to `end_ms` inclusive, in steps of `step_ms`.
     ///
     /// # Errors
-    /// As [`Query::instant`]; the query is a range of samples or a text; the step is not positive, the end is before
-    /// the start, or there are more than [`MAX_QUERY_STEPS`] steps.
+    ///
+    /// Returns the same errors as [`Query::instant`]. Also fails if the query returns a range
+    /// vector or a string, if the step is not positive, if the end is before the start, or if there
+    /// are more than [`MAX_QUERY_STEPS`] steps.
     pub fn range(
         &self,
         source: &dyn Source,

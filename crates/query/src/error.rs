@@ -4,49 +4,51 @@ use std::fmt;
 
 pub(crate) type Result<T, E = QueryError> = std::result::Result<T, E>;
 
-/// Why a query has no answer: what is wrong, and what to do.
+/// An error from parsing or evaluating a query. Its message describes the problem and how to
+/// resolve it.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum QueryError {
-    /// It is no PromQL, or has the wrong types.
+    /// The query has a syntax error or a type error.
     Invalid {
-        /// What is wrong.
+        /// A description of the problem.
         reason: String,
     },
-    /// It is PromQL that is not supported here. Nothing is at the moment.
+    /// The query uses an unsupported PromQL feature. There are currently no such features.
     Unsupported {
         /// The function, operator or modifier.
         what: String,
     },
-    /// It cannot be evaluated over these series: a match that is not unique, say.
+    /// The query cannot be evaluated against these series, for example because a vector match is
+    /// not unique.
     Execution {
-        /// What was found, and what would help.
+        /// A description of the problem and how to resolve it.
         reason: String,
     },
-    /// A limit was met; see [`tachometer_limits`].
+    /// A limit was exceeded; see [`tachometer_limits`].
     TooMany {
-        /// Of what.
+        /// The resource that is limited.
         what: &'static str,
         /// The limit.
         limit: u64,
-        /// What to do about it.
+        /// A suggestion for staying within the limit.
         advice: &'static str,
     },
-    /// The time limit was reached.
+    /// The query timed out.
     TimedOut {
-        /// The limit, in milliseconds.
+        /// The timeout, in milliseconds.
         limit_ms: u64,
     },
-    /// Whoever asked has left.
+    /// The query was cancelled because its client disconnected.
     Canceled,
-    /// The source cannot be reached at the moment.
+    /// The source is temporarily unavailable.
     Unavailable {
-        /// What the source says.
+        /// The source's error message.
         reason: String,
     },
     /// The series could not be read.
     Source {
-        /// What the source says.
+        /// The source's error message.
         reason: String,
     },
 }
@@ -61,8 +63,8 @@ impl QueryError {
         QueryError::Execution { reason: reason.into() }
     }
 
-    /// The kind of error in the words of Prometheus's HTTP API: `bad_data`, `execution`, `timeout`, `canceled`,
-    /// `unavailable` or `internal`.
+    /// Returns the error type used by the Prometheus HTTP API: `bad_data`, `execution`, `timeout`,
+    /// `canceled`, `unavailable` or `internal`.
     pub fn kind(&self) -> &'static str {
         match self {
             QueryError::Invalid { .. } | QueryError::Unsupported { .. } => "bad_data",

@@ -5,7 +5,7 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// The label that has a metric's name.
+/// The name of the label that holds the metric name.
 pub const METRIC_NAME: &str = "__name__";
 /// The label that has the upper bound of a classic histogram's bucket.
 pub(crate) const BUCKET_BOUND: &str = "le";
@@ -18,11 +18,13 @@ pub(crate) fn is_of_metric(name: &str) -> bool {
 /// What a shared text or list takes beside its content.
 const SHARED: usize = 32;
 
-/// One label.
+/// A label name and value.
 pub type Label = (Arc<str>, Arc<str>);
 
-/// The identity of a series: labels sorted by name, the metric's name among them as [`METRIC_NAME`]; no name twice,
-/// no value empty. A copy costs a reference count.
+/// The set of labels that identifies a series, including the metric name as [`METRIC_NAME`].
+///
+/// Labels are sorted by name, names are unique, and values are never empty. Cloning only increments
+/// a reference count.
 ///
 /// ```
 /// use tachometer::query::Labels;
@@ -59,7 +61,7 @@ impl Hash for Labels {
     }
 }
 
-/// By name and value of one label after the other. Texts that both share are not read.
+/// Compares labels in order, by name and then by value. Shared strings are compared by pointer.
 impl Ord for Labels {
     fn cmp(&self, other: &Labels) -> Ordering {
         let text = |a: &Arc<str>, b: &Arc<str>| match Arc::ptr_eq(a, b) {
@@ -83,13 +85,14 @@ impl PartialOrd for Labels {
 }
 
 impl Labels {
-    /// Labels from pairs in any order. The last pair of a name counts; an empty value means no label.
+    /// Creates a label set from pairs in any order. If a name is repeated, the last pair wins.
+    /// Labels with an empty value are omitted.
     pub fn new<N: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (N, V)>) -> Self {
         let pairs = pairs.into_iter();
         Labels::from_pairs(pairs.map(|(n, v)| (n.as_ref().into(), v.as_ref().into())).collect())
     }
 
-    /// As [`Labels::new`], of texts that are shared with the caller.
+    /// Like [`Labels::new`], but shares the strings with the caller instead of copying them.
     pub fn from_pairs(mut pairs: Vec<Label>) -> Self {
         pairs.sort_by(|a, b| a.0.cmp(&b.0));
         // The sort is stable: of equal names the last one stands last, and is the one to keep.
@@ -104,7 +107,7 @@ impl Labels {
         Labels { pairs: pairs.into(), without: 0 }
     }
 
-    /// No labels at all.
+    /// Returns an empty label set.
     pub fn empty() -> Self {
         Labels { pairs: Arc::new([]), without: 0 }
     }
@@ -113,28 +116,29 @@ impl Labels {
         &self.pairs[self.without..]
     }
 
-    /// The value of a label.
+    /// Returns the value of the label `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
         let at = self.pairs().binary_search_by(|(n, _)| (**n).cmp(name)).ok()?;
         Some(&self.pairs()[at].1)
     }
 
-    /// The metric's name; `None` where an operation dropped it.
+    /// Returns the metric name, or `None` if there is none, for example because an operation
+    /// dropped it.
     pub fn metric(&self) -> Option<&str> {
         self.get(METRIC_NAME)
     }
 
-    /// All labels, by name.
+    /// Returns an iterator over the labels, sorted by name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> + Clone {
         self.pairs().iter().map(|(name, value)| (&**name, &**value))
     }
 
-    /// The number of labels.
+    /// Returns the number of labels.
     pub fn len(&self) -> usize {
         self.pairs().len()
     }
 
-    /// Whether there are no labels.
+    /// Returns `true` if there are no labels.
     pub fn is_empty(&self) -> bool {
         self.pairs().is_empty()
     }

@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// What the queries of this process can say, and whose answers they get where versions of Prometheus differ.
+/// The process-wide PromQL dialect: which features queries can use, and which Prometheus version
+/// they follow where versions differ.
 ///
 /// ```
 /// use tachometer::query::{Language, Query};
@@ -12,9 +13,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Language {
-    /// [`Settings::default`](super::Settings::default) gives the answers of Prometheus 2: see [`Settings::left_open`](super::Settings::left_open).
+    /// Whether [`Settings::default`](super::Settings::default) selects the behavior of
+    /// Prometheus 2. See [`Settings::left_open`](super::Settings::left_open).
     pub prometheus_2: bool,
-    /// Queries may say what Prometheus has behind a flag: `info()`, `fill`, `anchored`, `smoothed`, `limit_ratio`, `start()` and their like.
+    /// Whether queries can use features that Prometheus keeps behind feature flags, such as
+    /// `info()`, `fill`, `anchored`, `smoothed`, `limit_ratio` and `start()`.
     pub experimental: bool,
 }
 
@@ -23,13 +26,14 @@ static PROMETHEUS_2: AtomicBool = AtomicBool::new(false);
 static EXPERIMENTAL: AtomicBool = AtomicBool::new(false);
 
 impl Language {
-    /// Sets it for queries that are parsed, and settings that are made, from now on.
+    /// Makes this the process-wide dialect. It applies to queries that are parsed and settings that
+    /// are created afterwards.
     pub fn apply(self) {
         PROMETHEUS_2.store(self.prometheus_2, Ordering::Relaxed);
         EXPERIMENTAL.store(self.experimental, Ordering::Relaxed);
     }
 
-    /// The one that holds.
+    /// Returns the current process-wide dialect.
     pub fn now() -> Language {
         Language {
             prometheus_2: PROMETHEUS_2.load(Ordering::Relaxed),

@@ -1,10 +1,14 @@
-//! PromQL over series that are kept in this process (feature `promql`). Programs use it as `tachometer::query`; the
-//! history implements [`Source`], rules and the listener's API evaluate queries.
+//! PromQL evaluation over in-process series. Requires the `promql` feature, and is available as
+//! `tachometer::query`.
 //!
-//! A [`Query`] is parsed once and evaluated over a [`Source`], at one moment or at steps over a range. The language and the answers are those
-//! of Prometheus 3.14, whose own questions `tests/promql` can ask; and those of 2.42 if [`Language`] says so: the answers to 16,000 queries
-//! are compared with those of a real one over the same samples, and are equal within a relative 1e-9 (1e-12 absolute, where sums cancel
-//! out).
+//! A [`Query`] is parsed once and evaluated against a [`Source`], either at one instant or at
+//! regular steps over a range. The history implements [`Source`]; rules and the listener's HTTP API
+//! evaluate queries.
+//!
+//! The language and its results follow Prometheus 3.14, whose own test cases `tests/promql` can
+//! run. [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, the
+//! results of 16,000 queries are compared with those of a real server holding the same samples.
+//! They agree within a relative error of 1e-9, or an absolute error of 1e-12 where sums cancel out.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -41,36 +45,45 @@
 //! # Ok::<(), QueryError>(())
 //! ```
 //!
-//! # What is supported
+//! # Supported features
 //!
-//! Everything that Prometheus 3.14 answers: `docs/promql.md` of the repository has a table of all functions, operators and modifiers. What it
-//! has behind flags is there, too, once [`Language::experimental`] is set. Beside it, a selector may have `or` between its matchers.
+//! Everything that Prometheus 3.14 evaluates is supported. `docs/promql.md` in the repository lists
+//! all functions, operators and modifiers. Features that Prometheus keeps behind feature flags
+//! require [`Language::experimental`]. As an extension, a selector can have `or` between its
+//! matchers.
 //!
-//! [`noted`] tells what Prometheus annotates answers with, and why one is empty.
+//! [`noted`] collects the annotations that Prometheus attaches to results, and explains empty
+//! results.
 //!
-//! # Where it differs from Prometheus
+//! # Differences from Prometheus
 //!
-//! - `predict_linear` of a range with `@` in a range query looks at that range at each step; that of 2.42 moves on with the steps.
-//! - `ln` and `log10` of subnormal numbers are right.
-//! - Functions of the calendar give NaN for NaN, infinity and times beyond 100,000 years.
-//! - Texts may be in parentheses.
-//! - Labels are taken away where an operation does so, as without the flag `promql-delayed-name-removal`.
-//! - HDR histograms have no schema: adding two of other precision makes only those buckets coarser that overlap others.
+//! - In a range query, `predict_linear` over a range with `@` uses that same range at every step.
+//!   Prometheus 2.42 moves it with the steps.
+//! - `ln` and `log10` are correct for subnormal numbers.
+//! - Date and time functions return NaN for NaN, for infinity and for times beyond 100,000 years.
+//! - String literals can be enclosed in parentheses.
+//! - Labels are dropped by the operation that removes them, as in Prometheus without the
+//!   `promql-delayed-name-removal` flag.
+//! - HDR histograms have no schema. Adding two with different precision merges only the buckets
+//!   that overlap.
 //!
-//! What else 2.42 answers otherwise, `tests/promql/different.rs` lists.
+//! `tests/promql/different.rs` lists the remaining differences from Prometheus 2.42.
 //!
-//! Sums compensate rounding errors, so that they do not depend on the order of series. An instant query without `sort`, `topk` or `bottomk`
-//! gives series in any order, as in Prometheus.
+//! Sums use compensated summation, so they do not depend on the order of the series. As in
+//! Prometheus, an instant query without `sort`, `topk` or `bottomk` returns series in an
+//! unspecified order.
 //!
-//! Texts and numbers are read as in Go, and [`QueryError::Invalid`] says at which column something else was expected.
-//! Regular expressions are those of the `regex` crate: as RE2's, with `\d` and `\w` for all of Unicode.
+//! String and number literals are parsed as in Go, and [`QueryError::Invalid`] reports the column
+//! of a syntax error. Regular expressions use the syntax of the `regex` crate, which is like RE2
+//! except that `\d` and `\w` cover all of Unicode.
 //!
 //! # Limits
 //!
-//! [`tachometer_limits`] limits texts, nesting, regular expressions, steps and
-//! [memory](tachometer_limits::DEFAULT_QUERY_BYTES); [`Settings`] limits time, samples and points. Memory counts over all parts of a query:
-//! selectors, subqueries, and all that lies between them. A query beyond a limit ends with an error that says what to ask instead. Nothing
-//! is counted: the caller gets the error.
+//! [`tachometer_limits`] defines the limits on text length, nesting, regular expressions, steps and
+//! [memory](tachometer_limits::DEFAULT_QUERY_BYTES). [`Settings`] limits time, samples and points.
+//! The memory limit covers all parts of a query together: selectors, subqueries and intermediate
+//! results. A query that exceeds a limit fails with an error that suggests how to change the query.
+//! The error is returned to the caller and is not counted in any metric.
 
 mod aggregate;
 mod answer;

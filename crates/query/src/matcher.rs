@@ -10,7 +10,7 @@ use tachometer_limits::MAX_QUERY_REGEX_BYTES;
 /// Automata and caches that a regular expression has, each as large as its limit says.
 const REGEX_PARTS: usize = 4;
 
-/// How a label's value is compared.
+/// The comparison operator of a label matcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MatchOp {
     /// `=`
@@ -24,7 +24,7 @@ pub enum MatchOp {
 }
 
 impl MatchOp {
-    /// As it is written in a selector.
+    /// Returns the operator as it is written in a selector.
     pub fn as_str(self) -> &'static str {
         match self {
             MatchOp::Equal => "=",
@@ -35,7 +35,7 @@ impl MatchOp {
     }
 }
 
-/// A selector's condition on one label. A missing label has the empty value.
+/// A selector's condition on one label. A missing label is treated as having an empty value.
 ///
 /// ```
 /// use tachometer::query::{Labels, MatchOp, Matcher};
@@ -55,10 +55,12 @@ pub struct Matcher {
 }
 
 impl Matcher {
-    /// A matcher; for regular expressions in the syntax of the `regex` crate, anchored at both ends.
+    /// Creates a matcher. Regular expressions use the syntax of the `regex` crate and are anchored
+    /// at both ends.
     ///
     /// # Errors
-    /// The regular expression cannot be read, or is too large.
+    ///
+    /// Returns an error if the regular expression is invalid or too large.
     pub fn new(name: &str, op: MatchOp, value: &str) -> Result<Matcher, QueryError> {
         let (regex, regex_bytes) = match op {
             MatchOp::Equal | MatchOp::NotEqual => (None, 0),
@@ -74,27 +76,27 @@ impl Matcher {
         self.regex_bytes
     }
 
-    /// The label's name.
+    /// Returns the label name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// How it is compared.
+    /// Returns the comparison operator.
     pub fn op(&self) -> MatchOp {
         self.op
     }
 
-    /// What it is compared with.
+    /// Returns the value or regular expression that the label is compared with.
     pub fn value(&self) -> &str {
         &self.value
     }
 
-    /// The metric's name, if the condition is that it equals one.
+    /// Returns the metric name if this is an equality matcher on the metric name.
     pub fn metric(&self) -> Option<&str> {
         (self.op == MatchOp::Equal && self.name == METRIC_NAME).then_some(&self.value)
     }
 
-    /// Whether this value of the label matches; a missing label has the empty value.
+    /// Returns `true` if the label value matches. Pass an empty string for a missing label.
     pub fn matches_value(&self, value: &str) -> bool {
         match self.op {
             MatchOp::Equal => value == self.value,
@@ -104,7 +106,7 @@ impl Matcher {
         }
     }
 
-    /// Whether a series with these labels matches.
+    /// Returns `true` if a series with these labels matches.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matches_value(labels.get(&self.name).unwrap_or_default())
     }

@@ -11,16 +11,20 @@ thread_local! {
     static NOTES: RefCell<Option<Notes>> = const { RefCell::new(None) };
 }
 
-/// What answers are to be read with, each text once; those that Prometheus has, too, in its words, with their place in the query.
+/// Annotations on query results, without duplicates.
+///
+/// Annotations that Prometheus also produces use its wording and include their position in the
+/// query.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notes {
-    /// The answer is probably not what was asked for.
+    /// Warnings that the result is probably not what was intended.
     pub warnings: Vec<String>,
-    /// Why the answer is as it is: why it is empty, say.
+    /// Explanations of the result, such as why it is empty.
     pub infos: Vec<String>,
 }
 
-/// Calls `read`, and tells what is to be said of the answers to the queries that it evaluates on this thread.
+/// Calls `read` and returns its result, together with the annotations of the queries that it
+/// evaluated on this thread.
 ///
 /// ```
 /// # use tachometer::query::*;

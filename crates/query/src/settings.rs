@@ -12,29 +12,42 @@ use tachometer_limits::{
 /// Prometheus's.
 const LOOKBACK: Duration = Duration::from_secs(300);
 
-/// How queries are evaluated, and what one of them may cost. The defaults are Prometheus's, and this process's [`Bounds`] and [`Language`].
+/// Evaluation settings and limits for a query.
+///
+/// The defaults come from Prometheus and from the process-wide [`Bounds`] and [`Language`].
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How long before the moment of evaluation a series' last sample may lie; 5 minutes.
+    /// The lookback period: the maximum age of a series' last sample at the evaluation time.
+    /// Defaults to 5 minutes.
     pub lookback: Duration,
-    /// The step of a subquery that names none; a minute, as is Prometheus's evaluation interval.
+    /// The step of subqueries that do not specify one. Defaults to one minute, like the Prometheus
+    /// evaluation interval.
     pub subquery_step: Duration,
-    /// Whose answers queries get where versions of Prometheus differ: those of 3 (`true`, unless [`Language`] says otherwise), or of 2.
-    /// In 3, windows and the look-back do not have their older end in them: of a sample a second, `[5m]` has 300, not 301. What began within a
-    /// window is extrapolated to no more than its beginning, histograms, too; values in an exponential bucket are spread over its logarithms; and a match
-    /// counts though a comparison leaves it out.
+    /// Whether to follow Prometheus 3 (`true`) or Prometheus 2 (`false`) where they differ.
+    /// Defaults to `true`, unless [`Language`] selects Prometheus 2.
+    ///
+    /// In Prometheus 3:
+    ///
+    /// - Ranges and the lookback period exclude their start. With one sample per second, `[5m]`
+    ///   contains 300 samples rather than 301.
+    /// - A series that began within a range is not extrapolated past its beginning, even if it is a
+    ///   histogram.
+    /// - Values within an exponential bucket are interpolated logarithmically.
+    /// - A vector match counts even if a comparison filters it out.
     pub left_open: bool,
-    /// How long an evaluation may take; see [`DEFAULT_QUERY_TIME_LIMIT`].
+    /// The timeout for an evaluation; see [`DEFAULT_QUERY_TIME_LIMIT`].
     pub time_limit: Duration,
-    /// How many samples it may read; see [`DEFAULT_QUERY_SAMPLES`].
+    /// The maximum number of samples that an evaluation can read; see [`DEFAULT_QUERY_SAMPLES`].
     pub max_samples: u64,
-    /// How many points it, and each of its parts, may result in; see [`DEFAULT_QUERY_POINTS`].
+    /// The maximum number of points in the result and in each intermediate result; see
+    /// [`DEFAULT_QUERY_POINTS`].
     pub max_points: u64,
-    /// Measures the time limit.
+    /// The clock that measures the timeout.
     pub clock: Arc<dyn Clock>,
 }
 
-/// What each request may take that is evaluated in this process, unless its listener or its [`Settings`] say otherwise.
+/// Process-wide limits for each query request. A listener or a request's [`Settings`] can override
+/// them.
 ///
 /// ```
 /// use tachometer::query::{Bounds, Settings};
@@ -43,11 +56,11 @@ pub struct Settings {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// Bytes of memory, over all parts of the request; see [`DEFAULT_QUERY_BYTES`].
+    /// The memory limit in bytes, covering all parts of the request; see [`DEFAULT_QUERY_BYTES`].
     pub bytes: usize,
-    /// [`Settings::max_samples`].
+    /// The default for [`Settings::max_samples`].
     pub samples: u64,
-    /// [`Settings::time_limit`].
+    /// The default for [`Settings::time_limit`].
     pub time: Duration,
 }
 
@@ -66,12 +79,13 @@ impl Default for Bounds {
 }
 
 impl Bounds {
-    /// Sets them for this process: for listeners and [`Settings`] that are made later.
+    /// Makes these the process-wide limits. They apply to listeners and [`Settings`] that are
+    /// created afterwards.
     pub fn apply(self) {
         *BOUNDS.lock().unwrap_or_else(PoisonError::into_inner) = self;
     }
 
-    /// Those that hold.
+    /// Returns the current process-wide limits.
     pub fn now() -> Bounds {
         *BOUNDS.lock().unwrap_or_else(PoisonError::into_inner)
     }

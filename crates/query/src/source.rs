@@ -14,23 +14,29 @@ use super::settings::Settings;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The bits of the NaN by which Prometheus says that a series ended.
+/// The bit pattern of the NaN that Prometheus uses as a staleness marker.
 pub const STALE_BITS: u64 = 0x7ff0_0000_0000_0002;
-/// The sample that says that a series ended.
+/// The staleness marker: a sample value that marks the end of a series.
 pub const STALE: f64 = f64::from_bits(STALE_BITS);
 
-/// Whether a sample says that its series ended.
+/// Returns `true` if `value` is the staleness marker.
 pub fn is_stale(value: f64) -> bool {
     value.to_bits() == STALE_BITS
 }
 
-/// A store of series over time. Shared between threads; one query reads it from one thread.
+/// A store of time series that queries can read.
+///
+/// A source is shared between threads, but each query reads it from a single thread.
 pub trait Source: Send + Sync {
-    /// The series that all `matchers` take (all series, if there are none) and that may have samples in
-    /// `from_ms..=to_ms`, in any order, none twice. Series without samples there do no harm.
+    /// Returns the series that satisfy all `matchers` and may have samples in `from_ms..=to_ms`.
+    /// With no matchers, all series match.
+    ///
+    /// The series can be in any order, but must not contain duplicates. It is harmless to include
+    /// series that have no samples in the window.
     ///
     /// # Errors
-    /// The source cannot be read.
+    ///
+    /// Returns an error if the source cannot be read.
     fn select(
         &self,
         matchers: &[Matcher],
@@ -38,14 +44,17 @@ pub trait Source: Send + Sync {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError>;
 
-    /// The last sample in `from_ms..=to_ms` of each series that all `matchers` take, with its time, in any order;
-    /// none of a series that has none then, or that ended. `None`: [`Source::select`] is to be asked, and each series
-    /// for its samples.
+    /// Returns the last sample in `from_ms..=to_ms`, with its timestamp, of each series that
+    /// satisfies all `matchers`. The order is unspecified. Series that are stale or have no sample
+    /// in the window are omitted.
     ///
-    /// An optimisation for sources that know their latest samples. Must agree with the series' samples.
+    /// This is an optimization for sources that track their latest samples, and it must agree with
+    /// the samples of the series. Returning `None` makes the evaluator call [`Source::select`] and
+    /// read each series instead.
     ///
     /// # Errors
-    /// As [`Source::select`].
+    ///
+    /// Returns the same errors as [`Source::select`].
     fn latest(
         &self,
         matchers: &[Matcher],
@@ -56,14 +65,18 @@ pub trait Source: Send + Sync {
         Ok(None)
     }
 
-    /// First, last, count and resets of the numbers in `from_ms..=to_ms`, for each series that all `matchers` take
-    /// and that has any, in any order. `None`: [`Source::select`] is to be asked, and each series for its samples.
+    /// Returns the first and last float sample, the sample count and the resets in
+    /// `from_ms..=to_ms`, for each series that satisfies all `matchers` and has samples there. The
+    /// order is unspecified.
     ///
-    /// An optimisation for sources that know this without reading each number: `rate` at one moment needs no more.
-    /// Must agree with the series' samples; `None` for a selection with histograms.
+    /// This is all that `rate` needs in an instant query, so it is an optimization for sources that
+    /// know these values without reading every sample. It must agree with the samples of the
+    /// series, and must return `None` if the selection includes histograms. Returning `None` makes
+    /// the evaluator call [`Source::select`] and read each series instead.
     ///
     /// # Errors
-    /// As [`Source::select`].
+    ///
+    /// Returns the same errors as [`Source::select`].
     fn ends(
         &self,
         matchers: &[Matcher],
@@ -74,10 +87,11 @@ pub trait Source: Send + Sync {
         Ok(None)
     }
 
-    /// The names of all labels of the series that [`Source::select`] gives, sorted.
+    /// Returns the sorted label names of the series that [`Source::select`] returns.
     ///
     /// # Errors
-    /// As [`Source::select`].
+    ///
+    /// Returns the same errors as [`Source::select`].
     fn label_names(
         &self,
         matchers: &[Matcher],
@@ -89,10 +103,12 @@ pub trait Source: Send + Sync {
         Ok(names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect())
     }
 
-    /// The values that label `name` has among the series that [`Source::select`] gives, sorted.
+    /// Returns the sorted values of the label `name` among the series that [`Source::select`]
+    /// returns.
     ///
     /// # Errors
-    /// As [`Source::select`].
+    ///
+    /// Returns the same errors as [`Source::select`].
     fn label_values(
         &self,
         name: &str,
@@ -105,16 +121,16 @@ pub trait Source: Send + Sync {
         Ok(values.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect())
     }
 
-    /// What is known of the metrics themselves: of `metric`, or of all, by name.
+    /// Returns the metadata of `metric`, or of all metrics sorted by name if it is `None`.
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let _ = metric;
         Vec::new()
     }
 
-    /// The answer to a whole query, from a source that evaluates by itself, as a remote server does. `None`, the
-    /// default, has the query evaluated here, over the series.
+    /// Evaluates a whole query, for sources such as remote servers that do their own evaluation.
     ///
-    /// [`Query::instant`] and [`Query::range`] ask this first.
+    /// [`Query::instant`] and [`Query::range`] call this first. If it returns `None`, which is the
+    /// default, the query is evaluated locally from the series.
     fn evaluate(
         &self,
         query: &Query,
@@ -125,14 +141,14 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// Whether [`Source::evaluate`] may have an answer. A source laid over this one must then check first whether a
-    /// query selects its own series.
+    /// Returns `true` if [`Source::evaluate`] may return a result. In that case, a source layered
+    /// on top of this one must first check whether a query selects any of its own series.
     fn evaluates(&self) -> bool {
         false
     }
 }
 
-/// So a shared source is one, as `rules.source()` and an `Arc<History>` are.
+/// Allows a shared source, such as `rules.source()` or an `Arc<History>`, to be used directly.
 impl<S: Source + ?Sized> Source for Arc<S> {
     fn select(
         &self,
@@ -198,109 +214,125 @@ impl<S: Source + ?Sized> Source for Arc<S> {
     }
 }
 
-/// When a query is evaluated, in milliseconds since 1970.
+/// The times at which a query is evaluated, in milliseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Times {
-    /// At one moment.
+    /// A single instant.
     Instant(i64),
-    /// At steps.
+    /// Regular steps over a range.
     Range {
-        /// The first.
+        /// The time of the first step.
         start_ms: i64,
-        /// Not after this.
+        /// The end of the range (inclusive).
         end_ms: i64,
-        /// From one to the next.
+        /// The interval between steps.
         step_ms: i64,
     },
 }
 
-/// Type, help and unit of a metric family.
+/// The type, help text and unit of a metric family.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Metadata {
     /// The metric family's name.
     pub metric: String,
-    /// Its type in Prometheus's words: `counter`, `gauge`, `histogram`, `summary`, `info`, `stateset` or `unknown`.
+    /// The Prometheus metric type: `counter`, `gauge`, `histogram`, `summary`, `info`, `stateset`
+    /// or `unknown`.
     pub kind: &'static str,
-    /// What it counts or measures.
+    /// The help text.
     pub help: String,
-    /// Its unit, or nothing.
+    /// The unit, or an empty string.
     pub unit: String,
 }
 
-/// What samples a series can have.
+/// The kinds of sample that a series can contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Numbers only.
+    /// Only floats.
     Floats,
-    /// Histograms, and numbers only as stale markers.
+    /// Only histograms, apart from staleness markers.
     Histograms,
-    /// Either.
+    /// Both floats and histograms.
     Mixed,
 }
 
-/// One series over time.
+/// A single time series.
 pub trait Series: Send + Sync {
-    /// Its identity.
+    /// Returns the labels that identify the series.
     fn labels(&self) -> &Labels;
 
-    /// What samples it can have; the evaluator does not ask for others.
+    /// Returns the kinds of sample that the series can contain. The evaluator does not request
+    /// other kinds.
     fn content(&self) -> Content {
         Content::Mixed
     }
 
-    /// Appends the numbers of `from_ms..=to_ms` to `out`, by time, stale markers among them.
+    /// Appends the float samples in `from_ms..=to_ms` to `out` in time order, including staleness
+    /// markers.
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>);
 
-    /// Appends the histograms of `from_ms..=to_ms` to `out`, by time; each is cumulative since the series began or
-    /// was reset. A stale marker is no histogram: [`Series::floats`] gives it.
+    /// Appends the histograms in `from_ms..=to_ms` to `out` in time order.
+    ///
+    /// Each histogram is cumulative since the series began or was last reset. Staleness markers are
+    /// returned by [`Series::floats`] instead.
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>);
 
-    /// The latest histogram of `from_ms..=to_ms`.
+    /// Returns the latest histogram in `from_ms..=to_ms`.
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
         let mut all = Vec::new();
         self.histograms(from_ms, to_ms, &mut all);
         all.pop()
     }
 
-    /// Appends how many values each histogram of `from_ms..=to_ms` has to `out`, by time. Whoever only needs to know whether there is one
-    /// asks this, as a source may know it without building histograms.
+    /// Appends the observation count of each histogram in `from_ms..=to_ms` to `out`, in time
+    /// order.
+    ///
+    /// Callers use this when they only need to know whether a histogram exists, because a source
+    /// may be able to tell without building the histograms.
     fn counts(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let mut all = Vec::new();
         self.histograms(from_ms, to_ms, &mut all);
         out.extend(all.iter().map(|(time, histogram)| (*time, histogram.count())));
     }
 
-    /// By how much the histogram rose in `from_ms..=to_ms`, for `rate` and `increase`. A source that stores deltas
-    /// need not build each cumulative histogram. `None` if there are fewer than two histograms in the window.
+    /// Returns the increase of the histogram over `from_ms..=to_ms`, or `None` if the window has
+    /// fewer than two histograms.
+    ///
+    /// This is used by `rate` and `increase`. A source that stores deltas can override it to avoid
+    /// building each cumulative histogram.
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
         let mut all = Vec::new();
         self.histograms(from_ms, to_ms, &mut all);
         Increase::of(&all)
     }
 
-    /// How many values the histogram of this moment has. `rate` asks it of a window's first one: what began shortly before is not extrapolated
-    /// to below zero. A source that knows quickly that there are `enough` may say any number from there on.
+    /// Returns the observation count of the histogram at `time_ms`.
+    ///
+    /// `rate` calls this for the first histogram in a window, so that a recently started series is
+    /// not extrapolated below zero. A source that can cheaply tell that the count is at least
+    /// `enough` may return any number that is at least `enough`.
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {
         let _ = enough;
         self.latest_histogram(time_ms, time_ms).map_or(f64::INFINITY, |(_, all)| all.count())
     }
 }
 
-/// First, last, count and resets of a window's numbers, without stale markers.
+/// The first and last float sample, the sample count and the resets in a window, ignoring staleness
+/// markers.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Ends {
-    /// The time and the value of the first.
+    /// The time and value of the first sample.
     pub first: (i64, f64),
-    /// Those of the last; the first's, if there is only one.
+    /// The time and value of the last sample. This equals the first if there is only one.
     pub last: (i64, f64),
     /// The number of samples.
     pub samples: u64,
-    /// The sum of all values that a smaller one follows: what a counter had before each reset. `None` if unknown.
+    /// The sum of the counter's values just before each reset, that is, of all values that are
+    /// followed by a smaller one. `None` if unknown.
     pub lost: Option<f64>,
 }
 
 impl Ends {
-    /// Of numbers by time; `None` if there are none.
+    /// Summarizes float samples that are in time order. Returns `None` if there are none.
     pub fn of(floats: &[(i64, f64)]) -> Option<Ends> {
         let falls = floats.windows(2).filter(|pair| pair[1].1 < pair[0].1);
         let lost = Some(falls.map(|pair| pair[0].1).sum());
@@ -312,18 +344,20 @@ impl Ends {
 /// The increase of a cumulative histogram within a window.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Increase {
-    /// The time of the first histogram in the window, from which `delta` counts.
+    /// The time of the first histogram in the window, which is the baseline for `delta`.
     pub first_ms: i64,
-    /// The time of the last one.
+    /// The time of the last histogram in the window.
     pub last_ms: i64,
-    /// How many there are in the window, at least two.
+    /// The number of histograms in the window, which is at least two.
     pub samples: u64,
-    /// The sum of the differences of all neighbours; after a reset, the whole histogram counts.
+    /// The sum of the differences between consecutive histograms. After a reset, the whole
+    /// histogram counts as the difference.
     pub delta: Distribution,
 }
 
 impl Increase {
-    /// Of cumulative histograms by time; `None` if there are fewer than two.
+    /// Computes the increase from cumulative histograms that are in time order. Returns `None` if
+    /// there are fewer than two.
     pub fn of(all: &[(i64, Arc<Distribution>)]) -> Option<Increase> {
         let ([(first_ms, first), ..], [.., (last_ms, last)]) = (all, all) else { return None };
         if all.len() < 2 {

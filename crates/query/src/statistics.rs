@@ -1,19 +1,21 @@
-//! Statistics that PromQL lacks: moving averages, correlation and z-scores of samples by time.
+//! Time series statistics that PromQL lacks: moving averages, correlation and z-scores.
 //!
-//! Samples are pairs of a time in milliseconds and a number, by ascending time, as [`SampleRange::floats`] has them.
-//! A NaN in is a NaN out, where it is part of the result; stale markers are NaNs: a range query gives none.
+//! Samples are pairs of a time in milliseconds and a value, in ascending time order, as in
+//! [`SampleRange::floats`]. A NaN input makes every result that depends on it NaN. Staleness
+//! markers are NaNs too, but range queries do not return them.
 //!
 //! [`SampleRange::floats`]: super::SampleRange::floats
 
 use super::functions::number::{Mean, Sum};
 
-/// A number at a time.
+/// A time in milliseconds and a value.
 pub type TimedValue = (i64, f64);
 
-/// The simple moving average: at each sample the mean of all samples in the `window_ms` that end with it.
+/// Computes the simple moving average: for each sample, the mean of the samples in the `window_ms`
+/// that ends with it.
 ///
-/// Takes time in proportion to the number of samples, unless they are infinite or NaN. The first samples' windows
-/// have fewer samples in them.
+/// This takes time linear in the number of samples, unless some are infinite or NaN. The windows of
+/// the first samples contain fewer samples.
 ///
 /// ```
 /// use tachometer::query::statistics::simple_moving_average;
@@ -59,8 +61,10 @@ pub fn simple_moving_average(samples: &[TimedValue], window_ms: i64) -> Vec<Time
     out
 }
 
-/// The exponential moving average: an old sample's weight halves with each `half_life_ms` that has passed, so that
-/// samples at uneven distances count as they should. Begins with the first sample.
+/// Computes the exponential moving average, starting from the first sample.
+///
+/// A sample's weight halves every `half_life_ms`, so unevenly spaced samples are weighted
+/// correctly.
 ///
 /// ```
 /// use tachometer::query::statistics::exponential_moving_average;
@@ -84,8 +88,10 @@ pub fn exponential_moving_average(samples: &[TimedValue], half_life_ms: i64) -> 
     samples.iter().map(next).collect()
 }
 
-/// Pearson's correlation of two series, from −1 to 1, over the times at which both have a sample. `None` if there are
-/// fewer than two such times, or one of the series does not change.
+/// Computes the Pearson correlation of two series, from −1 to 1, over the times at which both have
+/// a sample.
+///
+/// Returns `None` if there are fewer than two such times or if either series is constant.
 ///
 /// ```
 /// use tachometer::query::statistics::correlation;
@@ -119,8 +125,10 @@ pub fn correlation(a: &[TimedValue], b: &[TimedValue]) -> Option<f64> {
     (scale != 0.0).then(|| (together / scale).clamp(-1.0, 1.0))
 }
 
-/// The z-score of `value`: how many standard deviations (of the population) it lies above the mean of `trailing`.
-/// `None` without samples, or if they do not differ: then no distance is unusual, or any is.
+/// Computes the z-score of `value`: the number of population standard deviations by which it
+/// exceeds the mean of `trailing`.
+///
+/// Returns `None` if `trailing` is empty or constant, because the score is then undefined.
 ///
 /// ```
 /// use tachometer::query::statistics::z_score;
@@ -139,7 +147,8 @@ pub fn z_score(value: f64, trailing: &[TimedValue]) -> Option<f64> {
     (deviation != 0.0).then(|| (value - mean) / deviation)
 }
 
-/// Each sample's z-score against those of the `window_ms` before it, itself left out; left out where there is none.
+/// Computes the z-score of each sample against the samples in the preceding `window_ms`, excluding
+/// the sample itself. Samples whose score is undefined are omitted.
 pub fn z_scores(samples: &[TimedValue], window_ms: i64) -> Vec<TimedValue> {
     let mut first = 0;
     let scores = samples.iter().enumerate().filter_map(|(index, &(time, value))| {

@@ -11,14 +11,14 @@ use std::sync::Arc;
 /// A sample's value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Sample {
-    /// A number.
+    /// A float value.
     Float(f64),
-    /// A distribution.
+    /// A histogram value.
     Histogram(Arc<Distribution>),
 }
 
 impl Sample {
-    /// The number, if it is one.
+    /// Returns the value if this is a float sample.
     pub fn as_float(&self) -> Option<f64> {
         match self {
             Sample::Float(value) => Some(*value),
@@ -31,7 +31,7 @@ impl Sample {
         self.as_histogram().map_or(0, |histogram| histogram.bytes())
     }
 
-    /// The distribution, if it is one.
+    /// Returns the histogram if this is a histogram sample.
     pub fn as_histogram(&self) -> Option<&Arc<Distribution>> {
         match self {
             Sample::Float(_) => None,

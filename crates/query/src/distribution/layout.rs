@@ -4,23 +4,24 @@ use super::{Bucket, Distribution, push};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Which buckets a distribution can have, and how its values lie in them.
+/// The bucket boundaries of a distribution, and how values are interpolated within a bucket.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub enum Layout {
-    /// Any buckets that do not overlap, with values spread evenly: those of an HDR histogram are so narrow that more would make no
-    /// difference.
+    /// Arbitrary non-overlapping buckets with linear interpolation. HDR buckets are narrow enough
+    /// that a more elaborate interpolation would make no difference.
     #[default]
     Free,
-    /// Prometheus's native histograms: the bounds are powers of 2^(2^-`schema`), and values are spread evenly over their logarithms. Around
-    /// zero lies one bucket, which reaches as far as `zero` to either side.
+    /// The layout of Prometheus native histograms. Bounds are powers of 2^(2^-`schema`), and
+    /// interpolation is logarithmic. A zero bucket extends to `zero` on both sides of zero.
     Exponential {
-        /// Each step doubles the number of buckets; from −4 to 8.
+        /// The resolution, from −4 to 8. Each increment doubles the number of buckets.
         schema: i32,
-        /// Where the bucket around zero ends.
+        /// The threshold of the zero bucket.
         zero: f64,
     },
-    /// Buckets with these upper bounds, ascending, and one for all above; values are spread evenly.
+    /// Buckets with these ascending upper bounds, plus one for all larger values. Interpolation is
+    /// linear.
     Custom(Arc<[f64]>),
 }
 

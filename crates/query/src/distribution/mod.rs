@@ -12,14 +12,15 @@ use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 
-/// The values between two bounds. Values at the bounds belong to this bucket or to its neighbour, as its layout has it.
+/// A histogram bucket. The layout determines whether a value exactly on a bound belongs to this
+/// bucket or to its neighbor.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Bucket {
-    /// The smallest value, or where the bucket begins.
+    /// The lower bound.
     pub lower: f64,
-    /// The largest value.
+    /// The upper bound.
     pub upper: f64,
-    /// How many values; a fraction once it was scaled.
+    /// The number of observations, which can be fractional after scaling.
     pub count: f64,
 }
 
@@ -30,7 +31,8 @@ impl Bucket {
     }
 }
 
-/// A distribution of values: what `rate` makes of a histogram, and `histogram_quantile` reads.
+/// A histogram value in a query, such as the output of `rate` on a histogram or the input of
+/// `histogram_quantile`.
 ///
 /// ```
 /// use tachometer::query::{Bucket, Distribution};
@@ -52,7 +54,7 @@ pub struct Distribution {
 }
 
 impl PartialEq for Distribution {
-    /// The same values in the same buckets; a sum that is NaN equals another.
+    /// Compares the count, sum, buckets and layout. Two NaN sums are considered equal.
     fn eq(&self, other: &Distribution) -> bool {
         let same = |a: f64, b: f64| a == b || (a.is_nan() && b.is_nan());
         same(self.count, other.count)
@@ -63,8 +65,11 @@ impl PartialEq for Distribution {
 }
 
 impl Distribution {
-    /// A distribution with these buckets, in any order. The count is given, too: values that are in no bucket (NaN)
-    /// count. Buckets that overlap become one; empty ones and those without order in their bounds are left out.
+    /// Creates a distribution from buckets in any order.
+    ///
+    /// `count` is passed separately because it includes observations that are in no bucket (NaN).
+    /// Overlapping buckets are merged. Empty buckets and buckets whose bounds are out of order are
+    /// dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
         buckets.retain(|bucket| bucket.lower <= bucket.upper && bucket.count != 0.0);
         let ascending = |a: &Bucket, b: &Bucket| before(a, b) && !overlap(a, b);
@@ -77,8 +82,11 @@ impl Distribution {
         Distribution { count, sum, buckets, ..Distribution::default() }
     }
 
-    /// One of Prometheus's native histograms, of this schema (−4 to 8). `zero` is how far the bucket around zero reaches, and its count; the
-    /// others have their index with their count: with schema 0, index 1 is the bucket from 1 to 2, or from −2 to −1.
+    /// Creates a Prometheus native histogram with the given schema (−4 to 8).
+    ///
+    /// `zero` is the threshold of the zero bucket, and `zeros` is its count. `positive` and
+    /// `negative` contain pairs of a bucket index and a count. With schema 0, index 1 is the bucket
+    /// from 1 to 2, or from −2 to −1.
     ///
     /// ```
     /// use tachometer::query::Distribution;
@@ -111,7 +119,8 @@ impl Distribution {
         Distribution { layout, ..Distribution::new(count, sum, buckets) }
     }
 
-    /// A histogram with these upper bounds, ascending, and the count of each bucket; the last is for all values above.
+    /// Creates a histogram from ascending upper bounds and the count of each bucket. The last count
+    /// is for the values above the highest bound.
     pub fn custom(
         count: f64,
         sum: f64,
@@ -127,7 +136,8 @@ impl Distribution {
         Distribution { layout: Layout::Custom(bounds), ..Distribution::new(count, sum, buckets) }
     }
 
-    /// What a snapshot has of a histogram, in the exported unit: seconds for nanoseconds.
+    /// Converts a histogram from a snapshot, scaled to its exported unit (for example, nanoseconds
+    /// become seconds).
     pub fn of_snapshot(histogram: &HistogramSnapshot) -> Self {
         let divisor = histogram.unit().divisor() as f64;
         let scaled = |(low, high, count)| Bucket {
@@ -139,18 +149,18 @@ impl Distribution {
         Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets)
     }
 
-    /// The same as a gauge: what is no cumulative histogram of a series.
+    /// Marks this as a gauge histogram, as opposed to a cumulative one.
     pub fn gauge(mut self) -> Self {
         self.is_gauge = true;
         self
     }
 
-    /// Whether it is one.
+    /// Returns `true` if this is a gauge histogram.
     pub fn is_gauge(&self) -> bool {
         self.is_gauge
     }
 
-    /// Which buckets it can have.
+    /// Returns the bucket layout.
     pub fn layout(&self) -> &Layout {
         &self.layout
     }
@@ -161,28 +171,30 @@ impl Distribution {
         64 + self.buckets.capacity() * size_of::<Bucket>()
     }
 
-    /// The number of values.
+    /// Returns the number of observations.
     pub fn count(&self) -> f64 {
         self.count
     }
 
-    /// The sum of all values.
+    /// Returns the sum of all observations.
     pub fn sum(&self) -> f64 {
         self.sum
     }
 
-    /// The buckets that have counts, ascending.
+    /// Returns the populated buckets, in ascending order.
     pub fn buckets(&self) -> &[Bucket] {
         &self.buckets
     }
 
-    /// Adds the values of another. Where their layouts differ, it has the coarser one's afterwards; of layouts that do not fit, buckets that
-    /// overlap become one.
+    /// Adds the observations of `other`.
+    ///
+    /// If the layouts differ, the result has the coarser one. If they are incompatible, overlapping
+    /// buckets are merged.
     pub fn add(&mut self, other: &Distribution) {
         self.combine(other, 1.0);
     }
 
-    /// Subtracts the values of another; buckets as in [`Distribution::add`].
+    /// Subtracts the observations of `other`. Layouts are reconciled as in [`Distribution::add`].
     pub fn sub(&mut self, other: &Distribution) {
         self.combine(other, -1.0);
     }
@@ -257,7 +269,8 @@ impl Distribution {
         fit
     }
 
-    /// Whether a cumulative histogram was reset between `earlier` and this: a count fell, or it has finer buckets.
+    /// Returns `true` if a cumulative histogram was reset between `earlier` and `self`, as
+    /// indicated by a decreased count or finer buckets.
     pub fn is_reset_of(&self, earlier: &Distribution) -> bool {
         use Layout::{Custom, Exponential};
         if self.count < earlier.count {
@@ -301,7 +314,7 @@ fn falls(now: &[Bucket], earlier: &[Bucket]) -> bool {
     false
 }
 
-/// As Prometheus writes one: `{count:10, sum:10, (0.5,1]:10}`.
+/// Formats the histogram as Prometheus does: `{count:10, sum:10, (0.5,1]:10}`.
 impl fmt::Display for Distribution {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = crate::functions::number::short;

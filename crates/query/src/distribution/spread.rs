@@ -4,8 +4,10 @@ use super::{Bucket, Distribution, Layout};
 use crate::functions::number::Sum;
 
 impl Distribution {
-    /// The value below which the fraction `q` (0 to 1) of all values lies; −∞ and +∞ for `q` out of range; NaN without values, and where NaNs
-    /// are counted and the quantile is among them.
+    /// Returns the value below which the fraction `q` (0 to 1) of all observations lie.
+    ///
+    /// Returns −∞ or +∞ if `q` is below or above that range. Returns NaN if there are no
+    /// observations, or if the quantile falls among NaN observations.
     pub fn quantile(&self, q: f64) -> f64 {
         self.quantile_if(q, false)
     }
@@ -59,7 +61,8 @@ impl Distribution {
         self.sum.is_nan() && found < self.count * (1.0 - 1e-9)
     }
 
-    /// The fraction of all values that lie between `lower` and `upper`; NaN without values. NaNs are in none.
+    /// Returns the fraction of observations between `lower` and `upper`, or NaN if there are no
+    /// observations. NaN observations lie in no interval.
     pub fn fraction(&self, lower: f64, upper: f64) -> f64 {
         if self.count == 0.0 || lower.is_nan() || upper.is_nan() {
             return f64::NAN;
