@@ -17,6 +17,7 @@
 compile_error!("tachometer reserves address space for each thread and needs a 64-bit system");
 
 pub mod cut;
+pub mod histogram;
 pub mod limits;
 #[cfg(not(tachometer_loom))]
 pub mod locks;

@@ -1,5 +1,6 @@
 //! Cells of one bank, summed over shards: plain memory of the cutter's own.
 
+pub use crate::histogram::{Extremes, octaves};
 use crate::shard::arena::{Arena, Cells};
 use crate::shard::entry::Bank;
 use crate::shard::layout::{DIRECTORY, LOWEST, MASK, MAX, NOT_MIN, Shape, WIDTH, head};
@@ -69,36 +70,6 @@ impl HeadSums {
         self.mask = other.mask;
         self.at = other.at;
         self.cells.clone_from(&other.cells);
-    }
-}
-
-/// The octaves in a mask.
-#[inline]
-pub fn octaves(mut mask: u64) -> impl Iterator<Item = usize> {
-    std::iter::from_fn(move || {
-        let octave = (mask != 0).then(|| mask.trailing_zeros() as usize)?;
-        mask &= mask - 1;
-        Some(octave)
-    })
-}
-
-/// The largest value and the complement of the smallest that a histogram saw; zeros mean none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Extremes {
-    pub max: u64,
-    pub not_min: u64,
-}
-
-impl Extremes {
-    #[inline]
-    pub fn widen(&mut self, other: Extremes) {
-        self.max = self.max.max(other.max);
-        self.not_min = self.not_min.max(other.not_min);
-    }
-
-    #[inline]
-    pub fn is_empty(self) -> bool {
-        self == Extremes::default()
     }
 }
 

@@ -15,6 +15,7 @@
 //! same bytes mean the same in another process.
 
 use super::sizes::capacity;
+pub use crate::histogram::Shape;
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS, NEAR_SCALARS};
 
 /// The state word: [`super::entry`]. It is aligned to 4 KiB so that it shares a page with the first scalars and not with the
@@ -202,77 +203,7 @@ pub(crate) fn head_index(slot: usize) -> usize {
     (slot - head(0)) / HEAD_BYTES
 }
 
-/// The bucket layout of a histogram: that of the `hdrhistogram` crate, cut into octaves.
-///
-/// `2^half_bits` buckets an octave. Octave 0 holds the values below `2^(half_bits + 1)`, each in a bucket of its own
-/// (so it has two halves); octave `o > 0` holds `[2^(half_bits + o), 2^(half_bits + o + 1))` in buckets `2^o` wide.
-/// Bucket `value >> o` of the octave's block counts it; behind the buckets stands the octave's sum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[repr(C)]
-pub struct Shape {
-    half_bits: u32,
-    /// Derived, and kept because every record needs it: see [`Shape::linear_max`].
-    linear_max: u32,
-}
-
 impl Shape {
-    /// That of histograms that do not say.
-    pub const COMMON: Shape = Shape::new(2);
-
-    /// The shape for 1 to 3 significant figures.
-    pub const fn new(figures: u8) -> Self {
-        // The smallest power of two that tells 2 * 10^figures values apart, halved: 16, 128, 1024.
-        let half_bits = match figures {
-            1 => 4,
-            2 => 7,
-            _ => 10,
-        };
-        Shape::with_half_bits(if cfg!(tachometer_loom) { 1 } else { half_bits })
-    }
-
-    /// The inverse of [`Shape::half_bits`].
-    #[inline(always)]
-    pub(crate) const fn with_half_bits(half_bits: u32) -> Self {
-        Shape { half_bits, linear_max: (2 << half_bits) - 1 }
-    }
-
-    #[inline]
-    pub const fn half_bits(self) -> u32 {
-        self.half_bits
-    }
-
-    /// All values up to this one are in octave 0.
-    #[inline]
-    pub const fn linear_max(self) -> u64 {
-        self.linear_max as u64
-    }
-
-    /// The number of octaves that the 64-bit range has.
-    #[inline]
-    pub const fn octaves(self) -> usize {
-        if cfg!(tachometer_loom) { 2 } else { (64 - self.half_bits) as usize }
-    }
-
-    /// The octave of `value`.
-    #[inline(always)]
-    pub const fn octave(self, value: u64) -> u32 {
-        // `^ 63`, not `63 -`: the position of the highest bit as one instruction gives it, which the optimizer would
-        // otherwise take apart and subtract in another order.
-        self.octave_at((value | self.linear_max()).leading_zeros() ^ 63)
-    }
-
-    /// The octave of the values whose highest bit stands at `position`, that of [`Shape::linear_max`] included.
-    #[inline(always)]
-    pub(crate) const fn octave_at(self, position: u32) -> u32 {
-        position - self.half_bits
-    }
-
-    /// Buckets that octave `octave` has.
-    #[inline]
-    pub const fn buckets(self, octave: usize) -> usize {
-        if octave == 0 { 2 << self.half_bits } else { 1 << self.half_bits }
-    }
-
     /// Cells of an octave's block: its buckets and its sum.
     #[inline]
     pub const fn cells(self, octave: usize) -> usize {
@@ -287,18 +218,12 @@ impl Shape {
     /// What is subtracted from a block's offset in the directory, so that `value >> octave` indexes it directly.
     #[inline]
     pub const fn bias(self, octave: usize) -> usize {
-        if octave == 0 { 0 } else { 8 << self.half_bits }
+        if octave == 0 { 0 } else { 8 << self.half_bits() }
     }
 
     /// Offset of an octave's sum from its biased entry.
     pub(crate) const fn sum_at(self) -> usize {
-        8 * (self.linear_max as usize + 1)
-    }
-
-    /// The smallest value of the first bucket of an octave's block.
-    #[inline]
-    pub const fn low(self, octave: usize) -> u64 {
-        if octave == 0 { 0 } else { 1 << (self.half_bits + octave as u32) }
+        8 * (self.linear_max() as usize + 1)
     }
 
     /// Where an octave's block begins in the half, for one bank, of a histogram's region in the shared arena.

@@ -1,0 +1,194 @@
+//! Bucket counts, stored in the narrowest integer type that holds them all.
+
+use std::ops::Range;
+
+/// Evaluates `$body` with `$cells` bound to the contents of a [`Cells`] or a [`CellVec`], whatever its width.
+macro_rules! any_width {
+    ($kind:ident, $value:expr, $cells:ident => $body:expr) => {
+        match $value {
+            $kind::U8($cells) => $body,
+            $kind::U16($cells) => $body,
+            $kind::U32($cells) => $body,
+            $kind::U64($cells) => $body,
+        }
+    };
+}
+pub(super) use any_width;
+
+/// An integer type that stores the count of a bucket.
+pub(super) trait Cell: Copy + Default + Into<u64> + TryFrom<u64> {
+    #[inline]
+    fn get(self) -> u64 {
+        self.into()
+    }
+
+    /// Adds `n`, saturating at `u64::MAX`. Returns `false`, and changes nothing, if the result needs a wider type.
+    #[inline]
+    fn try_add(&mut self, n: u64) -> bool {
+        Self::try_from(self.get().saturating_add(n)).map(|sum| *self = sum).is_ok()
+    }
+}
+
+impl Cell for u8 {}
+impl Cell for u16 {}
+impl Cell for u32 {}
+impl Cell for u64 {}
+
+/// Cells that are compared at once. Every octave has a multiple of this many.
+const CHUNK: usize = if cfg!(tachometer_loom) { 2 } else { 16 };
+
+/// The counts of the buckets of one octave.
+#[derive(Clone, Copy, Debug)]
+pub enum Cells<'a> {
+    U8(&'a [u8]),
+    U16(&'a [u16]),
+    U32(&'a [u32]),
+    U64(&'a [u64]),
+}
+
+impl<'a> Cells<'a> {
+    /// The number of buckets.
+    #[inline]
+    pub fn len(self) -> usize {
+        any_width!(Cells, self, cells => cells.len())
+    }
+
+    /// The index and the count of each bucket that is not empty, ascending.
+    #[inline]
+    pub fn non_empty(self) -> impl Iterator<Item = (usize, u64)> + 'a {
+        let mut next = 0;
+        std::iter::from_fn(move || {
+            any_width!(Cells, self, cells => {
+                let index = next + cells[next..].iter().position(|&count| count != 0)?;
+                next = index + 1;
+                Some((index, cells[index].get()))
+            })
+        })
+    }
+
+    /// Appends all counts to `out`.
+    #[inline]
+    pub fn append_to(self, out: &mut Vec<u64>) {
+        any_width!(Cells, self, cells => out.extend(cells.iter().map(|count| count.get())));
+    }
+
+    /// Calls `changed` with the index, the count here and the count in `before` of each bucket where they differ, ascending.
+    /// `before` is the same octave of another histogram.
+    #[inline]
+    pub fn for_each_change(self, before: Cells<'_>, changed: impl FnMut(usize, u64, u64)) {
+        any_width!(Cells, self, now => {
+            any_width!(Cells, before, before => for_each_change(now, before, changed))
+        });
+    }
+
+    /// The sum of the counts in `range`.
+    #[inline]
+    pub(super) fn sum(self, range: Range<usize>) -> u64 {
+        // An octave has at most 2¹¹ buckets, so narrow cells add up in 32 bits, which vectorizes better.
+        match self {
+            Cells::U8(cells) => cells[range].iter().map(|&n| u32::from(n)).sum::<u32>().into(),
+            Cells::U16(cells) => cells[range].iter().map(|&n| u32::from(n)).sum::<u32>().into(),
+            Cells::U32(cells) => cells[range].iter().map(|&n| u64::from(n)).sum(),
+            Cells::U64(cells) => cells[range].iter().sum(),
+        }
+    }
+}
+
+fn for_each_change<A: Cell, B: Cell>(
+    now: &[A],
+    before: &[B],
+    mut changed: impl FnMut(usize, u64, u64),
+) {
+    let chunks = now.as_chunks::<CHUNK>().0.iter().zip(before.as_chunks::<CHUNK>().0);
+    for (chunk, (now, before)) in chunks.enumerate() {
+        // One byte per cell compiles to a vector comparison, so unchanged cells cost no branch.
+        let mut differs = [0; 16];
+        for (differs, (now, before)) in differs.iter_mut().zip(now.iter().zip(before)) {
+            *differs = u8::from(now.get() != before.get());
+        }
+        let mut differs = u128::from_le_bytes(differs);
+        while differs != 0 {
+            let index = differs.trailing_zeros() as usize / 8;
+            changed(chunk * CHUNK + index, now[index].get(), before[index].get());
+            differs &= differs - 1;
+        }
+    }
+}
+
+/// The counts of all buckets of a histogram. It has no spare capacity.
+#[derive(Clone, Debug)]
+pub(super) enum CellVec {
+    U8(Vec<u8>),
+    U16(Vec<u16>),
+    U32(Vec<u32>),
+    U64(Vec<u64>),
+}
+
+impl CellVec {
+    pub(super) fn len(&self) -> usize {
+        any_width!(CellVec, self, cells => cells.len())
+    }
+
+    /// The size of the allocation in bytes.
+    pub(super) fn heap(&self) -> usize {
+        fn bytes<T>(cells: &Vec<T>) -> usize {
+            cells.capacity() * size_of::<T>()
+        }
+        any_width!(CellVec, self, cells => bytes(cells))
+    }
+
+    #[inline]
+    pub(super) fn slice(&self, range: Range<usize>) -> Cells<'_> {
+        match self {
+            CellVec::U8(cells) => Cells::U8(&cells[range]),
+            CellVec::U16(cells) => Cells::U16(&cells[range]),
+            CellVec::U32(cells) => Cells::U32(&cells[range]),
+            CellVec::U64(cells) => Cells::U64(&cells[range]),
+        }
+    }
+
+    /// Inserts `len` empty cells before cell `at`.
+    pub(super) fn insert(&mut self, at: usize, len: usize) {
+        any_width!(CellVec, self, cells => {
+            cells.reserve_exact(len);
+            cells.resize(cells.len() + len, 0);
+            cells[at..].rotate_right(len);
+        });
+    }
+
+    /// Adds `n` to cell `at`, saturating at `u64::MAX`. Widens all cells if necessary.
+    #[inline]
+    pub(super) fn add(&mut self, at: usize, n: u64) {
+        while !any_width!(CellVec, self, cells => cells[at].try_add(n)) {
+            self.widen();
+        }
+    }
+
+    #[cold]
+    fn widen(&mut self) {
+        match self {
+            CellVec::U8(cells) => *self = CellVec::U16(cells.iter().map(|&n| n.into()).collect()),
+            CellVec::U16(cells) => *self = CellVec::U32(cells.iter().map(|&n| n.into()).collect()),
+            CellVec::U32(cells) => *self = CellVec::U64(cells.iter().map(|&n| n.into()).collect()),
+            CellVec::U64(_) => unreachable!("64-bit cells saturate"),
+        }
+    }
+
+    /// Lowers the counts so that their sum fits in 64 bits. That of narrower cells always does.
+    pub(super) fn limit(&mut self) {
+        if let CellVec::U64(cells) = self {
+            let most = u64::MAX / cells.len() as u64;
+            cells.iter_mut().for_each(|count| *count = (*count).min(most));
+        }
+    }
+}
+
+impl PartialEq for CellVec {
+    fn eq(&self, other: &Self) -> bool {
+        any_width!(CellVec, self, left => any_width!(CellVec, other, right => {
+            left.iter().map(|count| count.get()).eq(right.iter().map(|count| count.get()))
+        }))
+    }
+}
+
+impl Eq for CellVec {}

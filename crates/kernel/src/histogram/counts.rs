@@ -1,0 +1,228 @@
+//! The cumulative counts of one histogram.
+
+mod combine;
+mod record;
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests;
+
+use super::cells::CellVec;
+use super::{Cells, Extremes, Shape};
+use std::ops::Range;
+
+/// The buckets of a histogram, with its exact count, sum and extremes.
+///
+/// Only octaves that have values take memory. All buckets have the same width, from 8 to 64 bits, which grows when a count
+/// needs it. There is no spare capacity, and only a new octave or a new width allocates. Equality ignores the width.
+///
+/// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches `u64::MAX`, which takes an
+/// absurd weight, each bucket is limited to an equal share of that. Sums saturate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Counts {
+    shape: Shape,
+    count: u64,
+    sum: u128,
+    extremes: Extremes,
+    /// The octaves that have values, ascending.
+    entries: Vec<Entry>,
+    /// The buckets of those octaves, in the same order.
+    cells: CellVec,
+}
+
+/// The totals of one octave and the position of its buckets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Entry {
+    octave: u8,
+    /// The index of the first bucket in [`Counts::cells`].
+    start: u32,
+    count: u64,
+    sum: u128,
+}
+
+impl Entry {
+    #[inline]
+    fn range(&self, shape: Shape) -> Range<usize> {
+        let start = self.start as usize;
+        start..start + shape.buckets(self.octave.into())
+    }
+}
+
+/// An octave that has values.
+#[derive(Clone, Copy, Debug)]
+pub struct Octave<'a> {
+    /// Which octave of the [`Shape`] this is.
+    pub index: usize,
+    /// The number of values.
+    pub count: u64,
+    /// The sum of the values.
+    pub sum: u128,
+    /// The counts of all its buckets.
+    pub cells: Cells<'a>,
+}
+
+impl Counts {
+    /// Creates an empty histogram without allocating.
+    pub const fn new(shape: Shape) -> Counts {
+        Counts {
+            shape,
+            count: 0,
+            sum: 0,
+            extremes: Extremes { max: 0, not_min: 0 },
+            entries: Vec::new(),
+            cells: CellVec::U8(Vec::new()),
+        }
+    }
+
+    /// The bucket layout.
+    #[inline]
+    pub fn shape(&self) -> Shape {
+        self.shape
+    }
+
+    /// The number of values.
+    #[inline]
+    pub fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// The sum of the values.
+    #[inline]
+    pub fn sum(&self) -> u128 {
+        self.sum
+    }
+
+    /// The smallest and the largest value.
+    #[inline]
+    pub fn extremes(&self) -> Extremes {
+        self.extremes
+    }
+
+    /// The bytes that it has allocated.
+    pub fn heap(&self) -> usize {
+        self.entries.capacity() * size_of::<Entry>() + self.cells.heap()
+    }
+
+    /// The octaves that have values, ascending.
+    #[inline]
+    pub fn octaves(&self) -> impl DoubleEndedIterator<Item = Octave<'_>> + Clone {
+        self.entries.iter().map(|entry| self.view(entry))
+    }
+
+    /// The smallest value, the largest value and the count of each bucket that is not empty, ascending.
+    #[inline]
+    pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> {
+        self.octaves().flat_map(move |octave| {
+            octave.cells.non_empty().map(move |(index, count)| {
+                let (low, high) = self.shape.bounds(octave.index, index);
+                (low, high, count)
+            })
+        })
+    }
+
+    /// The upper bound of the bucket that holds the `rank`th smallest value, counted from 1. `None` if there are fewer values.
+    pub fn bound_at_rank(&self, rank: u64) -> Option<u64> {
+        let mut below = 0;
+        for octave in self.octaves() {
+            if below + octave.count < rank {
+                below += octave.count;
+                continue;
+            }
+            let (index, _) = octave.cells.non_empty().find(|(_, count)| {
+                below += count;
+                below >= rank
+            })?;
+            return Some(self.shape.bounds(octave.index, index).1);
+        }
+        None
+    }
+
+    /// For each of the ascending `bounds`, the number of values up to and including the bucket that holds it.
+    #[inline]
+    pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
+        let mut entries = &self.entries[..];
+        // Counted so far: `below` in the octaves before `entries`, and `partial` in the first `counted` buckets of the next.
+        let (mut below, mut partial, mut counted) = (0, 0, 0);
+        bounds.iter().map(move |&bound| {
+            let (octave, index) = self.shape.locate(bound);
+            while let [entry, rest @ ..] = entries
+                && usize::from(entry.octave) < octave
+            {
+                below += entry.count;
+                (entries, partial, counted) = (rest, 0, 0);
+            }
+            if let Some(entry) = entries.first().filter(|it| usize::from(it.octave) == octave) {
+                partial += self.view(entry).cells.sum(counted..index + 1);
+                counted = index + 1;
+            }
+            below + partial
+        })
+    }
+
+    /// Replaces the extremes.
+    pub fn set_extremes(&mut self, extremes: Extremes) {
+        self.extremes = extremes;
+    }
+
+    /// Replaces the sums of the octaves that have values, in ascending order.
+    pub fn set_sums(&mut self, sums: &[u128]) {
+        debug_assert_eq!(sums.len(), self.entries.len(), "one sum for each octave");
+        self.entries.iter_mut().zip(sums).for_each(|(entry, &sum)| entry.sum = sum);
+        self.sum = self.entries.iter().map(|entry| entry.sum).fold(0, u128::saturating_add);
+    }
+
+    #[inline]
+    fn view(&self, entry: &Entry) -> Octave<'_> {
+        let cells = self.cells.slice(entry.range(self.shape));
+        Octave { index: entry.octave.into(), count: entry.count, sum: entry.sum, cells }
+    }
+
+    /// The position of `octave` in `entries`, or where to insert it.
+    #[inline]
+    fn position(&self, octave: usize) -> Result<usize, usize> {
+        self.entries.binary_search_by_key(&octave, |entry| entry.octave.into())
+    }
+
+    /// Adds counts, by bucket index, and their `sum` to an octave. At least one count is not zero.
+    ///
+    /// The total count saturates, so the caller must follow up with [`Counts::limit`].
+    #[inline]
+    fn add(&mut self, octave: usize, buckets: impl IntoIterator<Item = (usize, u64)>, sum: u128) {
+        let position = self.position(octave).unwrap_or_else(|position| {
+            self.insert(position, octave);
+            position
+        });
+        let entry = &mut self.entries[position];
+        let mut count = 0u64;
+        for (index, n) in buckets {
+            self.cells.add(entry.start as usize + index, n);
+            count = count.saturating_add(n);
+        }
+        entry.count = entry.count.saturating_add(count);
+        entry.sum = entry.sum.saturating_add(sum);
+        self.count = self.count.saturating_add(count);
+        self.sum = self.sum.saturating_add(sum);
+    }
+
+    #[cold]
+    fn insert(&mut self, position: usize, octave: usize) {
+        let len = self.shape.buckets(octave);
+        let start = self.entries.get(position).map_or(self.cells.len() as u32, |next| next.start);
+        self.cells.insert(start as usize, len);
+        self.entries[position..].iter_mut().for_each(|later| later.start += len as u32);
+        self.entries.reserve_exact(1);
+        self.entries.insert(position, Entry { octave: octave as u8, start, count: 0, sum: 0 });
+    }
+
+    /// Limits the buckets if the total count has saturated, so that sums of counts do not overflow.
+    #[inline]
+    fn limit(&mut self) {
+        if self.count < u64::MAX {
+            return;
+        }
+        self.cells.limit();
+        for entry in &mut self.entries {
+            let cells = self.cells.slice(entry.range(self.shape));
+            entry.count = cells.sum(0..cells.len());
+        }
+        self.count = self.entries.iter().map(|entry| entry.count).sum();
+    }
+}

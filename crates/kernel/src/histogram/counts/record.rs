@@ -1,0 +1,136 @@
+//! Adds values and buckets to a histogram.
+
+use super::{Counts, Entry};
+use crate::histogram::cells::{Cell, CellVec, any_width};
+use crate::histogram::{Cells, Extremes, Shape};
+
+impl Counts {
+    /// Records each value once.
+    pub fn record_all(&mut self, mut values: &[u64]) {
+        if self.count.saturating_add(values.len() as u64) == u64::MAX {
+            return values.iter().for_each(|&value| self.record_n(value, 1));
+        }
+        loop {
+            let Counts { shape, entries, extremes, cells, .. } = self;
+            let recorded = any_width!(CellVec, cells, cells => {
+                record_in_place(*shape, entries, cells, extremes, values)
+            });
+            self.count += recorded as u64;
+            self.sum = self.entries.iter().map(|entry| entry.sum).fold(0, u128::saturating_add);
+            let Some((&value, rest)) = values[recorded..].split_first() else { return };
+            self.record_n(value, 1);
+            values = rest;
+        }
+    }
+
+    /// Records `value` `n` times.
+    pub fn record_n(&mut self, value: u64, n: u64) {
+        if n == 0 {
+            return;
+        }
+        let (octave, index) = self.shape.locate(value);
+        self.add(octave, [(index, n)], u128::from(value) * u128::from(n));
+        self.extremes.widen(Extremes::new(value, value));
+        self.limit();
+    }
+
+    /// Adds `n` values that add up to `sum` to the bucket of `value`. The extremes grow to include the whole bucket.
+    ///
+    /// This restores a stored histogram, so a total count of exactly `u64::MAX` is not limited.
+    pub fn add_bucket(&mut self, value: u64, n: u64, sum: u128) {
+        if n == 0 {
+            return;
+        }
+        let overflows = self.count.checked_add(n).is_none();
+        let (octave, index) = self.shape.locate(value);
+        self.add(octave, [(index, n)], sum);
+        let (low, high) = self.shape.bounds(octave, index);
+        self.extremes.widen(Extremes::new(low, high));
+        if overflows {
+            self.limit();
+        }
+    }
+
+    /// Adds the counts of consecutive `buckets` of one octave, the first of which has the lower bound `first`.
+    ///
+    /// `sum` is the sum of their values modulo 2⁶⁴. The buckets bound the full sum, so it is recovered exactly if the number of
+    /// values times the width of a bucket is below 2⁶⁴, and is a lower bound otherwise. A sum that the buckets do not allow is
+    /// replaced by the nearest one that they do.
+    ///
+    /// If `settled`, `extremes` are the exact smallest and largest value. Otherwise the block was read in the middle of an
+    /// update, and they are fitted to the first and the last bucket that is not empty.
+    pub fn add_block(
+        &mut self,
+        first: u64,
+        buckets: &[u64],
+        sum: u64,
+        extremes: Extremes,
+        settled: bool,
+    ) {
+        let shape = self.shape;
+        let (octave, offset) = shape.locate(first);
+        debug_assert!(offset + buckets.len() <= shape.buckets(octave), "a block is in one octave");
+        let counts = || Cells::U64(buckets).non_empty().map(|(index, n)| (offset + index, n));
+        let Some((lowest, _)) = counts().next() else { return };
+        let (mut highest, mut count, mut least) = (lowest, 0u64, 0u128);
+        for (index, n) in counts() {
+            let (low, _) = shape.bounds(octave, index);
+            least = least.saturating_add(u128::from(low) * u128::from(n));
+            (highest, count) = (index, count.saturating_add(n));
+        }
+        let slack = count.saturating_mul((1 << octave) - 1);
+        self.add(octave, counts(), recover_sum(sum, least, slack));
+        self.extremes.widen(match settled {
+            true => extremes,
+            false => fit(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest)),
+        });
+        self.limit();
+    }
+}
+
+/// Records values until one needs a new octave or wider cells. Returns how many were recorded.
+fn record_in_place<T: Cell>(
+    shape: Shape,
+    entries: &mut [Entry],
+    cells: &mut [T],
+    extremes: &mut Extremes,
+    values: &[u64],
+) -> usize {
+    // By octave: its position in `entries`, and what to add to `value >> octave` to get the index of the cell.
+    let mut positions = [u8::MAX; 64];
+    let mut offsets = [0u32; 64];
+    for (position, entry) in entries.iter().enumerate() {
+        let octave = usize::from(entry.octave);
+        positions[octave] = position as u8;
+        offsets[octave] = entry.start.wrapping_sub((shape.low(octave) >> octave) as u32);
+    }
+    let (mut min, mut max) = (!extremes.not_min, extremes.max);
+    let stopped = values.iter().position(|&value| {
+        let octave = shape.octave(value) as usize;
+        let Some(entry) = entries.get_mut(usize::from(positions[octave])) else { return true };
+        let cell = offsets[octave].wrapping_add((value >> octave) as u32);
+        if !cells[cell as usize].try_add(1) {
+            return true;
+        }
+        entry.count += 1;
+        entry.sum = entry.sum.saturating_add(value.into());
+        (min, max) = (min.min(value), max.max(value));
+        false
+    });
+    *extremes = Extremes::new(min, max);
+    stopped.unwrap_or(values.len())
+}
+
+/// The number in `least..=least + slack` that is nearest to `sum` modulo 2⁶⁴.
+fn recover_sum(sum: u64, least: u128, slack: u64) -> u128 {
+    let above = sum.wrapping_sub(least as u64);
+    let is_behind = above.wrapping_neg() < above.saturating_sub(slack);
+    least.saturating_add(if is_behind { 0 } else { above.min(slack).into() })
+}
+
+/// Moves extremes into the `first` and the `last` bucket. One that is missing becomes the lower bound of its bucket.
+fn fit(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
+    let min = Some(!extremes.not_min).filter(|min| (first.0..=first.1).contains(min));
+    let min = min.filter(|_| !extremes.is_empty()).unwrap_or(first.0);
+    Extremes::new(min, extremes.max.clamp(last.0, last.1).max(min))
+}

@@ -1,0 +1,138 @@
+//! Maps values to octaves and buckets.
+
+/// The bucket layout of a histogram: that of the `hdrhistogram` crate, cut into octaves.
+///
+/// `2^half_bits` buckets an octave. Octave 0 holds the values below `2^(half_bits + 1)`, each in a bucket of its own
+/// (so it has two halves); octave `o > 0` holds `[2^(half_bits + o), 2^(half_bits + o + 1))` in buckets `2^o` wide.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(C)]
+pub struct Shape {
+    half_bits: u32,
+    /// Derived, and kept because every record needs it: see [`Shape::linear_max`].
+    linear_max: u32,
+}
+
+impl Shape {
+    /// That of histograms that do not say.
+    pub const COMMON: Shape = Shape::new(2);
+
+    /// The shape for 1 to 3 significant figures.
+    pub const fn new(figures: u8) -> Self {
+        // The smallest power of two that tells 2 * 10^figures values apart, halved: 16, 128, 1024.
+        let half_bits = match figures {
+            1 => 4,
+            2 => 7,
+            _ => 10,
+        };
+        Shape::with_half_bits(if cfg!(tachometer_loom) { 1 } else { half_bits })
+    }
+
+    /// The inverse of [`Shape::half_bits`].
+    #[inline(always)]
+    pub(crate) const fn with_half_bits(half_bits: u32) -> Self {
+        Shape { half_bits, linear_max: (2 << half_bits) - 1 }
+    }
+
+    #[inline]
+    pub const fn half_bits(self) -> u32 {
+        self.half_bits
+    }
+
+    /// All values up to this one are in octave 0.
+    #[inline]
+    pub const fn linear_max(self) -> u64 {
+        self.linear_max as u64
+    }
+
+    /// The number of octaves that the 64-bit range has.
+    #[inline]
+    pub const fn octaves(self) -> usize {
+        if cfg!(tachometer_loom) { 2 } else { (64 - self.half_bits) as usize }
+    }
+
+    /// The octave of `value`.
+    #[inline(always)]
+    pub const fn octave(self, value: u64) -> u32 {
+        // `^ 63`, not `63 -`: the position of the highest bit as one instruction gives it, which the optimizer would
+        // otherwise take apart and subtract in another order.
+        self.octave_at((value | self.linear_max()).leading_zeros() ^ 63)
+    }
+
+    /// The octave of the values whose highest bit stands at `position`, that of [`Shape::linear_max`] included.
+    #[inline(always)]
+    pub(crate) const fn octave_at(self, position: u32) -> u32 {
+        position - self.half_bits
+    }
+
+    /// Buckets that octave `octave` has.
+    #[inline]
+    pub const fn buckets(self, octave: usize) -> usize {
+        if octave == 0 { 2 << self.half_bits } else { 1 << self.half_bits }
+    }
+
+    /// The smallest value of the first bucket of an octave.
+    #[inline]
+    pub const fn low(self, octave: usize) -> u64 {
+        if octave == 0 { 0 } else { 1 << (self.half_bits + octave as u32) }
+    }
+
+    /// The octave of `value` and the index of its bucket in that octave.
+    #[inline]
+    pub const fn locate(self, value: u64) -> (usize, usize) {
+        let octave = self.octave(value) as usize;
+        (octave, ((value - self.low(octave)) >> octave) as usize)
+    }
+
+    /// The smallest and the largest value of bucket `index` of an octave.
+    #[inline]
+    pub const fn bounds(self, octave: usize, index: usize) -> (u64, u64) {
+        let low = self.low(octave) + ((index as u64) << octave);
+        (low, low + ((1 << octave) - 1))
+    }
+
+    /// The number of buckets in all octaves below `octave`.
+    #[inline]
+    pub const fn first_ordinal(self, octave: usize) -> usize {
+        if octave == 0 { 0 } else { (octave + 1) << self.half_bits }
+    }
+}
+
+/// The octaves whose bits are set in `mask`, ascending.
+#[inline]
+pub fn octaves(mut mask: u64) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let octave = (mask != 0).then(|| mask.trailing_zeros() as usize)?;
+        mask &= mask - 1;
+        Some(octave)
+    })
+}
+
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn buckets_cover_all_values_without_gaps() {
+        for (figures, half_bits) in [(1, 4), (2, 7), (3, 10)] {
+            let shape = Shape::new(figures);
+            assert_eq!((shape.half_bits(), shape.linear_max()), (half_bits, (2 << half_bits) - 1));
+            let (mut next, mut ordinal) = (0, 0);
+            for octave in 0..shape.octaves() {
+                assert_eq!(shape.first_ordinal(octave), ordinal);
+                for index in 0..shape.buckets(octave) {
+                    let (low, high) = shape.bounds(octave, index);
+                    assert_eq!(u128::from(low), next);
+                    assert_eq!([low, high].map(|end| shape.locate(end)), [(octave, index); 2]);
+                    (next, ordinal) = (u128::from(high) + 1, ordinal + 1);
+                }
+            }
+            assert_eq!(next, 1 << 64);
+        }
+    }
+
+    #[test]
+    fn octaves_are_the_set_bits() {
+        assert_eq!(octaves(0).next(), None);
+        assert!(octaves(1 << 63 | 0b1101).eq([0, 2, 3, 63]));
+    }
+}
