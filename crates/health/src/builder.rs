@@ -15,7 +15,7 @@ use tachometer_limits::{
 };
 use tachometer_net::caller::Caller;
 
-/// Settings of a [`Health`].
+/// A builder for a [`Health`].
 #[must_use = "nothing is rolled up until `start`"]
 pub struct HealthBuilder {
     components: BTreeSet<String>,
@@ -36,18 +36,20 @@ impl HealthBuilder {
         }
     }
 
-    /// Has a component of this name in every report, whether or not rules or checks name it.
+    /// Adds a component that appears in every report, even if no rule or check refers to it.
     pub fn component(mut self, name: impl Into<String>) -> HealthBuilder {
         self.components.insert(name.into());
         self
     }
 
-    /// Asks `check` how a part of `component` does: at once, and then `interval` after each answer.
+    /// Adds a health check to `component`. `check` is called immediately, and then `interval` after
+    /// each result.
     ///
-    /// It has a thread of its own, so it may block; recording and other checks never wait for it. When it does not
-    /// answer within `time_limit` the component is failing, until an answer comes in time: one that is late does not
-    /// count. A panic is failing too. (With an engine that is driven by hand it has no thread: see
-    /// [`Health::run_checks`].)
+    /// Each check runs on its own thread, so it may block without delaying recording or other
+    /// checks. If it does not return within `time_limit`, the component is failing until a result
+    /// arrives in time; late results are discarded. A panic also makes the component failing.
+    ///
+    /// If the engine has a manual clock, checks have no threads; see [`Health::run_checks`].
     pub fn check(
         mut self,
         component: impl Into<String>,
@@ -64,26 +66,36 @@ impl HealthBuilder {
     }
 
     tachometer_engine::setters! {
-        /// Expects rules to be evaluated every `interval`: until they were, the node is not ready, and when they are not for
-        /// more than three intervals longer, it is failing.
+        /// Declares that rules are expected to be evaluated every `interval`.
         ///
-        /// Without it that holds from the first evaluation on, and the interval is the engine's.
+        /// The node is not ready until the first evaluation, and is failing if an evaluation is
+        /// overdue by more than three intervals. Without this setting, overdue evaluations are only
+        /// detected after the first evaluation, using the engine's interval.
         rules_every(interval: Duration) => rules_every;
-        /// From which state on `/health` says 503; [`Critical`](HealthState::Critical) by default. With
-        /// [`Healthy`](HealthState::Healthy) it always does.
+        /// Sets the state at or above which `/health` returns 503. Defaults to
+        /// [`Critical`](HealthState::Critical). With [`Healthy`](HealthState::Healthy), it always
+        /// returns 503.
         unhealthy_from(state: HealthState) => unhealthy_from;
-        /// From which state on the node is not ready; [`Failing`](HealthState::Failing) by default.
+        /// Sets the state at or above which the node is not ready. Defaults to
+        /// [`Failing`](HealthState::Failing).
         unready_from(state: HealthState) => unready_from;
     }
 
-    /// Starts to roll up for `engine`, which it does not keep running.
+    /// Starts tracking health for `engine`. This does not keep the engine running.
     ///
-    /// If `engine` records its own metrics, so does this, into the same registry: `tachometer_health_…`.
+    /// If `engine` records its own metrics, the `tachometer_health_…` metrics are added to the same
+    /// registry.
     ///
     /// # Errors
-    /// A setting makes no sense; two checks of a component have the same name; there are too many checks or components;
-    /// the engine is not running; the system gives no thread; or a name of its own metrics is registered with another
-    /// definition.
+    ///
+    /// Returns an error if:
+    ///
+    /// - a setting is invalid;
+    /// - two checks of one component have the same name;
+    /// - there are too many checks or components;
+    /// - the engine is not running;
+    /// - a thread cannot be spawned;
+    /// - one of the health metrics is already registered with a different definition.
     pub fn start(self, engine: &Engine) -> Result<Health, Error> {
         self.validate()?;
         if !engine.is_running() {

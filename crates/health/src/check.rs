@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use tachometer_engine::Moment;
 
-/// What a check of the host found.
+/// The result of a health check.
 ///
 /// ```
 /// use tachometer::health::{CheckOutcome, HealthState};
@@ -30,40 +30,43 @@ impl CheckOutcome {
         CheckOutcome { state, what: cut(what), value: None, threshold: None }
     }
 
-    /// All is well.
+    /// Reports that the component is healthy.
     pub fn healthy() -> CheckOutcome {
         CheckOutcome::new(HealthState::Healthy, "")
     }
 
-    /// Somebody should look at it; `what` says at what. Past
-    /// [`MAX_HEALTH_TEXT_BYTES`](tachometer_limits::MAX_HEALTH_TEXT_BYTES) the text is cut, as in all of the following.
+    /// Reports that the component needs attention, for the reason `what`.
+    ///
+    /// In this and the other constructors, the text is truncated at
+    /// [`MAX_HEALTH_TEXT_BYTES`](tachometer_limits::MAX_HEALTH_TEXT_BYTES).
     pub fn warning(what: impl AsRef<str>) -> CheckOutcome {
         CheckOutcome::new(HealthState::Warning, what.as_ref())
     }
 
-    /// It does not do all that it should; `what` says why.
+    /// Reports that the component is only partly working, for the reason `what`.
     pub fn critical(what: impl AsRef<str>) -> CheckOutcome {
         CheckOutcome::new(HealthState::Critical, what.as_ref())
     }
 
-    /// It does not work; `what` says why.
+    /// Reports that the component does not work, for the reason `what`.
     pub fn failing(what: impl AsRef<str>) -> CheckOutcome {
         CheckOutcome::new(HealthState::Failing, what.as_ref())
     }
 
-    /// With what was measured, in the check's own unit.
+    /// Attaches the measured value, in any unit that suits the check.
     pub fn value(mut self, value: f64) -> CheckOutcome {
         self.value = Some(value);
         self
     }
 
-    /// With what the value was compared with, and how: `">"`, say.
+    /// Attaches the threshold that the value was compared with, and the comparison operator, such
+    /// as `">"`.
     pub fn threshold(mut self, operator: &'static str, value: f64) -> CheckOutcome {
         self.threshold = Some(Threshold { operator, value });
         self
     }
 
-    /// What it makes of the component.
+    /// Returns the state that this result contributes to the component.
     pub fn state(&self) -> HealthState {
         self.state
     }

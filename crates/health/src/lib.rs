@@ -1,10 +1,14 @@
-//! The health of a node (feature `health`): what rules and the host's checks say, rolled up into components, each of them
-//! healthy, warning, critical or failing, with what is wrong and since when.
+//! Node health, aggregated by component from alerts and application-defined checks. Requires the
+//! `health` feature.
 //!
-//! [`Health`] is told of every evaluation of rules (feature `rules`: it is a `RuleObserver`, so `Arc::new(health.clone())` goes
-//! wherever one is wanted; without it `health.evaluated(…)` tells it), asks the host's checks, and
-//! looks at the engine. A [`HealthReport`] is made when somebody asks; `ListenerBuilder::health` (feature `http`) gives it
-//! to orchestrators and people at `/health` and `/health/ready`.
+//! Each component is healthy, warning, critical or failing, and reports what is wrong and since
+//! when.
+//!
+//! [`Health`] receives the result of every rule evaluation, runs the application's checks and
+//! monitors the engine. With the `rules` feature it implements `RuleObserver`: pass
+//! `Arc::new(health.clone())` wherever an observer is expected, or call `health.evaluated(…)`
+//! yourself. A [`HealthReport`] is built on request. `ListenerBuilder::health` (feature `http`)
+//! serves it to orchestrators and operators at `/health` and `/health/ready`.
 //!
 //! ```
 //! use std::time::Duration;
@@ -42,67 +46,85 @@
 //!
 //! # Components
 //!
-//! A component is a name: `consensus`, `network`, `storage` and `metrics` by convention, and any others of the host. It is
-//! there when a rule's label `component` names it (from the first evaluation on, healthy if there is nothing wrong), while an
-//! alert names it (one that resolved is remembered for 15 minutes), when a check is of it, or when the
-//! [builder](HealthBuilder::component) says so. `metrics`, the engine itself, is always there. What has no component is of
-//! `other`. The state of a component is the worst of its issues; the status of the whole is the worst of all components.
+//! A component is identified by its name. The conventional names are `consensus`, `network`,
+//! `storage` and `metrics`, and the application can add others. A component appears in reports if:
 //!
-//! # What counts
+//! - a rule's `component` label names it (from the first evaluation on, and as healthy if nothing
+//!   is wrong);
+//! - an alert names it (resolved alerts are remembered for 15 minutes);
+//! - it has a check; or
+//! - it was added with the [builder](HealthBuilder::component).
 //!
-//! | alert | counts as |
+//! The `metrics` component represents the engine itself and is always present. Alerts without a
+//! component belong to `other`. A component has the state of its worst issue, and the overall
+//! status is the state of the worst component.
+//!
+//! # How alerts affect health
+//!
+//! | Alert | Effect |
 //! |---|---|
-//! | firing, `severity: warning` or `warn`, or without a severity | warning |
-//! | firing, `severity: critical` or `error` | critical |
-//! | firing, `severity: page` or `failing` | failing |
-//! | firing, any other severity | warning, and is counted ([`RulesReport::unknown_severities`]) |
-//! | firing, `severity: info` or `none` (a dead man's switch, which always fires) | nothing: listed as informational |
-//! | firing, and silenced | nothing: listed as silenced |
-//! | pending | nothing: listed as pending |
+//! | Firing with `severity: warning` or `warn`, or without a severity | Warning |
+//! | Firing with `severity: critical` or `error` | Critical |
+//! | Firing with `severity: page` or `failing` | Failing |
+//! | Firing with any other severity | Warning, and counted in [`RulesReport::unknown_severities`] |
+//! | Firing with `severity: info` or `none` (such as a dead man's switch, which always fires) | None; listed as informational |
+//! | Firing and silenced | None; listed as silenced |
+//! | Pending | None; listed as pending |
 //!
-//! Severities are read in any case. A rule that cannot be evaluated is a warning of `metrics`: what it would have said is not
-//! known. A thread that holds snapshots up for an interval, inside a record or with a group open, is another, by its name. A check
-//! says itself what it counts as; one that panics, or does not answer within its time limit, is failing.
+//! Severities are case-insensitive. A rule that cannot be evaluated causes a warning in `metrics`,
+//! because its result is unknown. So does a thread that delays snapshots for an interval by staying
+//! inside an update or keeping a group open; that warning names the thread. A check returns its own
+//! state, but is failing if it panics or times out.
 //!
 //! # Stale data
 //!
-//! What is known must be fresh. These are looked at when somebody asks, by the engine's monotonic clock, so that a wall's clock
-//! that steps changes nothing:
+//! Health requires fresh data. The following conditions are tested whenever a report is requested.
+//! They use the engine's monotonic clock, so wall clock adjustments have no effect.
 //!
-//! - a generation is overdue by more than three intervals, or the engine died or was stopped: failing, whatever the rest says.
-//!   An engine that is driven by hand has to be refreshed at its interval, too;
-//! - rules were evaluated, and an evaluation is overdue by more than three intervals: the same;
-//! - nothing is known yet (no generation, a check that has not answered, rules that are
-//!   [expected](HealthBuilder::rules_every) and were not evaluated): failing, and `state` is `starting`.
+//! - If a snapshot is overdue by more than three intervals, or the engine has died or was stopped,
+//!   the status is failing regardless of anything else. This also applies to an engine with a
+//!   manual clock, which must be refreshed at its interval.
+//! - If rules have been evaluated before and an evaluation is overdue by more than three intervals,
+//!   the status is failing too.
+//! - If data is not yet available, the status is failing and `state` is `starting`. This is the
+//!   case until the first snapshot, the first result of each check and, if rules are
+//!   [expected](HealthBuilder::rules_every), their first evaluation.
 //!
-//! # Since when
+//! # Start times
 //!
-//! An issue holds since its alert's expression does, or since its check is in this state. A component is in its state since the
-//! evaluation or answer that made it so; where it is time that makes it so, since somebody noticed (the listener, or the
-//! engine's next generation).
+//! An issue starts when its alert's condition begins to hold, or when its check enters the current
+//! state. A component's state starts at the evaluation or check result that caused it. If the
+//! passage of time caused it, it starts when the change is first noticed, by the listener or by the
+//! engine's next snapshot.
 //!
-//! # Health as series
+//! # Health as time series
 //!
-//! If the engine records its own metrics, each generation has `tachometer_health_state{component="…"}`: 0 for healthy, 1 warning,
-//! 2 critical, 3 failing, as of the evaluation before it. So a [`History`](tachometer_history::History) has the health of the past,
-//! `max(tachometer_health_state)` is the whole, `max_over_time(tachometer_health_state[1h])` the worst of an hour. A generation
-//! that never comes has no series; what was stale shows in the one after. Beside it,
-//! `tachometer_health_check_duration_seconds`, `…_check_timeouts_total` and `…_check_panics_total` by component and check,
-//! `tachometer_health_left_out` and `tachometer_health_unknown_severities`.
+//! If the engine records its own metrics, each snapshot contains
+//! `tachometer_health_state{component="…"}`, as of the preceding evaluation: 0 for healthy, 1 for
+//! warning, 2 for critical and 3 for failing. A [`History`](tachometer_history::History) therefore
+//! keeps past health. For example, `max(tachometer_health_state)` is the overall status, and
+//! `max_over_time(tachometer_health_state[1h])` is the worst state in the last hour. A missed
+//! snapshot produces no samples, so staleness appears in the next snapshot.
 //!
-//! # Cost
+//! The other metrics are `tachometer_health_check_duration_seconds`, `…_check_timeouts_total` and
+//! `…_check_panics_total` (each by component and check), `tachometer_health_left_out` and
+//! `tachometer_health_unknown_severities`.
 //!
-//! An evaluation of rules costs a look at each alert, and an issue for each that is shown, on the thread that evaluates. A
-//! question costs a lock and, if nothing changed since the last one, the numbers that change with time.
+//! # Performance
+//!
+//! After each rule evaluation, the evaluating thread inspects every alert and builds an issue for
+//! each one that is listed. Requesting a report takes a lock. If nothing has changed since the last
+//! request, only the time-dependent values are recomputed.
 //!
 //! # Limits
 //!
-//! See [`tachometer_limits`]: of components, of issues in each list (the others are counted, and count), of texts, of checks.
+//! See [`tachometer_limits`] for the limits on components, checks, text length and issues per list.
+//! Issues beyond the limit are not listed, but they are counted and still affect the state.
 //!
-//! # Fork
+//! # Forking
 //!
-//! A child has neither the engine nor the checks' threads: its health is failing, as its engine was stopped, and `metrics` is all
-//! that it has.
+//! A forked child process has neither the engine's thread nor the check threads. Its status is
+//! failing, as for a stopped engine, and `metrics` is its only component.
 
 #![forbid(unsafe_code)]
 
@@ -139,8 +161,10 @@ const METRICS: &str = "metrics";
 /// The component of alerts without one.
 const OTHER: &str = "other";
 
-/// The health of a node. Clones are the same one; when the last is dropped its checks stop, a listener's and a rule manager's
-/// included. See [the module](self).
+/// Tracks the health of a node. See the [module documentation](self).
+///
+/// Clones share the same state. The checks stop when the last clone is dropped, including any
+/// clones held by a listener or a rule manager.
 #[derive(Clone)]
 pub struct Health {
     shared: Arc<Shared>,
@@ -149,33 +173,38 @@ pub struct Health {
 }
 
 impl Health {
-    /// Settings for a new roll-up.
+    /// Returns a builder for a new health tracker.
     pub fn builder() -> HealthBuilder {
         HealthBuilder::new()
     }
 
-    /// The report as it is now. Waits for neither the engine nor a check.
+    /// Returns the current report, without waiting for the engine or for a check.
     pub fn report(&self) -> HealthReport {
         let (summary, prepared) = self.shared.summary();
         HealthReport { components: prepared.components.clone(), ..summary }
     }
 
-    /// The worst state of all components now.
+    /// Returns the current state of the worst component.
     pub fn status(&self) -> HealthState {
         self.shared.summary().0.status
     }
 
-    /// Asks all checks, one after the other, on the calling thread: where the engine is driven by hand, and they have no threads.
-    /// With other engines it does nothing, and neither while another call of it runs.
+    /// Runs all checks in sequence on the calling thread.
     ///
-    /// A check that never returns is not come back from; one that took longer than its time limit, on the engine's clock, is
-    /// failing as ever.
+    /// Use this with an engine that has a manual clock, where checks have no threads of their own.
+    /// It does nothing with other engines, or while another call is in progress.
+    ///
+    /// If a check never returns, neither does this method. A check that exceeds its timeout
+    /// according to the engine's clock is failing, as usual.
     pub fn run_checks(&self) {
         self.shared.run_checks();
     }
 
-    /// The report as it is now, as JSON in one line: what `/health` answers, for a host with an HTTP server of its own. As
-    /// [`HealthReport::to_json`], but what did not change since the last question is not written again.
+    /// Returns the current report as a single line of JSON, as served at `/health`. This is useful
+    /// for an application with its own HTTP server.
+    ///
+    /// The result is the same as that of [`HealthReport::to_json`], but parts that have not changed
+    /// since the last request are not serialized again.
     pub fn to_json(&self) -> String {
         self.shared.answer(true).1
     }
@@ -191,7 +220,7 @@ impl Health {
     }
 }
 
-/// Copies what it needs from an evaluation.
+/// Updates health from each rule evaluation, copying the data that it needs.
 #[cfg(feature = "rules")]
 impl tachometer_rules::RuleObserver for Health {
     fn evaluated(

@@ -6,23 +6,23 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_limits::MAX_HEALTH_TEXT_BYTES;
 
-/// How a component does. Ordered: the worst is the largest.
+/// The health state of a component. States are ordered by severity, so the worst compares greatest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum HealthState {
-    /// Nothing is known to be wrong, and what is known is fresh.
+    /// There are no known problems, and the data is fresh.
     #[default]
     Healthy,
-    /// Somebody should look at it; it works.
+    /// The component works but needs attention.
     Warning,
-    /// It does not do all that it should.
+    /// The component is only partly working.
     Critical,
-    /// It does not work, or nobody can tell whether it does.
+    /// The component does not work, or its state cannot be determined.
     Failing,
 }
 
 impl HealthState {
-    /// In lower case, as in JSON.
+    /// Returns the lowercase name of the state, as used in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             HealthState::Healthy => "healthy",
@@ -32,7 +32,7 @@ impl HealthState {
         }
     }
 
-    /// 0 for healthy to 3 for failing, as in the series `tachometer_health_state`.
+    /// Returns the value used in `tachometer_health_state`, from 0 for healthy to 3 for failing.
     pub fn level(self) -> u8 {
         self as u8
     }
@@ -44,69 +44,76 @@ impl fmt::Display for HealthState {
     }
 }
 
-/// The health of the node, at one moment.
+/// The health of the node at one point in time.
 ///
-/// In JSON: the fields, with times as seconds since 1970 and durations as seconds; see [`to_json`](HealthReport::to_json).
+/// In JSON, times are seconds since the Unix epoch and durations are seconds. See
+/// [`to_json`](HealthReport::to_json).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct HealthReport {
-    /// The worst of all components; [`Failing`](HealthState::Failing) while something has not said anything yet.
+    /// The state of the worst component. This is [`Failing`](HealthState::Failing) until the
+    /// engine, every check and any expected rules have produced a first result.
     pub status: HealthState,
-    /// The engine: `running`, `by hand`, `starting`, `late`, `died` or `stopped`.
+    /// The state of the engine: `running`, `by hand` (manual clock), `starting`, `late`, `died` or
+    /// `stopped`.
     #[serde(rename = "state")]
     pub engine: &'static str,
-    /// What is wrong, in a line; `None` if nothing is.
+    /// A one-line description of what is wrong, or `None` if nothing is.
     pub why: Option<String>,
-    /// Whether the node is ready to work: everything has said something, and the status is not as bad as
+    /// Whether the node is ready: all first results have arrived, and the status is better than
     /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from).
     pub ready: bool,
-    /// Whether `/health` says 200.
+    /// Whether `/health` returns status 200.
     #[serde(skip)]
     pub ok: bool,
-    /// Since when the status is what it is, in milliseconds since 1970. In JSON `since`, in seconds.
+    /// The time the current status began, in milliseconds since the Unix epoch. Serialized as
+    /// `since`, in seconds.
     #[serde(rename = "since", serialize_with = "seconds")]
     pub since_ms: i64,
-    /// When the question was asked, in milliseconds since 1970. In JSON `generated_at`, in seconds.
+    /// The time the report was requested, in milliseconds since the Unix epoch. Serialized as
+    /// `generated_at`, in seconds.
     #[serde(rename = "generated_at", serialize_with = "seconds")]
     pub generated_at_ms: i64,
-    /// The engine's latest generation.
+    /// The sequence number of the engine's latest snapshot.
     pub generation: Option<u64>,
-    /// How long ago its cut was made.
+    /// The age of that snapshot.
     #[serde(rename = "age_seconds", serialize_with = "optional_span")]
     pub age: Option<Duration>,
-    /// How often there is to be one.
+    /// The expected interval between snapshots.
     #[serde(rename = "interval_seconds", serialize_with = "optional_span")]
     pub interval: Option<Duration>,
-    /// What the rules say, if some are evaluated.
+    /// A summary of the last rule evaluation, if rules are evaluated.
     pub rules: Option<RulesReport>,
-    /// The components, by name. Not in the JSON of a summary.
+    /// The components, sorted by name. They are omitted from the JSON of a summary.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub components: Vec<ComponentReport>,
 }
 
-/// What the rules said when they were evaluated last.
+/// A summary of the last rule evaluation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct RulesReport {
-    /// When, in milliseconds since 1970. In JSON `evaluated_at`, in seconds.
+    /// The time of the evaluation, in milliseconds since the Unix epoch. Serialized as
+    /// `evaluated_at`, in seconds.
     #[serde(rename = "evaluated_at", serialize_with = "seconds")]
     pub evaluated_at_ms: i64,
-    /// How long ago.
+    /// The time elapsed since the evaluation.
     #[serde(rename = "age_seconds", serialize_with = "span")]
     pub age: Duration,
-    /// Alerts that fire and count.
+    /// The number of firing alerts that affect health.
     pub firing: usize,
-    /// Alerts that are pending.
+    /// The number of pending alerts.
     pub pending: usize,
-    /// Alerts that fire and are silenced.
+    /// The number of firing alerts that are silenced.
     pub silenced: usize,
-    /// Alerts that fire and are only there to inform.
+    /// The number of firing alerts that are only informational.
     pub informational: usize,
-    /// Rules that could not be evaluated.
+    /// The number of rules that could not be evaluated.
     pub failing_rules: usize,
-    /// Alerts of a severity that is not known; they count as warnings.
+    /// The number of alerts with an unknown severity. They are treated as warnings.
     pub unknown_severities: usize,
-    /// Alerts whose component is one more than there may be; they count for `other`.
+    /// The number of alerts whose component would exceed the component limit. They are attributed
+    /// to `other`.
     pub components_left_out: usize,
 }
 
@@ -114,74 +121,78 @@ pub struct RulesReport {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct ComponentReport {
-    /// Its name.
+    /// The component's name.
     pub name: String,
-    /// The worst of its issues and checks.
+    /// The worst state among the component's issues and checks.
     pub state: HealthState,
-    /// Since when it is in this state, in milliseconds since 1970. In JSON `since`, in seconds.
+    /// The time the current state began, in milliseconds since the Unix epoch. Serialized as
+    /// `since`, in seconds.
     #[serde(rename = "since", serialize_with = "seconds")]
     pub since_ms: i64,
-    /// What is wrong: the worst first, of these the oldest first; at most
-    /// [`MAX_HEALTH_ISSUES`](tachometer_limits::MAX_HEALTH_ISSUES), as all lists of issues.
+    /// The current issues, worst first and then oldest first. Like the other lists of issues, it
+    /// has at most [`MAX_HEALTH_ISSUES`](tachometer_limits::MAX_HEALTH_ISSUES) entries.
     pub issues: Vec<Issue>,
-    /// How many further ones there are.
+    /// The number of issues omitted from `issues`.
     pub issues_left_out: usize,
-    /// Alerts that do not hold for long enough yet. They do not count.
+    /// The pending alerts. They do not affect the state.
     pub pending: Vec<Issue>,
-    /// How many further ones there are.
+    /// The number of alerts omitted from `pending`.
     pub pending_left_out: usize,
-    /// Alerts that fire, and that somebody silenced. They do not count.
+    /// The firing alerts that are silenced. They do not affect the state.
     pub silenced: Vec<Issue>,
-    /// How many further ones there are.
+    /// The number of alerts omitted from `silenced`.
     pub silenced_left_out: usize,
-    /// Alerts that fire, and whose severity says that they are no issue. They do not count.
+    /// The firing alerts with an informational severity. They do not affect the state.
     pub informational: Vec<Issue>,
-    /// How many further ones there are.
+    /// The number of alerts omitted from `informational`.
     pub informational_left_out: usize,
-    /// The host's checks of this component.
+    /// The component's health checks.
     pub checks: Vec<CheckReport>,
 }
 
-/// What a check of the host said last.
+/// The latest result of a health check.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct CheckReport {
-    /// Its name.
+    /// The check's name.
     pub name: String,
-    /// What it makes of the component; `None` until it has said something.
+    /// The state that the check contributes to its component, or `None` until it first returns or
+    /// times out.
     pub state: Option<HealthState>,
-    /// What is wrong; empty if nothing is.
+    /// A description of the problem, or an empty string if there is none.
     pub what: String,
-    /// Since when it is in this state, in milliseconds since 1970. In JSON `since`, in seconds.
+    /// The time the current state began, in milliseconds since the Unix epoch. Serialized as
+    /// `since`, in seconds.
     #[serde(rename = "since", serialize_with = "optional_seconds")]
     pub since_ms: Option<i64>,
-    /// What it measured.
+    /// The measured value.
     #[serde(serialize_with = "number")]
     pub value: Option<f64>,
-    /// What that was compared with.
+    /// The threshold that the value was compared with.
     pub threshold: Option<Threshold>,
-    /// When it answered last, in milliseconds since 1970. In JSON `answered_at`, in seconds.
+    /// The time the check last returned, in milliseconds since the Unix epoch. Serialized as
+    /// `answered_at`, in seconds.
     #[serde(rename = "answered_at", serialize_with = "optional_seconds")]
     pub answered_at_ms: Option<i64>,
-    /// How long that took.
+    /// The duration of the last completed run.
     #[serde(rename = "took_seconds", serialize_with = "optional_span")]
     pub took: Option<Duration>,
-    /// How often it was asked.
+    /// The number of times the check was started.
     pub runs: u64,
-    /// How often it gave no answer in time.
+    /// The number of times the check timed out.
     pub timeouts: u64,
-    /// How often it panicked.
+    /// The number of times the check panicked.
     pub panics: u64,
 }
 
 impl HealthReport {
-    /// As JSON, in one line: what `/health` answers.
+    /// Serializes the report as a single line of JSON, as served at `/health`.
     pub fn to_json(&self) -> String {
         // Structures of texts and numbers, and maps whose keys are texts: nothing that JSON could refuse.
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// The component of this name.
+    /// Returns the component with the given name.
     pub fn component(&self, name: &str) -> Option<&ComponentReport> {
         self.components.iter().find(|component| component.name == name)
     }
@@ -198,57 +209,59 @@ pub(super) fn spliced(summary: &HealthReport, components: &str) -> String {
     json
 }
 
-/// Something that is wrong with a component. Texts are cut at
+/// A problem with a component. Strings are truncated at
 /// [`MAX_HEALTH_TEXT_BYTES`](tachometer_limits::MAX_HEALTH_TEXT_BYTES).
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Issue {
-    /// What is wrong, for people: an alert's annotation `summary`, else `description`, else its name.
+    /// A human-readable description. For an alert, this is its `summary` annotation, falling back
+    /// to `description` and then to its name.
     pub what: String,
-    /// What it makes of the component; of an alert that is only pending, silenced or informational, what it would make.
+    /// The state that the issue contributes to its component. For a pending, silenced or
+    /// informational alert, this is the state that it would otherwise contribute.
     pub state: HealthState,
-    /// Since when, in milliseconds since 1970: of an alert, when its expression began to hold. In JSON `since`, in
-    /// seconds.
+    /// The time the issue began, in milliseconds since the Unix epoch. For an alert, this is when
+    /// its condition began to hold. Serialized as `since`, in seconds.
     #[serde(rename = "since", serialize_with = "seconds")]
     pub since_ms: i64,
-    /// The expression's value when it last held, or what the check measured. In JSON, NaN and infinities are texts:
-    /// `"NaN"`, `"+Inf"`, `"-Inf"`.
+    /// The expression's value when the condition last held, or the value that the check measured.
+    /// In JSON, NaN and infinities are the strings `"NaN"`, `"+Inf"` and `"-Inf"`.
     #[serde(serialize_with = "number")]
     pub value: Option<f64>,
-    /// What the value was compared with.
+    /// The threshold that the value was compared with.
     pub threshold: Option<Threshold>,
-    /// The alert's labels, but for `alertname`, `component` and `severity`.
+    /// The alert's labels, except for `alertname`, `component` and `severity`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// The rule that says so.
+    /// The rule that raised the issue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<IssueRule>,
-    /// The name of the check that says so.
+    /// The name of the check that raised the issue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<String>,
 }
 
-/// What a value was compared with.
+/// A threshold that a value was compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Threshold {
-    /// How the value compares with the threshold while the issue holds: `">"`, say.
+    /// The comparison that is true while the issue is active, such as `">"`.
     pub operator: &'static str,
-    /// The threshold. In JSON as [`Issue::value`].
+    /// The threshold value. It is serialized like [`Issue::value`].
     #[serde(serialize_with = "plain_number")]
     pub value: f64,
 }
 
-/// The rule behind an issue.
+/// The rule that raised an issue.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct IssueRule {
-    /// Its group.
+    /// The name of the rule's group.
     pub group: String,
-    /// Its name: the alert's, or of what it records.
+    /// The name of the alert or of the recorded metric.
     pub name: String,
-    /// Its expression.
+    /// The rule's expression.
     pub expression: String,
-    /// The alert's label `severity`, as it stands.
+    /// The alert's `severity` label, unmodified.
     pub severity: Option<String>,
 }
 
