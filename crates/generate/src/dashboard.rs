@@ -10,10 +10,10 @@ const SCHEMA_VERSION: u32 = 39;
 const WIDTH: usize = 24;
 const PANEL: (usize, usize) = (12, 8);
 
-/// A dashboard for Grafana.
+/// A Grafana dashboard.
 ///
-/// The variables `instance` and `group` filter every selector; by default they match everything. The data source is a
-/// variable too, so that the file can be imported anywhere.
+/// The `instance` and `group` variables filter every selector, and match everything by default. The
+/// data source is also a variable, so the file can be imported into any Grafana installation.
 ///
 /// ```
 /// use tachometer::declare::{Panel, PanelKind};
@@ -40,12 +40,13 @@ struct Row {
 }
 
 impl Dashboard {
-    /// A dashboard without panels.
+    /// Creates an empty dashboard.
     pub fn new(title: impl Into<String>) -> Dashboard {
         Dashboard { title: title.into(), subject: "up".to_owned(), rows: Vec::new() }
     }
 
-    /// A dashboard of one bundle: its headline panels, then a row for each section.
+    /// Creates a dashboard for one bundle, with its headline panels followed by a row for each
+    /// section.
     pub fn of_bundle(bundle: &Bundle) -> Dashboard {
         Dashboard::of_parts(bundle.title(), &[(bundle, None)])
     }
@@ -95,7 +96,7 @@ impl Dashboard {
         dashboard
     }
 
-    /// Adds a row of panels that is open at first.
+    /// Adds a row of panels that is initially expanded.
     pub fn row(self, title: impl Into<String>, panels: impl IntoIterator<Item = Panel>) -> Self {
         self.with_row(title.into(), panels.into_iter().collect(), true)
     }
@@ -114,18 +115,20 @@ impl Dashboard {
         self
     }
 
-    /// Sets the metric whose labels `instance` and `group` the variables offer; `up` by default.
+    /// Sets the metric whose `instance` and `group` labels provide the values of the dashboard's
+    /// variables. Defaults to `up`.
     pub fn subject(mut self, metric: impl Into<String>) -> Self {
         self.subject = metric.into();
         self
     }
 
-    /// The title.
+    /// Returns the dashboard's title.
     pub fn title(&self) -> &str {
         &self.title
     }
 
-    /// The file's name: the title in lower case, with `_` for anything but letters and digits.
+    /// Returns the file name: the title in lowercase, with `_` in place of anything but ASCII
+    /// letters and digits, followed by `.json`.
     pub fn file_name(&self) -> String {
         format!("{}.json", self.id())
     }
@@ -135,12 +138,12 @@ impl Dashboard {
         self.title.chars().map(plain).collect()
     }
 
-    /// All panels, row by row.
+    /// Returns all panels, row by row.
     pub fn panels(&self) -> impl Iterator<Item = &Panel> {
         self.rows.iter().flat_map(|row| &row.panels)
     }
 
-    /// The JSON that Grafana imports and provisions.
+    /// Returns the dashboard as JSON, for import or provisioning in Grafana.
     pub fn to_json(&self) -> Value {
         let (mut panels, mut id, mut y) = (Vec::new(), 0, 0);
         let (columns, (width, height)) = (WIDTH / PANEL.0, PANEL);

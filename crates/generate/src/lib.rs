@@ -1,5 +1,5 @@
-//! Generates files for Grafana and Prometheus from the declarations of bundles: dashboards, rule files, a scrape
-//! configuration. Programs use it as `tachometer::generate`.
+//! Generates Grafana dashboards, Prometheus rule files and a scrape configuration from bundle
+//! declarations. Available as `tachometer::generate`.
 //!
 //! ```
 //! use tachometer::catalogue::raft::RaftMetrics;
@@ -13,8 +13,9 @@
 //! # Ok::<(), tachometer::rules::recipes::RecipeError>(())
 //! ```
 //!
-//! A bundle of the program gets a dashboard of its own; others are put together by hand with [`Dashboard`]. `tacho generate`
-//! writes the files for the bundles of the [`catalogue`](tachometer_catalogue).
+//! Each bundle that the application defines gets its own dashboard. Use [`Dashboard`] to assemble
+//! custom dashboards. The `tacho generate` command writes the files for the bundles in the
+//! [`catalogue`](tachometer_catalogue).
 
 mod dashboard;
 mod filter;
@@ -30,10 +31,12 @@ use tachometer_engine::declare::Bundle;
 use tachometer_rules::RuleFile;
 use tachometer_rules::recipes::RecipeError;
 
-/// A rule file for each bundle that derives series or has alerts, named by the bundle's [id](Bundle::id).
+/// Returns a rule file for each bundle that has derived series or alerts. Each file is named after
+/// the bundle's [id](Bundle::id).
 ///
 /// # Errors
-/// Those of [`RuleFile::of_bundles`].
+///
+/// Returns the same errors as [`RuleFile::of_bundles`].
 pub fn rules<'a>(
     bundles: impl IntoIterator<Item = &'a Bundle>,
 ) -> Result<Vec<RuleFile>, RecipeError> {

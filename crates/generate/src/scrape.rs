@@ -23,7 +23,7 @@ pub struct Scrape {
     rule_files: Vec<String>,
 }
 
-/// Why a configuration cannot be written.
+/// The error returned when a scrape configuration is invalid.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScrapeError(String);
 
@@ -38,8 +38,10 @@ tachometer_engine::debug! { ScrapeError as text }
 impl std::error::Error for ScrapeError {}
 
 impl Scrape {
-    /// Scrapes `targets`, each `host:port`, every 5 seconds: the shipped rules for Raft need samples less than 10 seconds
-    /// apart.
+    /// Creates a configuration that scrapes `targets`, each given as `host:port`.
+    ///
+    /// The default interval is 5 seconds, because the built-in Raft rules need samples less than 10
+    /// seconds apart.
     pub fn new<T: Into<String>>(targets: impl IntoIterator<Item = T>) -> Scrape {
         Scrape {
             job: "tachometer".to_owned(),
@@ -51,12 +53,14 @@ impl Scrape {
     }
 
     tachometer_engine::setters! {
-        /// Sets the value of the label `job`; `tachometer` by default.
+        /// Sets the value of the `job` label. Defaults to `tachometer`.
         job(job: impl Into<String>) => job;
-        /// Sets the interval of scrapes and of rule evaluations.
+        /// Sets the scrape interval and the rule evaluation interval.
         interval(interval: Duration) => interval;
-        /// Sets whether scraped series keep their labels `job` and `instance`, as those of other processes that a fleet serves
-        /// must. By default Prometheus replaces them.
+        /// Sets whether scraped series keep their own `job` and `instance` labels. By default,
+        /// Prometheus replaces them.
+        ///
+        /// Enable this when scraping a fleet, which serves the series of other processes.
         honor_labels(wanted: bool) => honor_labels;
     }
 
@@ -66,10 +70,12 @@ impl Scrape {
         self
     }
 
-    /// The configuration as YAML, for `prometheus --config.file`.
+    /// Returns the configuration as YAML, for `prometheus --config.file`.
     ///
     /// # Errors
-    /// A target is no `host:port`, a name is empty or has a line break, the interval is shorter than a millisecond.
+    ///
+    /// Returns an error if a target is not of the form `host:port`, if a name is empty or contains
+    /// a control character such as a line break, or if the interval is shorter than a millisecond.
     pub fn to_yaml(&self) -> Result<String, ScrapeError> {
         let interval = match self.interval.as_millis() {
             0 => Err("no time at all".to_owned()),

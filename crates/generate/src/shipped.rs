@@ -30,8 +30,11 @@ const DASHBOARDS: &[(&str, &[Part])] = &[
     ("Nodes", &[("NodeMetrics", &[]), ("DeploymentMetrics", &[])]),
 ];
 
-/// The dashboards of `bundles`: consensus, network, storage, system, event store and nodes, as far as their bundles are
-/// given; one for each bundle of the program's own; and one for the whole fleet.
+/// Returns the Grafana dashboards for `bundles`.
+///
+/// The consensus, network, storage, system, event store and nodes dashboards are each included if
+/// any of their bundles is given. There is also a dashboard for each application-defined bundle,
+/// and one for the whole fleet.
 ///
 /// ```
 /// use tachometer::{catalogue, generate};
