@@ -6,29 +6,31 @@ use std::path::Path;
 use tachometer_engine::{Budget, Error};
 
 settings! {
-    /// What all of tachometer's parts may take of this process together.
+    /// The `[budget]` section: limits on tachometer's total resource use in this process.
     pub struct BudgetConfig {
-        /// Bytes that histories, queues and requests may keep; each has a bound of its own beside.
+        /// The total memory for histories, queues and requests, in bytes. Each also has its own
+        /// limit.
         #[serde(deserialize_with = "crate::size::some")]
         pub memory: Option<usize>,
-        /// The part of one processor that the engine's own threads may take.
+        /// The CPU time that the engine's own threads may use, as a fraction of one CPU.
         pub processor: Option<f64>,
     }
 }
 
 impl BudgetConfig {
-    /// The section of the file at `path`, or of none, with what the environment overrides.
+    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
     ///
     /// # Errors
-    /// As [`Config::load`].
+    /// See [`Config::load`].
     pub fn load(path: Option<&Path>) -> Result<BudgetConfig, ConfigError> {
         Config::load_all(path).map(|(_, shared)| shared.budget)
     }
 
-    /// Sets the budget of this process: see [`Budget::apply`].
+    /// Sets the budget of this process. See [`Budget::apply`].
     ///
     /// # Errors
-    /// A bound is below the smallest one.
+    /// Returns an error if a limit is below its minimum.
     pub fn apply(&self) -> Result<(), Error> {
         let budget = Budget::new();
         let budget = self.memory.map_or(budget, |bytes| budget.memory(bytes));

@@ -4,7 +4,8 @@ use super::{Config, Figures, ListenerConfig, TargetConfig, service_variables};
 use std::fmt::Write as _;
 
 impl Config {
-    /// What a program with this configuration does, a line for each part of it. Nothing in it is secret.
+    /// Describes what an application with this configuration does, with one line per component. The
+    /// description contains no secrets.
     ///
     /// ```
     /// use tachometer::config::Config;

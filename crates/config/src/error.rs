@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use tachometer_input::text::typographic;
 use toml::de::{DeTable, DeValue};
 
-/// What is wrong with a configuration, and where.
+/// An error in a configuration, with its location.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ConfigError {
-    /// The file, if it came from one.
+    /// The configuration file, if the error is in one.
     pub file: Option<PathBuf>,
-    /// Line and column, from 1.
+    /// The line and column, both starting at 1.
     pub place: Option<(usize, usize)>,
     /// What is wrong, and what was expected.
     pub reason: String,

@@ -5,23 +5,27 @@ use super::{Config, ConfigError};
 use std::path::Path;
 
 settings! {
-    /// What pages have beside the values, whether they are scraped or pushed.
+    /// The `[formats]` section: optional parts of the exposition formats, for both scrapes and
+    /// pushes.
     pub struct FormatsConfig {
-        /// Whether OpenMetrics pages have lines `_created`, which say since when a counter or histogram counts.
+        /// Whether OpenMetrics output includes `_created` lines, which give the start time of each
+        /// counter and histogram.
         pub created: bool = true,
     }
 }
 
 impl FormatsConfig {
-    /// The section of the file at `path`, or of none, with what the environment overrides.
+    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
     ///
     /// # Errors
-    /// As [`Config::load`].
+    /// See [`Config::load`].
     pub fn load(path: Option<&Path>) -> Result<FormatsConfig, ConfigError> {
         Config::load_all(path).map(|(_, shared)| shared.formats)
     }
 
-    /// Holds for the listeners and targets of this process that are made later.
+    /// Applies these settings to all listeners and push targets that this process creates
+    /// afterwards.
     ///
     /// ```
     /// use tachometer::config::FormatsConfig;

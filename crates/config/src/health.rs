@@ -6,31 +6,33 @@ use serde::{Deserialize, Serialize};
 use tachometer_health::{Health, HealthBuilder, HealthState};
 
 settings! {
-    /// What the answers of `/health` mean: see `Health`, feature `health`.
+    /// The `[health]` section, which configures the health endpoints. See `Health` (feature
+    /// `health`).
     pub struct HealthConfig {
-        /// From which state on `/health` has status 503.
+        /// The least severe state in which `/health` responds with status 503.
         pub unhealthy_from: HealthLevel = HealthLevel::Critical,
-        /// From which state on the process is not ready.
+        /// The least severe state in which the process is reported as not ready.
         pub unready_from: HealthLevel = HealthLevel::Failing,
     }
 }
 
-/// A state that is not well.
+/// A health state other than healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum HealthLevel {
-    /// Somebody should look at it; it works.
+    /// The component works but needs attention.
     Warning,
-    /// It does not do all that it should.
+    /// The component is degraded.
     Critical,
-    /// It does not work, or nobody can tell.
+    /// The component does not work, or its state is unknown.
     Failing,
 }
 
-/// With feature `health`.
+/// Requires the `health` feature.
 #[cfg(feature = "health")]
 impl HealthConfig {
-    /// Health of these settings, for the host's checks to be added, and to be started.
+    /// Returns a health builder with these settings. The application can add its own checks before
+    /// starting it.
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config, health::HealthState};

@@ -18,38 +18,40 @@ use {
 };
 
 settings! {
-    /// The history: see `HistoryBuilder`, feature `history`.
+    /// The `[history]` section. See `HistoryBuilder` (feature `history`).
     pub struct HistoryConfig {
-        /// Whether there is one.
+        /// Whether the history is enabled.
         pub enabled: bool = true,
-        /// How finely what is kept for how long, finest first.
+        /// The resolution and retention of each tier, finest first.
         pub tiers: Vec<HistoryTier> = default_tiers(),
-        /// Bytes of memory that it may take.
+        /// The memory limit, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub max_bytes: usize = DEFAULT_HISTORY_BYTES,
-        /// Where it is kept over restarts; nowhere, if this is not set.
+        /// The directory in which the history is persisted across restarts. If unset, it is not
+        /// persisted.
         pub directory: Option<PathBuf>,
-        /// Bytes that the directory may take.
+        /// The size limit of the directory, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub disk_bytes: u64 = DEFAULT_HISTORY_DISK_BYTES,
-        /// A server that answers the listener's queries, in the place of the history: Prometheus, or what is compatible with it.
+        /// The URL of a Prometheus-compatible server that answers the listener's queries instead of
+        /// the history.
         pub backend: Option<TargetUrl>,
-        /// A token for the backend.
+        /// A bearer token for the backend.
         pub backend_token: Option<Secret>,
-        /// Headers of each request to the backend.
+        /// Headers to add to each backend request.
         pub backend_headers: BTreeMap<String, Secret>,
-        /// How long the backend may take to answer.
+        /// The timeout for a backend request.
         pub backend_time_limit: Option<Span>,
     }
 }
 
-/// A tier of the history: a row each `step`, for `span`.
+/// A history tier, which stores one row per `step` and retains it for `span`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table of `step` and `span`")]
 pub struct HistoryTier {
-    /// How far its rows are apart.
+    /// The interval between rows.
     pub step: Span,
-    /// How long they are kept.
+    /// How long rows are retained.
     pub span: Span,
 }
 
@@ -60,7 +62,7 @@ fn default_tiers() -> Vec<HistoryTier> {
 }
 
 impl HistoryConfig {
-    /// A history of these settings, still to be started, whether it is switched on or not.
+    /// Returns a history builder with these settings, regardless of `enabled`.
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
@@ -78,17 +80,17 @@ impl HistoryConfig {
         self.tiers.iter().fold(builder, |builder, tier| builder.tier(tier.step.0, tier.span.0))
     }
 
-    /// Starts it; `None` if it is switched off.
+    /// Starts the history. Returns `None` if it is disabled.
     ///
     /// # Errors
-    /// Those of [`HistoryBuilder::start`].
+    /// See [`HistoryBuilder::start`].
     #[cfg(feature = "history")]
     pub fn start(&self, engine: &Engine) -> Result<Option<History>, Error> {
         if self.enabled { self.builder().start(engine).map(Some) } else { Ok(None) }
     }
 
-    /// The backend that answers queries, for `ListenerBuilder::query_backend`; `None` if there is none. Secrets are looked up
-    /// now. Feature `backend`.
+    /// Creates the query backend for `ListenerBuilder::query_backend`, and resolves its secrets.
+    /// Returns `None` if no backend is configured. Requires the `backend` feature.
     ///
     /// ```
     /// use tachometer::config::Config;
@@ -99,7 +101,7 @@ impl HistoryConfig {
     /// ```
     ///
     /// # Errors
-    /// A secret is not where it should be; a setting is wrong.
+    /// Returns an error if a secret cannot be resolved or a setting is invalid.
     #[cfg(feature = "backend")]
     pub fn backend(&self) -> Result<Option<Backend>, Error> {
         let backend = self.assemble_backend(Secrets::LookedUp);

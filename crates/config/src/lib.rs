@@ -1,4 +1,4 @@
-//! Everything that an operator sets, as one structure, readable from TOML. Feature `config`.
+//! Operator settings, loaded from TOML and environment variables. Requires the `config` feature.
 //!
 //! ```
 //! use tachometer::config::Config;
@@ -14,33 +14,36 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A key that there is not, or a value that cannot be, is an error that names the key, the line, and what was expected. What
-//! is left out has its default: an empty file is a valid one. [`EXAMPLE`] shows every key.
+//! An unknown key or an invalid value is an error that names the key, the line and what was
+//! expected. Omitted keys have their default values, so an empty file is valid. [`EXAMPLE`] shows
+//! every key.
 //!
-//! | section | what it sets | applied by |
+//! | Section | Configures | Applied by |
 //! |---|---|---|
-//! | `[process]` | shards, address space, barrier | [`ProcessConfig::apply`], before the first record |
-//! | `[recording]` | precision of histograms, limit of families, sampling | [`RecordingConfig::apply`], before the engine starts |
-//! | `[budget]` | what all parts together may keep, and take of a processor | [`BudgetConfig::apply`] |
-//! | `[engine]` | interval, labels, own metrics | [`EngineConfig::builder`] |
-//! | `[history]` | tiers, bounds, directory, backend | `HistoryConfig::start`, with feature `history`; `HistoryConfig::backend`, with feature `backend` |
-//! | `[queries]` | what a request may take of memory, samples and time, and what it can say | `QueriesConfig::apply`, with feature `promql`, before listener and rules |
-//! | `[formats]` | what pages have beside the values | `FormatsConfig::apply`, before listener and targets |
-//! | `[listener]` | address, TLS, credentials, networks, limits | `ListenerConfig::bind`, with feature `http` |
-//! | `[rules]`, `[alerts]` | rule files, thresholds of alerts | `Config::rule_manager`, with features `history` and `rules` |
-//! | `[notify.NAME]` | who is told of alerts | `Config::notifier`, with feature `notify` |
-//! | `[health]` | what the answers about health mean | `HealthConfig::builder`, with feature `health` |
-//! | `[sources.NAME]` | what is read from elsewhere | `Config::sources`, with feature `source` |
-//! | `[push]`, `[targets.NAME]` | push targets | `Config::pusher`, with feature `push` |
+//! | `[process]` | Shards, address space and the barrier mode | [`ProcessConfig::apply`], before the first update |
+//! | `[recording]` | Histogram precision, the family limit and sampling | [`RecordingConfig::apply`], before the engine starts |
+//! | `[budget]` | The total memory and CPU budget | [`BudgetConfig::apply`] |
+//! | `[engine]` | The snapshot interval, labels and the engine's own metrics | [`EngineConfig::builder`] |
+//! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
+//! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
+//! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
+//! | `[listener]` | The address, TLS, credentials, allowed networks and limits | `ListenerConfig::bind` (feature `http`) |
+//! | `[rules]`, `[alerts]` | Rule files and alert thresholds | `Config::rule_manager` (features `history` and `rules`) |
+//! | `[notify.NAME]` | Alert notification handlers | `Config::notifier` (feature `notify`) |
+//! | `[health]` | Which states count as unhealthy or not ready | `HealthConfig::builder` (feature `health`) |
+//! | `[sources.NAME]` | External sources to poll | `Config::sources` (feature `source`) |
+//! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
-//! [`Config::load_all`] reads all of them at once; [`SharedConfig::apply`] applies `[budget]`, `[queries]` and `[formats]`.
+//! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
+//! `[queries]` and `[formats]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]): `TACHOMETER_ENGINE_INTERVAL=250ms` sets
 //! `interval` in `[engine]`.
 //!
-//! Secrets ([`Secret`]) stand in the text, in a file or in a variable, and are looked up when listener or pusher are made.
-//! They are in no error, no `Debug` output, nothing that is written out again, and nothing that listener or pusher show of
-//! themselves.
+//! A [`Secret`] can be written inline or read from a file or an environment variable. It is
+//! resolved when the component that uses it, such as the listener or pusher, is created. Secrets do
+//! not appear in errors, `Debug` output, serialized configurations, or the status that the listener
+//! and pusher report.
 
 #![forbid(unsafe_code)]
 
@@ -103,34 +106,34 @@ use std::path::Path;
 use tachometer_input::{read_at_most, text::decoded};
 use tachometer_limits::{MAX_CONFIG_BYTES, MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
 
-/// A configuration with every key, its default and what it means.
+/// An example configuration that documents every key and its default.
 pub const EXAMPLE: &str = include_str!("example.toml");
 
-/// Everything that an operator sets, but for what is in [`SharedConfig`].
+/// All operator settings except those in [`SharedConfig`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Written")]
 pub struct Config {
-    /// Settings of the whole process.
+    /// Process-wide settings.
     pub process: ProcessConfig,
-    /// The aggregator.
+    /// Settings of the engine that takes snapshots.
     pub engine: EngineConfig,
-    /// What is recorded, and how finely.
+    /// Histogram precision, the family limit and sampling.
     pub recording: RecordingConfig,
-    /// What the engine remembers of its generations.
+    /// The in-process time series store.
     pub history: HistoryConfig,
     /// The HTTP listener.
     pub listener: ListenerConfig,
     /// Rules that the process evaluates.
     pub rules: RulesConfig,
-    /// Thresholds of alerts.
+    /// Alert thresholds.
     pub alerts: AlertConfig,
-    /// Who is told of alerts, by name.
+    /// Alert notification handlers, by name.
     pub notify: BTreeMap<String, NotifyConfig>,
-    /// What the answers about health mean.
+    /// Which health states count as unhealthy or not ready.
     pub health: HealthConfig,
-    /// What is read from elsewhere, by name.
+    /// External sources to poll, by name.
     pub sources: BTreeMap<String, SourceConfig>,
-    /// What all push targets have in common.
+    /// Settings shared by all push targets.
     pub push: PushConfig,
     /// Push targets, by name.
     pub targets: BTreeMap<String, TargetConfig>,
@@ -180,10 +183,11 @@ impl From<Written> for Config {
 }
 
 impl Config {
-    /// The configuration in `text`.
+    /// Parses and validates a TOML configuration.
     ///
     /// # Errors
-    /// It is not TOML, has a key that there is not, or a value that cannot be: the error has the line.
+    /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
+    /// an invalid value.
     pub fn parse(text: &str) -> Result<Config, ConfigError> {
         let config = Config::typed(text)?;
         config.check_all().map_err(|problem| problem.in_text(text))?;
@@ -195,11 +199,11 @@ impl Config {
         toml::from_str(text).map_err(|error| ConfigError::at(text, &error))
     }
 
-    /// Checks what a program has put together by itself as [`Config::parse`] does: every value by itself, without a look at
-    /// files or secrets.
+    /// Validates a configuration that was built in code, in the same way as [`Config::parse`]. This
+    /// does not read files or secrets.
     ///
     /// # Errors
-    /// The key whose value cannot be, and what was expected.
+    /// Returns an error that names the key with an invalid value and what was expected.
     pub fn check(&self) -> Result<(), ConfigError> {
         self.check_all().map_err(|problem| problem.anywhere())
     }
@@ -245,21 +249,27 @@ impl Config {
         Ok(())
     }
 
-    /// The configuration in the file at `path`, with what the environment overrides. Files that it names are looked for beside it,
-    /// and then from the working directory on.
+    /// Loads the configuration file at `path` and applies overrides from the environment.
+    ///
+    /// Relative paths in the file are resolved against its directory first, and then against the
+    /// working directory.
     ///
     /// # Errors
-    /// The file cannot be read, is longer than [`MAX_CONFIG_BYTES`], or is wrong: see [`Config::parse_with`].
+    /// Returns an error if the file cannot be read, is larger than [`MAX_CONFIG_BYTES`], or is
+    /// invalid (see [`Config::parse_with`]).
     pub fn load(path: impl AsRef<Path>) -> Result<Config, ConfigError> {
         Config::load_all(Some(path.as_ref())).map(|(config, _)| config)
     }
 
-    /// The configuration in the file at `path` as this process would run with it, environment included, and what it would
-    /// do, in words: for an operator who asks before starting it. Secrets are looked up, and files are read, but nothing
-    /// is shown of either.
+    /// Loads and fully checks the configuration file at `path`, including overrides from the
+    /// environment. Returns the configuration and a description of what it would do.
+    ///
+    /// Use this to check a configuration before starting a process with it. Secrets are resolved
+    /// and referenced files are read, but the description includes the contents of neither.
     ///
     /// # Errors
-    /// As [`Config::load`]; or a secret or a file is not where it should be, or is not what it should be.
+    /// Returns the errors of [`Config::load`], or an error if a secret or referenced file is
+    /// missing or invalid.
     pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
         let path = path.as_ref();
         let (text, (config, _, variables)) = Config::load_with(Some(path))?;
@@ -287,11 +297,13 @@ impl Config {
         Ok((text, loaded))
     }
 
-    /// The configuration in `text` with what `environment` overrides, and the names of the variables that did.
+    /// Parses `text` and applies overrides from `environment`. Returns the configuration and the
+    /// names of the variables that were applied.
     ///
-    /// `TACHOMETER_SECTION_KEY` sets `key` in `[section]`; upper case. The value is a TOML value, or a plain text where that
-    /// makes none; an empty one is as good as unset. Variables that begin otherwise are not looked at, nor are those that
-    /// Kubernetes sets for a service named `tachometer` ([`service_variables`]).
+    /// The upper-case variable `TACHOMETER_SECTION_KEY` sets `key` in `[section]`. Its value is
+    /// parsed as TOML, or used as a plain string if that fails. An empty variable is treated as
+    /// unset. Variables with another prefix are ignored, as are those that Kubernetes sets for a
+    /// service named `tachometer` (see [`service_variables`]).
     ///
     /// ```
     /// use tachometer::config::Config;
@@ -303,7 +315,8 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// As [`Config::parse`]; or a variable names no key, or has a value that cannot be: the error names the variable.
+    /// Returns the errors of [`Config::parse`], or an error that names the variable if it matches
+    /// no key or has an invalid value.
     pub fn parse_with<K: Into<OsString>, V: Into<OsString>>(
         text: &str,
         environment: impl IntoIterator<Item = (K, V)>,

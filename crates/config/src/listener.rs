@@ -21,47 +21,48 @@ use {
 const UNIX: &str = "unix:";
 
 settings! {
-    /// The HTTP listener: see `ListenerBuilder`, feature `http`.
+    /// The `[listener]` section. See `ListenerBuilder` (feature `http`).
     pub struct ListenerConfig {
-        /// Whether there is one.
+        /// Whether the listener is enabled.
         pub enabled: bool = true,
-        /// Where it listens: address and port, or `unix:` and the path of a socket.
+        /// The address and port to listen on, or `unix:` followed by the path of a socket.
         pub address: String = "127.0.0.1:9464".to_owned(),
-        /// The mode of a Unix socket's file.
+        /// The file mode of a Unix socket.
         pub socket_mode: u32 = 0o600,
-        /// What stands before every path.
+        /// A prefix for all URL paths.
         pub prefix: String,
-        /// Whether the live page is at `/`, where a program answers queries; needs feature `page`, and does nothing without it.
+        /// Whether to serve the dashboard at `/`, if the application answers queries. This has no
+        /// effect without the `page` feature.
         pub page: bool = true,
-        /// Networks whose clients are let in; all, if there is none.
+        /// The networks from which clients may connect. An empty list allows all clients.
         pub allow: Vec<String>,
-        /// Passwords of users.
+        /// User names and passwords for basic authentication.
         pub users: BTreeMap<String, Secret>,
-        /// Tokens that open.
+        /// The accepted bearer tokens.
         pub bearer_tokens: Vec<Secret>,
-        /// Whether the health endpoints too ask for credentials.
+        /// Whether the health endpoints also require credentials.
         pub protect_health: bool,
-        /// Encryption; needs feature `tls`.
+        /// The TLS certificate and key. Requires the `tls` feature.
         pub tls: ListenerTls,
-        /// Connections served at once.
+        /// The maximum number of concurrent connections.
         pub connections: usize = MAX_HTTP_CONNECTIONS,
-        /// Bytes of a request's head.
+        /// The maximum size of the request line and headers, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub header_bytes: usize = MAX_HTTP_HEADER_BYTES,
-        /// How long a request may take.
+        /// The timeout for receiving a request, from its first byte to its last.
         pub request_time: Span = Span(HTTP_HEADER_TIMEOUT),
-        /// Different pages made at once.
+        /// The maximum number of distinct scrape responses that are rendered at once.
         pub concurrent_renders: usize = MAX_HTTP_RENDERS,
     }
 }
 
-/// Certificate and key of the listener: both, or neither.
+/// The listener's TLS certificate and key. Set both or neither.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of `certificate` and `key`")]
 pub struct ListenerTls {
-    /// A PEM file with the certificate, and those that vouch for it behind it.
+    /// A PEM file with the certificate, followed by any intermediate certificates.
     pub certificate: Option<PathBuf>,
-    /// A PEM file with its key.
+    /// A PEM file with the private key.
     pub key: Option<PathBuf>,
 }
 
@@ -71,12 +72,12 @@ impl ListenerConfig {
         self.address.strip_prefix(UNIX)
     }
 
-    /// Whether what it sends is encrypted.
+    /// Returns `true` if TLS is configured.
     pub fn is_encrypted(&self) -> bool {
         self.tls.certificate.is_some()
     }
 
-    /// Whether it asks for credentials.
+    /// Returns `true` if clients must authenticate.
     pub fn asks_for_credentials(&self) -> bool {
         !self.users.is_empty() || !self.bearer_tokens.is_empty()
     }
@@ -119,19 +120,22 @@ impl ListenerConfig {
 const NO_TLS: &str = "this program was built without encryption: build it with the feature `tls` of tachometer, or leave \
                       `certificate` and `key` out";
 
-/// With feature `http`.
+/// Requires the `http` feature.
 #[cfg(feature = "http")]
 impl ListenerConfig {
-    /// A listener of these settings, still to be bound. Secrets are looked up now; `enabled` and `address` are not in it,
-    /// see [`ListenerConfig::bind`].
+    /// Returns a listener builder with these settings, and resolves its secrets.
+    ///
+    /// The builder does not include `enabled` and `address`. See [`ListenerConfig::bind`].
     ///
     /// # Errors
-    /// A secret is not where it should be; a network is none; encryption is wanted, and feature `tls` is off.
+    /// Returns an error if a secret cannot be resolved, a network is invalid, or TLS is configured
+    /// without the `tls` feature.
     pub fn builder(&self) -> Result<ListenerBuilder, Error> {
         self.assemble(Secrets::LookedUp).map_err(|problem| problem.of_setting("listener"))
     }
 
-    /// Listens as configured, and serves `engine`'s snapshots; `None` if it is not enabled.
+    /// Starts the configured listener, which serves the snapshots of `engine`. Returns `None` if it
+    /// is disabled.
     ///
     /// ```
     /// use tachometer::config::Config;
@@ -154,7 +158,7 @@ impl ListenerConfig {
     /// ```
     ///
     /// # Errors
-    /// As [`ListenerConfig::builder`] and [`ListenerBuilder::bind`].
+    /// See [`ListenerConfig::builder`] and [`ListenerBuilder::bind`].
     pub fn bind(&self, engine: &Engine) -> Result<Option<Listener>, Error> {
         if !self.enabled {
             return Ok(None);
@@ -162,11 +166,13 @@ impl ListenerConfig {
         self.bind_builder(self.builder()?, engine).map(Some)
     }
 
-    /// Listens at the configured place with `builder`, to which a program added what cannot be configured (a source of queries,
-    /// rules, health), whether it is enabled or not.
+    /// Binds `builder` to the configured address, regardless of `enabled`.
+    ///
+    /// Use this after adding what a file cannot configure, such as a query source, rules or health
+    /// checks.
     ///
     /// # Errors
-    /// As [`ListenerBuilder::bind`].
+    /// See [`ListenerBuilder::bind`].
     pub fn bind_builder(
         &self,
         builder: ListenerBuilder,

@@ -14,42 +14,43 @@ use {
 };
 
 settings! {
-    /// A handler of alerts, by its name: see `notify::Notifier`, feature `notify`.
+    /// A `[notify.NAME]` section: an alert notification handler. See `notify::Notifier` (feature
+    /// `notify`).
     pub struct NotifyConfig {
-        /// What kind of handler it is.
+        /// The type of the handler.
         #[serde(rename = "type")]
         pub kind: Option<NotifyType>,
-        /// Where: of a webhook one, of Alertmanager all of a cluster.
+        /// The URL of a webhook, or the URLs of all members of an Alertmanager cluster.
         pub urls: Vec<TargetUrl>,
-        /// Headers of each request.
+        /// Headers to add to each request.
         pub headers: BTreeMap<String, Secret>,
-        /// For basic authentication, with `password`.
+        /// The user name for basic authentication.
         pub user: Option<String>,
-        /// For basic authentication, with `user`.
+        /// The password for basic authentication.
         pub password: Option<Secret>,
-        /// For bearer authentication.
+        /// The token for bearer authentication.
         pub bearer_token: Option<Secret>,
-        /// Certificate authorities to trust, in the place of the system's.
+        /// A PEM file with the certificate authorities to trust instead of the system's.
         pub ca_file: Option<PathBuf>,
-        /// How long one attempt may take.
+        /// The timeout for one attempt.
         pub time_limit: Option<Span>,
-        /// After how long Alertmanager is told again.
+        /// The delay before an alert is sent to Alertmanager again.
         pub resend_delay: Option<Span>,
-        /// How many alerts may wait.
+        /// The maximum number of queued alerts.
         pub queue: Option<usize>,
-        /// Whether a log has pending alerts, too.
+        /// Whether a `log` handler also logs pending alerts.
         pub pending: Option<bool>,
     }
 }
 
 types! {
-    /// A kind of handler.
+    /// The type of a notification handler.
     pub enum NotifyType {
-        /// Alertmanagers, by their API v2.
+        /// One or more Alertmanagers, using API v2.
         Alertmanager = "alertmanager",
-        /// An address that takes what Alertmanager's webhooks send.
+        /// An endpoint that accepts Alertmanager's webhook format.
         Webhook = "webhook",
-        /// Lines on the process's error output.
+        /// Log lines on standard error.
         Log = "log",
     }
 }
@@ -141,10 +142,11 @@ impl NotifyConfig {
     }
 }
 
-/// With feature `notify`.
+/// Requires the `notify` feature.
 #[cfg(feature = "notify")]
 impl Config {
-    /// A notifier of all handlers in `[notify]`, still to be started; `None` if there is none. Secrets are looked up now.
+    /// Returns a notifier builder with all handlers in `[notify]`, and resolves their secrets.
+    /// Returns `None` if there are no handlers.
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config};
@@ -156,7 +158,7 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// A secret is not where it should be; a setting is wrong.
+    /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn notifier(&self, engine: &Engine) -> Result<Option<NotifierBuilder>, Error> {
         if self.notify.is_empty() {
             return Ok(None);

@@ -46,7 +46,8 @@ pub(super) fn apply(
     Ok((config, shared, overrides.into_iter().map(|o| o.name).collect()))
 }
 
-/// The variables of this process that look like settings, but are what Kubernetes tells of a service named `tachometer`.
+/// Returns the names of this process's environment variables that look like settings but are set by
+/// Kubernetes for a service named `tachometer`.
 ///
 /// <https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables>
 pub fn service_variables() -> Vec<String> {

@@ -12,10 +12,10 @@ use tachometer_push::{Pusher, PusherBuilder, Target};
 #[cfg(feature = "remote-write")]
 use {super::TargetVersion, tachometer_export::RemoteWriteVersion};
 
-/// With feature `push`.
+/// Requires the `push` feature.
 impl Config {
-    /// A pusher of `engine`'s snapshots to all targets, still to be started; `None` if there is no target. Secrets are
-    /// looked up now.
+    /// Returns a builder for a pusher that sends the snapshots of `engine` to all targets, and
+    /// resolves their secrets. Returns `None` if there are no targets.
     ///
     /// ```
     /// use tachometer::config::Config;
@@ -35,7 +35,7 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// A secret is not where it should be; a target's setting is wrong.
+    /// Returns an error if a secret cannot be resolved or a target's setting is invalid.
     pub fn pusher(&self, engine: &Engine) -> Result<Option<PusherBuilder>, Error> {
         if self.targets.is_empty() {
             return Ok(None);
@@ -48,12 +48,13 @@ impl Config {
     }
 }
 
-/// With feature `push`.
+/// Requires the `push` feature.
 impl TargetConfig {
-    /// The target, which messages call `name`. Secrets are looked up now.
+    /// Creates the target and resolves its secrets. `name` identifies it in error messages.
     ///
     /// # Errors
-    /// A key is missing, or has a value that cannot be; a secret is not where it should be.
+    /// Returns an error if a required key is missing, a value is invalid, or a secret cannot be
+    /// resolved.
     pub fn target(&self, name: &str) -> Result<Target, Error> {
         let target = self.check(name).and_then(|()| self.assemble(name, Secrets::LookedUp));
         target.map_err(|problem| problem.of_setting("targets"))

@@ -7,32 +7,35 @@ use std::path::Path;
 use tachometer_limits::{DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT};
 
 settings! {
-    /// What each request may take that is evaluated in this process, rules among them, unless the program says otherwise.
+    /// The `[queries]` section: limits and language options for queries that this process
+    /// evaluates, including rules. The application can override them.
     pub struct QueriesConfig {
-        /// Bytes of memory, over all parts of the request.
+        /// The maximum memory for one request, in bytes, across all of its parts.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub max_bytes: usize = DEFAULT_QUERY_BYTES,
-        /// Samples that it reads.
+        /// The maximum number of samples that a request reads.
         pub max_samples: u64 = DEFAULT_QUERY_SAMPLES,
-        /// How long it takes.
+        /// The evaluation timeout.
         pub time_limit: Span = Span(DEFAULT_QUERY_TIME_LIMIT),
-        /// Answers are those of Prometheus 2 where versions differ, not of 3.
+        /// Whether to follow Prometheus 2 instead of Prometheus 3 where their results differ.
         pub prometheus_2: bool = false,
-        /// Queries may say what Prometheus has behind a flag.
+        /// Whether to enable the PromQL features that Prometheus hides behind a feature flag.
         pub experimental: bool = false,
     }
 }
 
 impl QueriesConfig {
-    /// The section of the file at `path`, or of none, with what the environment overrides.
+    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
     ///
     /// # Errors
-    /// As [`Config::load`].
+    /// See [`Config::load`].
     pub fn load(path: Option<&Path>) -> Result<QueriesConfig, ConfigError> {
         Config::load_all(path).map(|(_, shared)| shared.queries)
     }
 
-    /// Sets the bounds and the language of this process: for listeners and settings of queries that are made later. Feature `promql`.
+    /// Sets the process-wide query limits and language options. They apply to listeners and query
+    /// settings that are created afterwards. Requires the `promql` feature.
     ///
     /// ```
     /// use tachometer::{config::QueriesConfig, query::Settings};

@@ -12,15 +12,18 @@ use tachometer_engine::{Error, Precision, Registry, RegistrySettings, Sampler};
 use tachometer_limits::DEFAULT_SAMPLE_EVERY;
 
 settings! {
-    /// What is recorded, and how finely: see [`RegistrySettings`] and [`Sampler`].
+    /// The `[recording]` section: histogram precision, the family limit and sampling. See
+    /// [`RegistrySettings`] and [`Sampler`].
     pub struct RecordingConfig {
-        /// Significant figures of histograms whose program does not say it.
+        /// The number of significant figures for histograms that do not set their own precision.
         pub default_precision: Figures = Figures(Precision::Two),
-        /// Significant figures by name, or by the beginning of names and a `*`, whatever the program says.
+        /// The number of significant figures by metric name, or by a name prefix followed by `*`.
+        /// This overrides the precision that the application sets.
         pub precision: BTreeMap<String, Figures>,
-        /// Series of a family whose program does not say it.
+        /// The maximum number of series in a family that does not set its own limit.
         pub family_limit: usize = DEFAULT_FAMILY_LIMIT,
-        /// Of events that are too many to measure each, one in this many is.
+        /// The sampling interval for events that are too frequent to measure individually: one in
+        /// this many is measured.
         pub sample_every: NonZeroU32 = DEFAULT_SAMPLE_EVERY,
     }
 }
@@ -30,15 +33,16 @@ settings! {
 pub struct Figures(pub Precision);
 
 impl RecordingConfig {
-    /// Makes the settings in `registry`: before anything is registered there, and before its engine is started.
+    /// Applies these settings to `registry`. Call this before registering any metric in it and
+    /// before starting its engine.
     ///
     /// # Errors
-    /// Those of [`Registry::configure`].
+    /// See [`Registry::configure`].
     pub fn apply(&self, registry: &Registry) -> Result<(), Error> {
         registry.configure(self.settings())
     }
 
-    /// The settings of a registry.
+    /// Converts this section to registry settings.
     pub fn settings(&self) -> RegistrySettings {
         let settings = RegistrySettings::new()
             .precision(self.default_precision.0)
@@ -47,7 +51,8 @@ impl RecordingConfig {
         by_name.fold(settings, |settings, (name, figures)| settings.precision_of(name, figures.0))
     }
 
-    /// A sampler that draws one event in [`sample_every`](RecordingConfig::sample_every).
+    /// Returns a sampler that selects one in [`sample_every`](RecordingConfig::sample_every)
+    /// events.
     pub fn sampler(&self) -> Sampler {
         Sampler::one_in(self.sample_every)
     }

@@ -19,15 +19,18 @@ use {
 };
 
 settings! {
-    /// Rules that the process evaluates by itself: see `RuleManager`, features `history` and `rules`.
+    /// The `[rules]` section: rules that the process evaluates itself. See `RuleManager` (features
+    /// `history` and `rules`).
     pub struct RulesConfig {
-        /// Prometheus rule files. A path may have `*` and `?`, as for Prometheus.
+        /// Prometheus rule files. As in Prometheus, a path may contain the wildcards `*` and `?`.
         pub files: Vec<PathBuf>,
-        /// How often groups are evaluated that do not say.
+        /// The evaluation interval for groups that do not set their own.
         pub interval: Span = Span(Duration::from_secs(1)),
-        /// Where alerts and silences are kept over restarts; nowhere, if this is not set.
+        /// The file in which alerts and silences are persisted across restarts. If unset, they are
+        /// not persisted.
         pub state_file: Option<PathBuf>,
-        /// Where people find this process: `$externalURL` of templates, and links of notifications.
+        /// The external URL of this process, used for `$externalURL` in templates and for links in
+        /// notifications.
         pub external_url: String,
     }
 }
@@ -95,10 +98,11 @@ impl RulesConfig {
         all.map(|path| read(path).and_then(within_limit)).collect()
     }
 
-    /// The rules in all files.
+    /// Reads and parses all rule files.
     ///
     /// # Errors
-    /// A file cannot be read, or is no rule file: each mistake, with its line.
+    /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
+    /// problem with its line number.
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn load(&self) -> Result<Vec<RuleFile>, Error> {
         self.read().map_err(|problem| problem.of_setting("rules"))
@@ -110,11 +114,11 @@ impl RulesConfig {
     }
 }
 
-/// With features `history` and `rules`.
+/// Requires the `history` and `rules` features.
 #[cfg(all(feature = "history", feature = "rules"))]
 impl Config {
-    /// A manager of the rules in all files of `[rules]`, and of those that `[alerts]` makes, still to be started; `None` if there
-    /// are none. Files are read now.
+    /// Reads the rule files in `[rules]`, and returns a manager builder with their rules and those
+    /// generated from `[alerts]`. Returns `None` if there are no rules.
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
@@ -128,7 +132,8 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// A file cannot be read, or is no rule file: each mistake, with its line.
+    /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
+    /// problem with its line number.
     pub fn rule_manager(&self) -> Result<Option<RuleManagerBuilder>, Error> {
         let invalid = |reason| Error::InvalidSetting { setting: "rules", reason };
         let mut files = self.rules.load()?;

@@ -9,9 +9,10 @@ use tachometer_input::{read_file, text::decoded};
 use tachometer_limits::MAX_SECRET_BYTES;
 use tachometer_net::secret;
 
-/// A password or token, or where it is: a text, `{ file = "…" }`, or `{ env = "…" }`.
+/// A password or token, given inline as a string or by reference as `{ file = "…" }` or
+/// `{ env = "…" }`.
 ///
-/// Its text is in no `Debug` output, error or serialized form.
+/// The value does not appear in `Debug` output, errors or serialized configurations.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Place);
 
@@ -25,17 +26,18 @@ enum Place {
 }
 
 impl Secret {
-    /// A secret that is `text` itself.
+    /// Creates a secret with the value `text`.
     pub fn text(text: impl Into<String>) -> Self {
         Secret(Place::Text(secret::Secret::new(text)))
     }
 
-    /// A secret that stands in a file; white space at its end does not belong to it.
+    /// Creates a secret that is read from a file. Trailing whitespace is removed.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Secret(Place::File(path.into()))
     }
 
-    /// A secret that an environment variable has; an end of a line at its end does not belong to it.
+    /// Creates a secret that is read from an environment variable. Trailing line breaks are
+    /// removed.
     pub fn env(name: impl Into<String>) -> Self {
         Secret(Place::Env(name.into()))
     }
@@ -49,10 +51,10 @@ impl Secret {
         }
     }
 
-    /// Looks the secret up.
+    /// Resolves the secret and returns its value.
     ///
     /// # Errors
-    /// The file cannot be read, or the variable is not set; or what is there is empty.
+    /// Returns an error if the file cannot be read, the variable is not set, or the value is empty.
     pub fn reveal(&self) -> Result<String, String> {
         let text = match &self.0 {
             Place::Text(text) => Ok(text.reveal().to_owned()),

@@ -4,23 +4,24 @@ use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig};
 use std::path::Path;
 use tachometer_engine::Error;
 
-/// What all parts of the process have in common: the sections that are no fields of [`Config`].
+/// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct SharedConfig {
-    /// What a request may take.
+    /// Query limits and language options.
     pub queries: QueriesConfig,
-    /// What all parts may take together.
+    /// The total memory and CPU budget.
     pub budget: BudgetConfig,
-    /// What pages have beside the values.
+    /// Optional parts of the exposition formats.
     pub formats: FormatsConfig,
 }
 
 impl SharedConfig {
-    /// Sets all of it for this process: before listeners, targets and rules are made.
+    /// Applies all of these sections to the process. Call this before creating listeners, push
+    /// targets and rules.
     ///
     /// # Errors
-    /// A bound of the budget is below the smallest one.
+    /// Returns an error if a budget limit is below its minimum.
     pub fn apply(&self) -> Result<(), Error> {
         #[cfg(feature = "promql")]
         self.queries.apply();
@@ -30,10 +31,11 @@ impl SharedConfig {
 }
 
 impl Config {
-    /// All sections of the file at `path`, or of none, with what the environment overrides.
+    /// Loads all sections from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// applies overrides from the environment.
     ///
     /// # Errors
-    /// As [`Config::load`].
+    /// See [`Config::load`].
     pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
         Config::load_with(path).map(|(_, (config, shared, _))| (config, shared))
     }

@@ -3,10 +3,10 @@
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-/// The bytes in `text`.
+/// Parses a size such as `256MiB`, `64 kB` or `1024` into a number of bytes.
 ///
 /// # Errors
-/// It is none, or could be two.
+/// Returns an error if `text` is not a valid size, or if its unit is ambiguous, as in `256M`.
 pub fn parse_size(text: &str) -> Result<u64, String> {
     // As the reader of TOML begins, so that what may be a secret is not shown.
     let wrong =

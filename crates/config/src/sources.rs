@@ -18,101 +18,101 @@ use {
 };
 
 settings! {
-    /// A source, by its name: see `source::Sources`, feature `source`.
+    /// A `[sources.NAME]` section. See `source::Sources` (feature `source`).
     pub struct SourceConfig {
-        /// What kind of source it is.
+        /// The type of the source.
         #[serde(rename = "type")]
         pub kind: Option<SourceType>,
-        /// Where a page is.
+        /// The URL to poll, for `page` and `json` sources.
         pub url: Option<TargetUrl>,
-        /// A program, by its absolute path, and its arguments.
+        /// The absolute path of a program and its arguments, for a `command` source.
         pub command: Vec<String>,
-        /// Where a host's procfs is mounted.
+        /// The mount point of procfs, for a `host` source.
         pub root: Option<PathBuf>,
-        /// A path on the file system of a host whose use is shown.
+        /// A path on the file system whose usage a `host` source reports.
         pub disk: Option<PathBuf>,
-        /// Which node a host is.
+        /// The `node_id` label of a `host` source.
         pub node_id: Option<String>,
-        /// From one poll to the next.
+        /// The interval between polls.
         pub interval: Option<Span>,
-        /// How long a poll may take.
+        /// The timeout for a poll.
         pub time_limit: Option<Span>,
-        /// After how long without a good poll the series end.
+        /// How long after the last successful poll the source's series expire.
         pub stale_after: Option<Span>,
-        /// The most bytes of a poll.
+        /// The maximum number of bytes that a poll reads.
         #[serde(deserialize_with = "crate::size::some")]
         pub max_bytes: Option<usize>,
-        /// The most series.
+        /// The maximum number of series.
         pub max_series: Option<usize>,
-        /// Labels of all series.
+        /// Labels to add to every series.
         pub labels: BTreeMap<String, String>,
-        /// Whether all series carry the label `source`.
+        /// Whether to add the label `source` to every series.
         pub source_label: Option<bool>,
-        /// Headers of each request.
+        /// Headers to add to each request.
         pub headers: BTreeMap<String, Secret>,
-        /// For basic authentication, with `password`.
+        /// The user name for basic authentication.
         pub user: Option<String>,
-        /// For basic authentication, with `user`.
+        /// The password for basic authentication.
         pub password: Option<Secret>,
-        /// For bearer authentication.
+        /// The token for bearer authentication.
         pub bearer_token: Option<Secret>,
-        /// Certificate authorities to trust, in the place of the system's.
+        /// A PEM file with the certificate authorities to trust instead of the system's.
         pub ca_file: Option<PathBuf>,
-        /// Which fields of JSON are which metrics, by the metrics' names.
+        /// The mapping from JSON fields to metrics, by metric name.
         pub metrics: BTreeMap<String, SourceMetric>,
     }
 }
 
 types! {
-    /// A kind of source.
+    /// The type of a source.
     pub enum SourceType {
-        /// The machine, from `/proc`.
+        /// The local machine, read from `/proc`.
         Host = "host",
-        /// A Prometheus page, in any format.
+        /// A Prometheus endpoint, in any exposition format.
         Page = "page",
-        /// A JSON page.
+        /// A JSON endpoint.
         Json = "json",
-        /// What a program prints.
+        /// The output of a command.
         Command = "command",
     }
 }
 
 settings! {
-    /// A metric that is read from a field of JSON: see `source::MetricMapping`.
+    /// A metric that is read from a JSON field. See `source::MetricMapping`.
     pub struct SourceMetric {
-        /// What kind of metric it is; a gauge, if this is not set.
+        /// The metric type. The default is a gauge.
         #[serde(rename = "type")]
         pub kind: SourceMetricType,
-        /// The path to the numbers.
+        /// The path to the values in the JSON document.
         pub path: String,
-        /// What it counts or measures.
+        /// The help text.
         pub help: String,
         /// The unit, after scaling.
         pub unit: String,
-        /// What the numbers are multiplied by.
+        /// A factor by which the values are multiplied.
         pub scale: Option<f64>,
         /// Whether the field may be missing.
         pub optional: bool,
-        /// Labels that are always the same.
+        /// Constant labels.
         pub labels: BTreeMap<String, String>,
-        /// Labels that are read from fields.
+        /// Labels whose values are read from JSON fields, with the path of each.
         pub label_paths: BTreeMap<String, String>,
     }
 }
 
-/// A kind of metric.
+/// The type of a metric that is read from JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SourceMetricType {
-    /// A count that only rises.
+    /// A count that only increases.
     Counter,
-    /// A value that rises and falls.
+    /// A value that can increase and decrease.
     #[default]
     Gauge,
     /// A distribution, with buckets.
     Histogram,
-    /// Quantiles.
+    /// A distribution, as quantiles.
     Summary,
 }
 
@@ -168,7 +168,7 @@ fn blamed(name: &str, error: Error) -> Problem {
     Problem::of(&["sources", name], error, &[("mapping", "metrics"), ("header", "headers")])
 }
 
-/// With feature `source`.
+/// Requires the `source` feature.
 #[cfg(feature = "source")]
 impl SourceConfig {
     /// Whether secrets and files are where they should be.
@@ -176,7 +176,8 @@ impl SourceConfig {
         self.assemble(name, Secrets::LookedUp).map(drop)
     }
 
-    /// The source and how it is polled, for a program with its own set of [`Sources`]. Secrets are looked up now.
+    /// Creates the source and its poll settings, and resolves its secrets. Use this if the
+    /// application manages its own [`Sources`].
     ///
     /// ```
     /// use tachometer::config::Config;
@@ -188,7 +189,7 @@ impl SourceConfig {
     /// ```
     ///
     /// # Errors
-    /// A secret is not where it should be; a setting is wrong.
+    /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn source(&self, name: &str) -> Result<(Box<dyn Source>, PollSettings), Error> {
         let made = self.check(name).and_then(|()| self.assemble(name, Secrets::LookedUp));
         Ok((made.map_err(|problem| problem.of_setting("sources"))?, self.settings()))
@@ -268,10 +269,11 @@ impl SourceConfig {
     }
 }
 
-/// With feature `source`.
+/// Requires the `source` feature.
 #[cfg(feature = "source")]
 impl Config {
-    /// All sources in `[sources]`, still to be started; `None` if there is none. Secrets are looked up now.
+    /// Returns a builder with all sources in `[sources]`, and resolves their secrets. Returns
+    /// `None` if there are no sources.
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config};
@@ -283,7 +285,7 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// A secret is not where it should be; a setting is wrong.
+    /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn sources(&self) -> Result<Option<SourcesBuilder>, Error> {
         if self.sources.is_empty() {
             return Ok(None);

@@ -45,7 +45,7 @@ macro_rules! types {
         }
 
         impl $name {
-            /// The name, as a configuration has it.
+            /// Returns the name used in configuration files.
             pub fn name(self) -> &'static str {
                 match self { $($name::$type => $text,)+ }
             }

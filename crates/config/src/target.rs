@@ -14,104 +14,108 @@ use tachometer_limits::{
 };
 
 settings! {
-    /// What all targets have in common: see `PusherBuilder`, feature `push`.
+    /// The `[push]` section: settings shared by all targets. See `PusherBuilder` (feature `push`).
     pub struct PushConfig {
-        /// How long the last flush may take, all targets together.
+        /// The timeout for the final flush, across all targets.
         pub flush_within: Span = Span(DEFAULT_PUSH_FLUSH_LIMIT),
     }
 }
 
 settings! {
-    /// A push target: see `Target`, feature `push`. Which types have which keys: see the [`EXAMPLE`](super::EXAMPLE).
+    /// A `[targets.NAME]` section. See `Target` (feature `push`).
+    ///
+    /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type.
     pub struct TargetConfig {
-        /// What kind of server it is; must be given.
+        /// The type of the target. Required.
         #[serde(rename = "type")]
         pub kind: Option<TargetType>,
-        /// Where it is, for types over HTTP.
+        /// The URL, for targets that use HTTP.
         pub url: Option<TargetUrl>,
-        /// Where it is, host and port, for other types.
+        /// The host and port, for targets that do not use HTTP.
         pub address: Option<String>,
         /// How often a snapshot is pushed.
         pub interval: Span = Span(DEFAULT_PUSH_INTERVAL),
-        /// How long an attempt may take.
+        /// The timeout for one attempt.
         pub time_limit: Span = Span(DEFAULT_PUSH_TIME_LIMIT),
-        /// The pause after a first attempt that failed.
+        /// The backoff after the first failed attempt.
         pub retry_first: Span = Span(DEFAULT_PUSH_RETRY_FIRST),
-        /// The longest pause between attempts.
+        /// The maximum backoff between attempts.
         pub retry_longest: Span = Span(DEFAULT_PUSH_RETRY_LONGEST),
-        /// Payloads that may wait.
+        /// The maximum number of queued payloads.
         pub spool_entries: usize = DEFAULT_PUSH_SPOOL_ENTRIES,
-        /// Bytes that may wait.
+        /// The maximum size of the queued payloads, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub spool_bytes: usize = DEFAULT_PUSH_SPOOL_BYTES,
-        /// Keeps what waits in a file as well.
+        /// A file in which queued payloads are also stored, so that they survive a restart.
         pub spool_file: Option<PathBuf>,
-        /// Headers of each request.
+        /// Headers to add to each request.
         pub headers: BTreeMap<String, Secret>,
-        /// The user of basic authentication.
+        /// The user name for basic authentication.
         pub user: Option<String>,
-        /// The user's password.
+        /// The password for basic authentication.
         pub password: Option<Secret>,
-        /// A token: `Authorization: Bearer …`.
+        /// The token for `Authorization: Bearer …`.
         pub bearer_token: Option<Secret>,
-        /// The token of InfluxDB 2.
+        /// The InfluxDB 2 API token.
         pub token: Option<Secret>,
-        /// A PEM file of the certificate authorities that are trusted, in the stead of the system's; needs feature `tls`.
+        /// A PEM file with the certificate authorities to trust instead of the system's. Requires
+        /// the `tls` feature.
         pub ca_file: Option<PathBuf>,
-        /// A PEM file of the certificate to show to a server that asks for one.
+        /// A PEM file with the client certificate, for servers that request one.
         pub client_certificate: Option<PathBuf>,
-        /// A PEM file of its key.
+        /// A PEM file with the private key of the client certificate.
         pub client_key: Option<PathBuf>,
-        /// Whether bodies are packed with gzip.
+        /// Whether to compress request bodies with gzip.
         pub gzip: Option<bool>,
-        /// The format of pages.
+        /// The body format, for an `http` target.
         pub format: Option<TargetFormat>,
-        /// The job of the group.
+        /// The job name of the Pushgateway group.
         pub job: Option<String>,
-        /// Further labels of the group, or of every series.
+        /// Additional labels for the Pushgateway group or, for other target types, for every
+        /// series.
         pub grouping: BTreeMap<String, String>,
-        /// From when on OTLP's counters and histograms count.
+        /// The aggregation temporality of OTLP counters and histograms.
         pub temporality: Option<TargetTemporality>,
-        /// Attributes of OTLP's resource.
+        /// The OTLP resource attributes.
         pub resource: BTreeMap<String, String>,
-        /// The version of remote write.
+        /// The remote write protocol version.
         pub version: Option<TargetVersion>,
-        /// Whether histograms go as classic ones by remote write.
+        /// Whether remote write sends classic histograms instead of native ones.
         pub classic_histograms: Option<bool>,
-        /// Whether remote write ends all series when the program stops.
+        /// Whether remote write marks all series as stale when the application stops.
         pub end_series: Option<bool>,
-        /// The database of InfluxDB 1.
+        /// The InfluxDB 1 database.
         pub database: Option<String>,
-        /// The organisation of InfluxDB 2.
+        /// The InfluxDB 2 organisation.
         pub org: Option<String>,
-        /// The bucket of InfluxDB 2.
+        /// The InfluxDB 2 bucket.
         pub bucket: Option<String>,
-        /// Whether StatsD is the plain one, which has no tags.
+        /// Whether to use plain StatsD, which has no tags.
         pub plain: Option<bool>,
-        /// Bytes of a datagram.
+        /// The maximum size of a datagram, in bytes.
         #[serde(deserialize_with = "crate::size::some")]
         pub datagram_bytes: Option<usize>,
     }
 }
 
 types! {
-    /// What kind of server a target is.
+    /// The type of a push target.
     pub enum TargetType {
-        /// Any that takes a page by `POST`.
+        /// Any server that accepts metrics in a `POST` request.
         Http = "http",
         /// Prometheus's Pushgateway.
         Pushgateway = "pushgateway",
         /// VictoriaMetrics.
         VictoriaMetrics = "victoria-metrics",
-        /// An OTLP receiver, by protobuf over HTTP.
+        /// An OTLP receiver, using protobuf over HTTP.
         Otlp = "otlp",
-        /// An OTLP receiver, by JSON over HTTP.
+        /// An OTLP receiver, using JSON over HTTP.
         OtlpJson = "otlp-json",
-        /// An OTLP receiver, over gRPC; needs feature `grpc`.
+        /// An OTLP receiver, using gRPC. Requires the `grpc` feature.
         OtlpGrpc = "otlp-grpc",
-        /// What takes Prometheus remote write; needs feature `remote-write`.
+        /// A Prometheus remote write receiver. Requires the `remote-write` feature.
         RemoteWrite = "remote-write",
-        /// InfluxDB 1.x, or what understands its line protocol.
+        /// InfluxDB 1.x, or another server that accepts its line protocol.
         Influx = "influx",
         /// InfluxDB 2.x.
         Influx2 = "influx2",
@@ -129,7 +133,7 @@ use TargetType::{
     Telegraf, VictoriaMetrics,
 };
 
-/// The format of pages for a target of the type `http`.
+/// The body format for a target of type `http`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -140,7 +144,7 @@ pub enum TargetFormat {
     Openmetrics,
     /// Prometheus protobuf.
     Protobuf,
-    /// JSON; needs feature `json`.
+    /// JSON. Requires the `json` feature.
     Json,
     /// CSV.
     Csv,
@@ -148,23 +152,23 @@ pub enum TargetFormat {
     Influx,
 }
 
-/// From when on counters and histograms of an OTLP target count.
+/// The aggregation temporality of an OTLP target's counters and histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TargetTemporality {
-    /// From when the series began.
+    /// Values are totals since the series started.
     Cumulative,
-    /// From the last request that was taken.
+    /// Values are changes since the last accepted request.
     Delta,
 }
 
-/// The version of remote write that a target begins with.
+/// The remote write version that a target tries first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetVersion {
-    /// 1.0, which every receiver takes.
+    /// Version 1.0, which all receivers support.
     #[serde(rename = "1.0")]
     V1,
-    /// 2.0; a receiver that does not know it gets 1.0.
+    /// Version 2.0, with a fallback to 1.0 if the receiver does not support it.
     #[serde(rename = "2.0")]
     V2,
 }

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
-/// Where a target is. Shown without what may be secret in it: credentials, and the query.
+/// A URL that is displayed without its credentials and query string, which may contain secrets.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TargetUrl(String);
 
 impl TargetUrl {
-    /// The URL in `text`.
+    /// Creates a URL from `text`, without validating it.
     pub fn new(text: impl Into<String>) -> Self {
         TargetUrl(text.into())
     }
