@@ -5,58 +5,58 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::slots::Full;
 
-/// An error of set-up or of reading. Recording never fails.
+/// An error during setup or while reading metrics. Recording does not return errors.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {
-    /// A metric or label name breaks the rules of Prometheus and OpenMetrics.
+    /// A metric or label name violates the naming rules of Prometheus and OpenMetrics.
     InvalidName {
-        /// The name as it was given.
+        /// The invalid name.
         name: String,
-        /// Which rule, and what a valid name looks like.
+        /// The violated rule, and what a valid name looks like.
         reason: String,
     },
-    /// The metric was registered before with another definition.
+    /// The metric is already registered with a different definition.
     Conflict {
-        /// The definition that stands.
+        /// The existing definition.
         existing: String,
-        /// The definition that was refused.
+        /// The rejected definition.
         refused: String,
     },
-    /// A limit of set-up was met (see [`crate::limits`]).
+    /// A limit was exceeded during setup (see [`crate::limits`]).
     TooMany {
-        /// What there are too many of, and for which metric.
+        /// What exceeded the limit, and for which metric.
         what: String,
         /// The limit.
         limit: usize,
-        /// What to do about it.
+        /// How to resolve the error.
         advice: &'static str,
     },
-    /// The process's address space has no room for the engine's cells.
+    /// The engine could not reserve address space for metric storage.
     OutOfAddressSpace,
     /// The registry already has a running engine.
     AlreadyRunning,
     /// The engine was stopped, its thread died, or it belongs to the parent of a forked process.
     NotRunning(&'static str),
-    /// A setting is out of range or came too late.
+    /// A setting is out of range or was applied too late.
     InvalidSetting {
-        /// The setting.
+        /// The name of the setting.
         setting: &'static str,
-        /// What is wrong with it, and what would be right.
+        /// What is wrong with the value, and what was expected.
         reason: String,
     },
-    /// A snapshot has no such series.
+    /// The snapshot does not contain the requested series.
     NoSuchSeries {
-        /// What was asked for.
+        /// The requested series.
         asked: String,
-        /// What there is instead.
+        /// What the snapshot contains instead.
         advice: String,
     },
     /// Two histograms of different precision cannot be merged or subtracted bucket by bucket.
     ShapeMismatch {
-        /// Significant figures of the one.
+        /// The significant figures of the first histogram.
         left: u8,
-        /// Significant figures of the other.
+        /// The significant figures of the second histogram.
         right: u8,
     },
     /// Two histograms with different units cannot be merged or subtracted.
@@ -67,24 +67,24 @@ pub enum Error {
         /// The unit of the argument.
         right: Unit,
     },
-    /// What another program wrote cannot be read.
+    /// Input from another program cannot be parsed.
     Unreadable {
-        /// What it should have been.
+        /// The expected kind of input.
         what: &'static str,
-        /// Where it is not: a line and column, or a path to the value.
+        /// The location of the error: a line and column, or the path to a value.
         at: String,
-        /// What is there, and what was expected.
+        /// What was found, and what was expected.
         reason: String,
     },
-    /// A condition did not come true in time.
+    /// A condition was not met before the timeout.
     TimedOut(Duration),
-    /// The operating system refused something.
+    /// An operating system call failed.
     Io {
-        /// What was attempted.
+        /// The operation that was attempted.
         attempt: String,
-        /// What the system said.
+        /// The kind of the system's error.
         kind: std::io::ErrorKind,
-        /// Its words, and what to do.
+        /// The system's error message, and how to resolve it.
         reason: String,
     },
 }

@@ -20,8 +20,8 @@ fn open<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
     account.lock()
 }
 
-/// What tachometer may take of the process that it runs in, all engines and their parts together. `/stats` tells what of it is
-/// used.
+/// Limits on the memory and CPU time that tachometer uses in this process, across all engines and
+/// their components. `/stats` reports the current usage.
 ///
 /// ```
 /// use tachometer::Budget;
@@ -36,37 +36,43 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// A budget without bounds of its own: histories, queues and requests have theirs.
+    /// Creates a budget without limits. Histories, queues and requests still have their individual
+    /// limits.
     pub fn new() -> Budget {
         Budget::default()
     }
 
-    /// Bytes that histories, queues (what waits for push targets and for the disk) and requests (queries, answers and pages)
-    /// may keep together, at least [`MIN_BUDGET_MEMORY`]. Histories get what they are set to, at most half of it in all;
-    /// queues likewise, at most a quarter; requests get the rest. A history at its bound drops its oldest rows, a queue its
-    /// oldest entries, and a request fails.
+    /// Sets the total memory, in bytes, for histories, queues (for push targets and the disk) and
+    /// requests (queries and responses, including scrapes). The minimum is [`MIN_BUDGET_MEMORY`].
     ///
-    /// Series and their cells are not in it: they grow with what the program registers.
+    /// Histories get their configured size, up to half of the budget in total. Queues get their
+    /// configured size, up to a quarter. Requests get the rest. At its limit, a history drops its
+    /// oldest rows, a queue drops its oldest entries, and a request fails.
+    ///
+    /// The budget does not cover the series themselves, whose memory depends on what the
+    /// application registers.
     pub fn memory(mut self, bytes: usize) -> Budget {
         self.memory = Some(bytes);
         self
     }
 
-    /// The processor time that the engine's own threads may take, as a part of one processor: 0.05 is 50 ms a second, over
-    /// some seconds. At least [`MIN_BUDGET_PROCESSOR`].
+    /// Sets the CPU time that the engine's own threads may use, as a fraction of one CPU. For
+    /// example, 0.05 is 50 ms per second, averaged over several seconds. The minimum is
+    /// [`MIN_BUDGET_PROCESSOR`].
     ///
-    /// Above it, queries over HTTP wait; if that is not enough, rules are evaluated less often; then histories take fewer
-    /// rows, both at least every [`LONGEST_STEP`](crate::limits::LONGEST_STEP). Snapshots, pages and pushes go on as they
-    /// are. A line tells an operator when this begins, and when it is over.
+    /// When the budget is exceeded, HTTP queries are delayed first. If that is not enough, rules
+    /// are evaluated less often, and then histories store fewer rows. Both still happen at least
+    /// once every [`LONGEST_STEP`](crate::limits::LONGEST_STEP). Snapshots, scrapes and pushes are
+    /// not throttled. A message is logged when throttling starts and when it ends.
     pub fn processor(mut self, share: f64) -> Budget {
         self.processor = Some(share);
         self
     }
 
-    /// Sets the bounds of this process, in the place of those before.
+    /// Applies the budget to this process, replacing the previous one.
     ///
     /// # Errors
-    /// A bound is below the smallest one.
+    /// Returns an error if a limit is below its minimum, or if the CPU fraction is not finite.
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if let Some(bytes) = self.memory.filter(|bytes| *bytes < MIN_BUDGET_MEMORY) {

@@ -5,21 +5,21 @@ use super::prefix::Rename;
 use std::fmt;
 use std::time::Duration;
 
-/// The severity of an alert: its label `severity`.
+/// The value of an alert's `severity` label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// `none`: no statement about the node, as of a dead man's switch.
+    /// `none`: the alert says nothing about the node's health, as with a dead man's switch.
     None,
-    /// `warning`: look at it when there is time.
+    /// `warning`: the problem needs attention but is not urgent.
     Warning,
-    /// `critical`: look at it now.
+    /// `critical`: the problem needs attention now.
     Critical,
-    /// `page`: the node fails.
+    /// `page`: the node is failing.
     Page,
 }
 
 impl Severity {
-    /// The label's value.
+    /// Returns the label value.
     pub fn as_str(self) -> &'static str {
         match self {
             Severity::None => "none",
@@ -30,7 +30,7 @@ impl Severity {
     }
 }
 
-/// The threshold of an alert: it holds for values beyond it.
+/// The threshold of an alert. The alert's condition is true for values that satisfy the comparison.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Bound {
     /// `>`
@@ -44,7 +44,7 @@ pub enum Bound {
 }
 
 impl Bound {
-    /// The comparison operator of PromQL.
+    /// Returns the PromQL comparison operator.
     pub fn operator(self) -> &'static str {
         match self {
             Bound::Above(_) => ">",
@@ -54,7 +54,7 @@ impl Bound {
         }
     }
 
-    /// The number to compare with.
+    /// Returns the threshold value.
     pub fn value(self) -> f64 {
         let (Bound::Above(bound)
         | Bound::AtLeast(bound)
@@ -64,54 +64,55 @@ impl Bound {
     }
 }
 
-/// In PromQL: `> 0.25`.
+/// Formats the comparison as PromQL, such as `> 0.25`.
 impl fmt::Display for Bound {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.operator(), self.value())
     }
 }
 
-/// When an alert holds.
+/// The condition under which an alert is active.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Condition {
-    /// For each series of an expression that is beyond a bound: a panel can plot both.
+    /// Active for each series of the expression whose value crosses the threshold. A panel can plot
+    /// both the expression and the threshold.
     Beyond {
         /// The expression without the comparison.
         expression: String,
-        /// What it is compared with.
+        /// The threshold.
         bound: Bound,
     },
-    /// For each series that an expression results in, whatever its value.
+    /// Active for each series that the expression returns, regardless of its value.
     Any {
         /// The expression.
         expression: String,
     },
 }
 
-/// An alert of a bundle. See [the module](super) for an example.
+/// An alert of a bundle. See the [module documentation](super) for an example.
 #[derive(Clone, Debug, PartialEq)]
 #[must_use = "an alert alone does nothing: it belongs into a declaration"]
 pub struct Alert {
-    /// Its name, as `RaftNoLeader`.
+    /// The alert's name, such as `RaftNoLeader`.
     pub name: &'static str,
-    /// When it holds.
+    /// The condition under which the alert is active.
     pub condition: Condition,
-    /// How long it must hold before it fires: `for`.
+    /// How long the condition must be true before the alert fires (`for` in a rule file).
     pub hold: Duration,
-    /// How long it keeps firing after it no longer holds: `keep_firing_for`.
+    /// How long the alert keeps firing after the condition becomes false (`keep_firing_for`).
     pub keep_firing: Duration,
-    /// Its label `severity`.
+    /// The `severity` label.
     pub severity: Severity,
-    /// Its label `component`: the part of the node that it is about.
+    /// The `component` label, which names the affected part of the node.
     pub component: &'static str,
-    /// What is wrong, in a few words; a template, as in a rule file.
+    /// A short summary of the problem. This is a template, as in a rule file.
     pub summary: &'static str,
-    /// What is wrong, with its figures; a template.
+    /// A template for a detailed description, including the measured values.
     pub description: &'static str,
-    /// What to do about it; a template.
+    /// A template for the action that an operator should take.
     pub action: &'static str,
-    /// The panel for its expression, if that is not in the unit of the series' panel.
+    /// A separate panel for the expression, if its unit differs from that of the series' panel.
     pub apart: Option<Apart>,
 }
 
@@ -131,38 +132,46 @@ impl Alert {
         }
     }
 
-    /// An alert for each series of `expression` whose value is beyond `bound`; a warning, at once. The series' panel plots
-    /// the expression and the bound, unless it is [plotted apart](Alert::plotted_apart).
+    /// Creates an alert for each series of `expression` whose value crosses `bound`. By default, it
+    /// is a warning and fires immediately.
+    ///
+    /// The series' panel plots the expression and the threshold, unless the alert has a [separate
+    /// panel](Alert::plotted_apart).
     #[inline(never)]
     pub fn when_beyond(name: &'static str, expression: impl Into<String>, bound: Bound) -> Alert {
         Alert::new(name, Condition::Beyond { expression: expression.into(), bound })
     }
 
-    /// An alert for each series that `expression` results in; a warning, at once.
+    /// Creates an alert for each series that `expression` returns. By default, it is a warning and
+    /// fires immediately.
     #[inline(never)]
     pub fn when(name: &'static str, expression: impl Into<String>) -> Alert {
         Alert::new(name, Condition::Any { expression: expression.into() })
     }
 
     crate::setters! {
-        /// Sets how long it must hold before it fires.
+        /// Sets how long the condition must be true before the alert fires.
         hold(hold: Duration) => hold;
-        /// Sets how long it keeps firing after it no longer holds.
+        /// Sets how long the alert keeps firing after the condition becomes false.
         keep_firing(keep_firing: Duration) => keep_firing;
         /// Sets the severity.
         severity(severity: Severity) => severity;
-        /// Sets the part of the node that it is about: `consensus`, `network`, `storage`, `metrics`, `host`.
+        /// Sets the affected part of the node, such as `consensus`, `network`, `storage`, `metrics`
+        /// or `host`.
         component(component: &'static str) => component;
-        /// Says what is wrong, in a few words; a template.
+        /// Sets the template for a short summary of the problem.
         summary(text: &'static str) => summary;
-        /// Says what is wrong, with its figures; a template.
+        /// Sets the template for a detailed description, including the measured values.
         description(text: &'static str) => description;
-        /// Says what to do about it; a template.
+        /// Sets the template for the action that an operator should take.
         action(text: &'static str) => action;
     }
 
-    /// Plots the expression and its bound on a panel of their own, called `title` and in `unit`. For an expression in another
-    /// unit than the series' panel, as the age of a sample beside a number of entries.
+    /// Plots the expression and its threshold on a separate panel with the given title, question
+    /// and unit.
+    ///
+    /// Use this if the expression's unit differs from that of the series' panel, such as the age of
+    /// a sample when the series counts entries.
     ///
     /// ```
     /// use tachometer::declare::{Alert, Bound, PanelUnit};
@@ -180,7 +189,7 @@ impl Alert {
         self
     }
 
-    /// The bound, if it has one.
+    /// Returns the threshold, if the alert has one.
     pub fn bound(&self) -> Option<Bound> {
         match self.condition {
             Condition::Beyond { bound, .. } => Some(bound),
@@ -188,7 +197,7 @@ impl Alert {
         }
     }
 
-    /// The expression, without the comparison with a bound.
+    /// Returns the expression, without the comparison with the threshold.
     pub fn expression(&self) -> &str {
         let (Condition::Beyond { expression, .. } | Condition::Any { expression }) =
             &self.condition;

@@ -1,8 +1,10 @@
-//! Declarations of bundles as data: series with their questions, panels and alerts.
+//! Bundle declarations as data: series, dashboard panels and alerts.
 //!
-//! [`bundle!`](crate::bundle) declares a struct of handles, and after `=>` what operators want to know of each series. All
-//! of these are made of that one declaration: the handles, the series on pages, the panels of the live page and of Grafana,
-//! the rules for this process and for Prometheus, and a page of documentation. [`Bundle`] is the declaration as data:
+//! [`bundle!`](crate::bundle) declares a struct of handles. After `=>`, each metric can also
+//! declare the question that it answers, its panel and its alerts. That one declaration produces
+//! the handles, the exported series, the panels of the built-in dashboard and of Grafana, the rules
+//! for this process and for Prometheus, and a documentation page. [`Bundle`] gives access to the
+//! declaration:
 //!
 //! ```
 //! use std::time::Duration;
@@ -46,8 +48,8 @@
 //! assert_eq!(orders.series()[2].expression(), Some("rate(orders_write_duration_seconds_count[10s])"));
 //! ```
 //!
-//! A registry lists the bundles that were registered in it, with their prefixes
-//! ([`Registry::bundles`](crate::Registry::bundles)): the live page shows their panels.
+//! [`Registry::bundles`](crate::Registry::bundles) lists the bundles that are registered in a
+//! registry, with their prefixes. The dashboard shows their panels.
 
 mod alert;
 mod markdown;
@@ -64,8 +66,8 @@ pub use series::{Label, Series};
 
 use prefix::Rename;
 
-/// The declaration of a bundle, returned by the functions `declaration` and `declaration_as` that [`bundle!`](crate::bundle)
-/// writes.
+/// The declaration of a bundle. It is returned by the `declaration` and `declaration_as` functions
+/// that [`bundle!`](crate::bundle) generates.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bundle {
     name: &'static str,
@@ -99,44 +101,45 @@ impl Bundle {
         Bundle { name, title, help: series::text(help), prefix: prefix.to_owned(), series }
     }
 
-    /// The name of its struct, as `RaftMetrics`.
+    /// Returns the name of the bundle's struct, such as `RaftMetrics`.
     pub fn name(&self) -> &'static str {
         self.name
     }
 
-    /// Its title, as `Raft`.
+    /// Returns the title, such as `Raft`.
     pub fn title(&self) -> &str {
         &self.title
     }
 
-    /// A name for files, rule groups and addresses: the title in lower case, with `_` for anything but letters and digits.
+    /// Returns an identifier for files, rule groups and URLs: the title in lowercase, with every
+    /// character other than an ASCII letter or digit replaced by `_`.
     pub fn id(&self) -> String {
         let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' };
         self.title.chars().map(plain).collect()
     }
 
-    /// The struct's doc comment.
+    /// Returns the struct's doc comment.
     pub fn help(&self) -> &str {
         &self.help
     }
 
-    /// The prefix of all names of recorded series.
+    /// Returns the name prefix of all recorded series.
     pub fn prefix(&self) -> &str {
         &self.prefix
     }
 
-    /// Its series in the order of the declaration, derived ones last.
+    /// Returns the series in declaration order, with derived series last.
     pub fn series(&self) -> &[Series] {
         &self.series
     }
 
-    /// Its alerts, in the order of their series.
+    /// Returns the alerts, in the order of their series.
     pub fn alerts(&self) -> impl Iterator<Item = &Alert> {
         self.series.iter().flat_map(Series::alerts)
     }
 
-    /// The declaration without alerts that fire when its series are absent (`absent(…)`): for watching a system that may not
-    /// have the bundle.
+    /// Removes the alerts that fire when the bundle's series are absent (`absent(…)`). Use this to
+    /// monitor a system that may not export the bundle.
     pub fn where_present(mut self) -> Bundle {
         self.series.iter_mut().for_each(Series::forgive_absence);
         self
@@ -149,7 +152,8 @@ impl Bundle {
         self
     }
 
-    /// Its sections in order, each with its series; a declaration without sections has one, without a name.
+    /// Returns the sections in order, each with its series. A declaration without sections has a
+    /// single section with an empty name.
     pub fn sections(&self) -> Vec<(&str, Vec<&Series>)> {
         let mut sections: Vec<(&str, Vec<&Series>)> = Vec::new();
         for series in &self.series {

@@ -5,7 +5,8 @@ use super::prefix::Rename;
 use super::series::Series;
 use crate::{Kind, Unit};
 
-/// Placeholder in a panel's expressions for the window of rates, which the program that draws the panel chooses.
+/// The placeholder for the rate window in a panel's expressions. The program that draws the panel
+/// chooses the window.
 pub const WINDOW: &str = "$window";
 
 /// How a panel is drawn.
@@ -18,7 +19,7 @@ pub enum PanelKind {
     Heatmap,
     /// States over time, a row for each series.
     Timeline,
-    /// The last value as a figure.
+    /// The latest value, shown as a number.
     Figure,
 }
 
@@ -28,19 +29,19 @@ pub enum PanelKind {
 pub enum PanelUnit {
     /// A plain number.
     Number,
-    /// Events a second.
+    /// Events per second.
     PerSecond,
     /// Seconds.
     Seconds,
     /// Bytes.
     Bytes,
-    /// Bytes a second.
+    /// Bytes per second.
     BytesPerSecond,
-    /// A part of a whole, from 0 to 1.
+    /// A fraction from 0 to 1.
     Ratio,
 }
 
-/// A further panel of a series, for expressions in another unit.
+/// An additional panel of a series, for expressions with a different unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Apart {
     /// The title.
@@ -55,17 +56,19 @@ pub struct Apart {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     text: String,
-    /// The legend of each series: `{{label}}` stands for the label's value. Empty for all labels.
+    /// The legend of each series, in which `{{label}}` is replaced by the label's value. An empty
+    /// legend shows all labels.
     pub legend: &'static str,
 }
 
 impl Target {
-    /// An expression, in which [`WINDOW`] stands for the window of rates, and its legend.
+    /// Creates a target from an expression and its legend. In the expression, [`WINDOW`] stands for
+    /// the rate window.
     pub fn new(text: impl Into<String>, legend: &'static str) -> Target {
         Target { text: text.into(), legend }
     }
 
-    /// The expression with `window` (`1m`) for rates.
+    /// Returns the expression with `window`, such as `1m`, as the rate window.
     pub fn expression(&self, window: &str) -> String {
         self.text.replace(WINDOW, window)
     }
@@ -75,10 +78,10 @@ impl Target {
     }
 }
 
-/// The bound of an alert, as a line on a panel.
+/// An alert's threshold, drawn as a line on a panel.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Threshold {
-    /// The bound of its expression.
+    /// The threshold of the alert's expression.
     pub bound: Bound,
     /// The alert's severity.
     pub severity: Severity,
@@ -86,8 +89,9 @@ pub struct Threshold {
     pub alert: &'static str,
 }
 
-/// A panel, whose expressions are all in one unit. Those of a series come from [`Series::panels`]; others are made with
-/// [`Panel::new`].
+/// A dashboard panel, whose expressions all have the same unit.
+///
+/// [`Series::panels`] returns the panels of a series, and [`Panel::new`] creates a custom one.
 ///
 /// ```
 /// use tachometer::declare::{Panel, PanelKind, PanelUnit};
@@ -106,16 +110,16 @@ pub struct Panel {
     pub unit: PanelUnit,
     /// The expressions that it plots.
     pub targets: Vec<Target>,
-    /// Bounds of alerts.
+    /// The alert thresholds.
     pub thresholds: Vec<Threshold>,
     /// The names of values, for a timeline.
     pub states: Vec<(f64, &'static str)>,
-    /// The histogram behind a heat map.
+    /// The name of the histogram that a heat map shows.
     pub histogram: Option<String>,
 }
 
 impl Panel {
-    /// A panel without anything on it yet.
+    /// Creates an empty panel.
     pub fn new(title: impl Into<String>, kind: PanelKind) -> Panel {
         Panel {
             title: title.into(),
@@ -135,8 +139,8 @@ impl Panel {
         self
     }
 
-    /// Adds an expression, in which [`WINDOW`] stands for the window of rates, and its legend, in which `{{label}}` stands for
-    /// a label's value.
+    /// Adds an expression and its legend. In the expression, [`WINDOW`] stands for the rate window.
+    /// In the legend, `{{label}}` stands for a label's value.
     pub fn plots(mut self, expression: impl Into<String>, legend: &'static str) -> Self {
         self.targets.push(Target::new(expression, legend));
         self

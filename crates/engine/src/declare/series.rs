@@ -10,16 +10,20 @@ use std::time::Duration;
 /// A label of a declared series.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Label {
-    /// Its name.
+    /// The label's name.
     pub name: String,
-    /// All values that it can have, if it is a Rust enum.
+    /// All possible values, if the label is a Rust enum.
     pub values: Option<&'static [&'static str]>,
 }
 
-/// One declared metric. The methods that return `Self` are the settings of a declaration: those of
-/// [`MetricBuilder`](crate::MetricBuilder), and after `=>` those for question, panels and alerts.
+/// One declared metric.
 ///
-/// One pointer wide: the code of a declaration is a long list of calls that pass it on.
+/// The methods that return `Self` are the settings available in a declaration. Those that mirror
+/// [`MetricBuilder`](crate::MetricBuilder) come first, and those for the question, panels and
+/// alerts follow `=>`.
+///
+/// A `Series` is the size of one pointer, because a declaration passes it by value through a long
+/// chain of calls.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series(Box<Declared>);
 
@@ -149,13 +153,13 @@ impl Series {
         own.alerts.iter_mut().for_each(|alert| alert.rename(rename));
     }
 
-    /// As [`MetricBuilder::unit`](crate::MetricBuilder::unit).
+    /// See [`MetricBuilder::unit`](crate::MetricBuilder::unit).
     pub fn unit(mut self, unit: Unit) -> Self {
         self.0.options.unit = unit;
         self
     }
 
-    /// As [`MetricBuilder::label`](crate::MetricBuilder::label).
+    /// See [`MetricBuilder::label`](crate::MetricBuilder::label).
     #[inline(never)]
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let name = name.into();
@@ -164,7 +168,7 @@ impl Series {
         self
     }
 
-    /// As [`MetricBuilder::keys`](crate::MetricBuilder::keys).
+    /// See [`MetricBuilder::keys`](crate::MetricBuilder::keys).
     #[inline(never)]
     pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {
         self.0.keys = keys.map(str::to_owned).into();
@@ -172,36 +176,40 @@ impl Series {
     }
 
     crate::setters! {
-        /// As [`MetricBuilder::precision`](crate::MetricBuilder::precision).
+        /// See [`MetricBuilder::precision`](crate::MetricBuilder::precision).
         precision(precision: Precision) => 0.options.precision;
-        /// As [`MetricBuilder::buckets`](crate::MetricBuilder::buckets).
+        /// See [`MetricBuilder::buckets`](crate::MetricBuilder::buckets).
         buckets(buckets: Buckets) => 0.options.buckets;
-        /// As [`MetricBuilder::limit`](crate::MetricBuilder::limit).
+        /// See [`MetricBuilder::limit`](crate::MetricBuilder::limit).
         limit(series: usize) => 0.options.limit;
-        /// As [`MetricBuilder::expire_after`](crate::MetricBuilder::expire_after).
+        /// See [`MetricBuilder::expire_after`](crate::MetricBuilder::expire_after).
         expire_after(idle: Duration) => 0.options.expire_after;
-        /// Sets the question that it answers, in an operator's words.
+        /// Sets the question that the series answers for an operator.
         asks(question: &'static str) => 0.question;
-        /// Sets the title of its panel; by default the name in words.
+        /// Sets the title of the panel. The default is derived from the metric name.
         titled(title: &'static str) => 0.title;
     }
 
-    /// Puts its panel among the few that are shown first.
+    /// Makes the panel a headline panel, one of the few that are shown first.
     pub fn headline(mut self) -> Self {
         self.0.headline = true;
         self
     }
 
-    /// Adds an expression to its panel, in place of what its type suggests. In the expression, [`WINDOW`](super::WINDOW)
-    /// stands for the window of a rate; in the legend, `{{label}}` for a label.
+    /// Adds an expression to the panel, replacing the default expressions for the metric type.
+    ///
+    /// In the expression, [`WINDOW`](super::WINDOW) stands for the rate window. In the legend,
+    /// `{{label}}` stands for a label's value.
     #[inline(never)]
     pub fn plots(mut self, expression: impl Into<String>, legend: &'static str) -> Self {
         self.0.targets.push(Target::new(expression, legend));
         self
     }
 
-    /// Adds an expression in another `unit` to a further panel, called `title`: how fast something grows does not stand beside
-    /// how large it is. Otherwise as [`plots`](Series::plots).
+    /// Like [`plots`](Series::plots), but adds the expression to a separate panel with the given
+    /// title, question and unit.
+    ///
+    /// Use this for an expression with a different unit, such as the growth rate of a size.
     #[inline(never)]
     pub fn plots_apart(
         mut self,
@@ -216,14 +224,16 @@ impl Series {
     }
 
     crate::setters! {
-        /// Sets the kind of its panel; by default what its type suggests.
+        /// Sets the kind of the panel. The default depends on the metric type.
         drawn_as(kind: PanelKind) => 0.panel;
-        /// Sets the unit of its panel; by default what type and unit suggest. Expressions in other units go to
-        /// [further panels](Series::plots_apart), those of alerts by [`Alert::plotted_apart`].
+        /// Sets the unit of the panel. The default depends on the metric's type and unit.
+        ///
+        /// Put expressions with other units on [separate panels](Series::plots_apart). For alerts,
+        /// use [`Alert::plotted_apart`].
         shown_in(unit: PanelUnit) => 0.panel_unit;
     }
 
-    /// Makes its panel a timeline of states, with a name for each value.
+    /// Draws the panel as a timeline of states, with a name for each value.
     pub fn states(mut self, states: &'static [(f64, &'static str)]) -> Self {
         self.0.states = states;
         self.0.panel = Some(PanelKind::Timeline);
@@ -236,52 +246,53 @@ impl Series {
         self
     }
 
-    /// The name as declared, without prefix.
+    /// Returns the name as declared, without the prefix.
     pub fn name(&self) -> &'static str {
         self.0.name
     }
 
-    /// The name on pages and in queries.
+    /// Returns the name used in exports and queries.
     pub fn full_name(&self) -> &str {
         &self.0.full_name
     }
 
-    /// The section that it belongs to; empty for none.
+    /// Returns the section of the series, or an empty string if it has none.
     pub fn section(&self) -> &str {
         &self.0.section
     }
 
-    /// The help text.
+    /// Returns the help text.
     pub fn help(&self) -> &str {
         &self.0.help
     }
 
-    /// Its type.
+    /// Returns the metric type.
     pub fn kind(&self) -> Kind {
         self.0.kind
     }
 
-    /// The unit that it is recorded in.
+    /// Returns the unit in which values are recorded.
     pub fn recorded_unit(&self) -> Unit {
         self.0.options.unit
     }
 
-    /// Its labels, without those of the registry's scope.
+    /// Returns the labels, excluding those of the registry's scope.
     pub fn labels(&self) -> &[Label] {
         &self.0.labels
     }
 
-    /// The expression of the recording rule that derives it; `None` if it is recorded.
+    /// Returns the recording rule expression of a derived series, or `None` if the series is
+    /// recorded directly.
     pub fn expression(&self) -> Option<&str> {
         self.0.expression.as_deref()
     }
 
-    /// The question that it answers.
+    /// Returns the question that the series answers.
     pub fn question(&self) -> &'static str {
         self.0.question
     }
 
-    /// Whether its panel is among the few that are shown first.
+    /// Returns `true` if the panel is a headline panel, one of the few that are shown first.
     pub fn is_headline(&self) -> bool {
         self.0.headline
     }
@@ -290,19 +301,23 @@ impl Series {
         self.0.alerts.retain(|alert| !alert.expression().starts_with("absent("));
     }
 
-    /// Its alerts.
+    /// Returns the alerts of the series.
     pub fn alerts(&self) -> &[Alert] {
         &self.0.alerts
     }
 
-    /// Its own panel, the first of its [`panels`](Series::panels).
+    /// Returns the main panel, which is the first of the [`panels`](Series::panels).
     pub fn panel(&self) -> Panel {
         self.panels().swap_remove(0)
     }
 
-    /// Its panels. The first is its own: it plots the expressions of alerts with a bound, with the bounds as thresholds, then
-    /// what its type or [`plots`](Series::plots) says. Expressions in other units follow on further panels of lines, with their
-    /// thresholds. On each panel, the targets of its thresholds come first, in their order.
+    /// Returns all panels of the series.
+    ///
+    /// The first is the main panel. It plots the expressions and thresholds of the alerts that have
+    /// a threshold, followed by the expressions from [`plots`](Series::plots) or the defaults for
+    /// the metric type. Expressions with other units follow on separate line panels, with their
+    /// thresholds. On each panel, the targets that belong to thresholds come first, in the order of
+    /// the thresholds.
     pub fn panels(&self) -> Vec<Panel> {
         let by_type = defaults(self);
         let mut panels = vec![Panel {

@@ -13,9 +13,10 @@ use crate::{Counter, Error, Gauge, Histogram, UpDownCounter};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A metric about to be registered. Made by [`Registry::metric`]; ended by the method that names its type.
+/// A builder for registering a metric. Create one with [`Registry::metric`], and finish with the
+/// method named after the metric type.
 ///
-/// Registering the same definition with the same labels again gives the same series.
+/// Registering the same definition with the same labels again returns the same series.
 #[derive(Clone, Debug)]
 #[must_use = "nothing is registered until the type is named"]
 pub struct MetricBuilder<'a> {
@@ -28,7 +29,7 @@ pub struct MetricBuilder<'a> {
 }
 
 impl Registry {
-    /// Begins to register a metric.
+    /// Returns a builder for a metric with the given name and help text.
     ///
     /// ```
     /// use tachometer::{Registry, Unit};
@@ -52,32 +53,33 @@ impl Registry {
         }
     }
 
-    /// Registers a counter without unit or labels of its own.
+    /// Registers a counter with no unit and no additional labels.
     ///
     /// # Errors
-    /// The name is invalid, registered with another definition, or there are too many series.
+    /// Returns an error if the name is invalid or already registered with a different definition,
+    /// or if there are too many series.
     pub fn counter(&self, name: &str, help: &str) -> Result<Counter, Error> {
         self.metric(name, help).counter()
     }
 
-    /// Registers an up-down counter without unit or labels of its own.
+    /// Registers an up-down counter with no unit and no additional labels.
     ///
     /// # Errors
-    /// As [`Registry::counter`].
+    /// See [`Registry::counter`].
     pub fn up_down_counter(&self, name: &str, help: &str) -> Result<UpDownCounter, Error> {
         self.metric(name, help).up_down_counter()
     }
 
-    /// Registers a gauge without unit or labels of its own.
+    /// Registers a gauge with no unit and no additional labels.
     ///
     /// # Errors
-    /// As [`Registry::counter`].
+    /// See [`Registry::counter`].
     pub fn gauge(&self, name: &str, help: &str) -> Result<Gauge, Error> {
         self.metric(name, help).gauge()
     }
 
-    /// Registers an info metric: `labels` about the program itself, with the value 1, for as long as the registry lives. The
-    /// name ends in `_info`.
+    /// Registers an info metric, whose `labels` describe the program and whose value is 1. It
+    /// exists for as long as the registry does. The name must end in `_info`.
     ///
     /// ```
     /// use tachometer::Registry;
@@ -87,7 +89,7 @@ impl Registry {
     /// ```
     ///
     /// # Errors
-    /// As [`Registry::counter`].
+    /// See [`Registry::counter`].
     pub fn info<K: Into<String>, V: Into<String>>(
         &self,
         name: &str,
@@ -98,18 +100,19 @@ impl Registry {
         labels.into_iter().fold(metric, |metric, (key, value)| metric.label(key, value)).info()
     }
 
-    /// Registers a state set without labels of its own.
+    /// Registers a state set with no additional labels.
     ///
     /// # Errors
-    /// As [`Registry::counter`]; and the name must do as a label's name.
+    /// Returns the errors of [`Registry::counter`], or an error if the name is not also a valid
+    /// label name.
     pub fn state_set<S: LabelEnum>(&self, name: &str, help: &str) -> Result<StateSet<S>, Error> {
         self.metric(name, help).state_set()
     }
 
-    /// Registers a histogram without unit or labels of its own.
+    /// Registers a histogram with no unit and no additional labels.
     ///
     /// # Errors
-    /// As [`Registry::counter`].
+    /// See [`Registry::counter`].
     pub fn histogram(&self, name: &str, help: &str) -> Result<Histogram, Error> {
         self.metric(name, help).histogram()
     }
@@ -122,7 +125,7 @@ impl MetricBuilder<'_> {
         self
     }
 
-    /// Adds a constant label, beside those of the registry's [`scope`](Registry::scope).
+    /// Adds a constant label, in addition to those of the registry's [`scope`](Registry::scope).
     ///
     /// As in Prometheus, a label with an empty value is the same as no label, and is not exported.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
@@ -137,15 +140,16 @@ impl MetricBuilder<'_> {
     }
 
     crate::setters! {
-        /// Sets how finely a histogram's values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+        /// Sets the precision of a histogram. The default comes from the [registry's
+        /// settings](crate::RegistrySettings).
         precision(precision: Precision) => options.precision;
-        /// Sets the bounds that a histogram's page shows.
+        /// Sets the bucket boundaries with which a histogram is exported.
         buckets(buckets: Buckets) => options.buckets;
-        /// Sets how many series a family with dynamic labels may have; else the [registry's
-        /// default](crate::RegistrySettings) holds.
+        /// Sets the maximum number of series in a family with dynamic labels. The default comes
+        /// from the [registry's settings](crate::RegistrySettings).
         limit(series: usize) => options.limit;
-        /// Lets series of a family with dynamic labels go when they have been idle for this long; see
-        /// [`Family::expire_after`].
+        /// Expires the series of a family with dynamic labels after they have been idle for this
+        /// long. See [`Family::expire_after`].
         expire_after(idle: Duration) => options.expire_after;
     }
 
@@ -156,7 +160,8 @@ impl MetricBuilder<'_> {
     /// Registers a counter.
     ///
     /// # Errors
-    /// A name is invalid, the metric is registered with another definition, or there are too many series.
+    /// Returns an error if a name is invalid, the metric is already registered with a different
+    /// definition, or there are too many series.
     pub fn counter(self) -> Result<Counter, Error> {
         self.single()
     }
@@ -164,7 +169,7 @@ impl MetricBuilder<'_> {
     /// Registers an up-down counter.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`].
+    /// See [`MetricBuilder::counter`].
     pub fn up_down_counter(self) -> Result<UpDownCounter, Error> {
         self.single()
     }
@@ -172,26 +177,30 @@ impl MetricBuilder<'_> {
     /// Registers a gauge.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`].
+    /// See [`MetricBuilder::counter`].
     pub fn gauge(self) -> Result<Gauge, Error> {
         self.single()
     }
 
-    /// Registers a gauge that is read by calling `read` after each cut, on the thread that makes the snapshot.
+    /// Registers a gauge whose value comes from `read`. The function is called for each snapshot,
+    /// after the cut, on the thread that takes the snapshot.
     ///
-    /// A panic in it is caught: the gauge shows NaN, and `tachometer_callback_panics_total` counts it.
+    /// If `read` panics, the panic is caught, the gauge is NaN, and
+    /// `tachometer_callback_panics_total` is incremented.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`]; and a series has one callback only.
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the series already has a
+    /// callback.
     pub fn gauge_from(self, read: impl Fn() -> f64 + Send + Sync + 'static) -> Result<(), Error> {
         let definition = self.definition(Kind::Gauge);
         self.registry.bind_callback(&definition, self.labels, Arc::new(read))
     }
 
-    /// Registers an info metric: the metric's labels, with the value 1.
+    /// Registers an info metric, which has the builder's labels and the value 1.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`]; and the name must end in `_info`.
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the name does not end in
+    /// `_info`.
     pub fn info(self) -> Result<(), Error> {
         let definition = self.definition(Kind::Info);
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::One)
@@ -203,10 +212,12 @@ impl MetricBuilder<'_> {
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::Process(word))
     }
 
-    /// Registers a state set: a series for each of the states, labelled with the metric's name.
+    /// Registers a state set, which has one series per state. The state's label has the same name
+    /// as the metric.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`]; and the name must do as a label's name.
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the name is not also a
+    /// valid label name.
     pub fn state_set<S: LabelEnum>(self) -> Result<StateSet<S>, Error> {
         let definition = self.definition(Kind::StateSet);
         let with_own = |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
@@ -217,7 +228,8 @@ impl MetricBuilder<'_> {
     /// Registers a histogram.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`]; and its buckets must be finite and ascending.
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the bucket boundaries are
+    /// not finite and ascending.
     pub fn histogram(self) -> Result<Histogram, Error> {
         self.single()
     }
@@ -233,10 +245,11 @@ impl MetricBuilder<'_> {
         Ok((self.registry.bind(&definition, &[self.labels])?, definition.precision))
     }
 
-    /// Registers a family whose labels are Rust enums, every combination a series.
+    /// Registers a family whose labels are Rust enums, with one series for every combination of
+    /// values.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`].
+    /// See [`MetricBuilder::counter`].
     pub fn enum_family<M: Metric, L: EnumLabels>(self) -> Result<EnumFamily<M, L>, Error> {
         Ok(EnumFamily::from_bound(self.combined(M::KIND, L::COUNT, L::pairs)?))
     }
@@ -257,15 +270,16 @@ impl MetricBuilder<'_> {
     /// Registers a family with labels whose values are only known at run time.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`].
+    /// See [`MetricBuilder::counter`].
     pub fn family<M: Metric, const N: usize>(self, keys: [&str; N]) -> Result<Family<M, N>, Error> {
         self.keys(keys).keyed_family()
     }
 
-    /// As [`MetricBuilder::family`], with the labels that [`MetricBuilder::keys`] named.
+    /// Like [`MetricBuilder::family`], but uses the label names from [`MetricBuilder::keys`].
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`]; and there must be `N` of them.
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the number of keys is not
+    /// `N`.
     pub fn keyed_family<M: Metric, const N: usize>(self) -> Result<Family<M, N>, Error> {
         Ok(Family::from_members(self.members(M::KIND, N)?))
     }

@@ -15,16 +15,18 @@ pub trait BundleField: Sized {
     /// The kind of its series.
     const KIND: Kind;
 
-    /// The labels of its series. `keys` names those whose values are known at run time only.
+    /// Returns the labels of its series. `keys` names the labels whose values are known only at run
+    /// time.
     fn labels(keys: &[String]) -> Vec<Label>;
 
     /// Registers the metric as this type.
     ///
     /// # Errors
-    /// As [`MetricBuilder::counter`].
+    /// See [`MetricBuilder::counter`].
     fn register(metric: MetricBuilder<'_>) -> Result<Self, Error>;
 
-    /// As [`Family::forget`], where the label's values are known at run time only.
+    /// Calls [`Family::forget`] on a family with dynamic labels. The default implementation does
+    /// nothing.
     fn forget(&self, _label: &str, _value: &str) {}
 }
 
@@ -124,25 +126,37 @@ impl Fields {
     }
 }
 
-/// Declares a struct of handles: one field a metric, its doc comment the help, its type the type.
+/// Declares a struct of metric handles.
 ///
-/// After a metric's name follow its settings, each a method of [`MetricBuilder`](crate::MetricBuilder). After `=>` follow the
-/// question that it answers, its panel and its alerts, each a method of [`declare::Series`](crate::declare::Series). A text
-/// and a colon before a field begin a section. After the fields, `derived` declares series that recording rules compute from
-/// others. A field may have `#[cfg(…)]` after its doc comment.
+/// Each field is one metric. The field's doc comment is the help text, and its type determines the
+/// metric type.
 ///
-/// The prefix of all names stands after the struct's name, and another one can be given at registration; a second text is the
-/// bundle's title. After `; beside` stand bundles that are registered under the same prefix, whose series expressions may
-/// name. Besides the struct itself there are
+/// - The metric's name can be followed by settings, which are methods of
+///   [`MetricBuilder`](crate::MetricBuilder).
+/// - After `=>`, methods of [`declare::Series`](crate::declare::Series) declare the question that
+///   the metric answers, its panel and its alerts.
+/// - A string and a colon before a field start a section.
+/// - A field can have `#[cfg(…)]` after its doc comment.
+/// - A `derived` block after the struct declares series that recording rules compute from other
+///   series.
 ///
-/// - `register(&registry)`: registers every metric, or finds it registered alike. A
-///   [scope](crate::Registry::scope) gives the whole bundle constant labels, so one bundle can be registered once for
-///   each group, shard or tenant.
-/// - `register_as(&registry, prefix, adjust)`: the same under another prefix, each metric passed through `adjust`, which
-///   may set another precision, say.
-/// - `NAMES`: the names without prefix, in the order of the declaration.
-/// - `forget(label, value)`: removes the series of a member; see [`Family::forget`](crate::Family::forget).
-/// - `declaration()`, `declaration_as(prefix)`: the declaration as data; see [`declare`](crate::declare), also for an example.
+/// The first string after the struct's name is the prefix of all metric names, which can be
+/// replaced at registration. An optional second string is the bundle's title. `; beside` lists
+/// other bundles that are registered under the same prefix, so that expressions can refer to their
+/// series.
+///
+/// The macro also generates these associated items:
+///
+/// - `register(&registry)` registers every metric, or reuses an identical registration. A
+///   [scope](crate::Registry::scope) adds constant labels to the whole bundle, so it can be
+///   registered once per group, shard or tenant.
+/// - `register_as(&registry, prefix, adjust)` does the same with another prefix, and passes each
+///   metric through `adjust`, for example to change its precision.
+/// - `NAMES` lists the names without the prefix, in declaration order.
+/// - `forget(label, value)` removes the series with that label value. See
+///   [`Family::forget`](crate::Family::forget).
+/// - `declaration()` and `declaration_as(prefix)` return the declaration as data. See
+///   [`declare`](crate::declare), which also has an example with panels and alerts.
 ///
 /// ```
 /// use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit};
@@ -187,24 +201,26 @@ macro_rules! bundle {
 
         #[allow(dead_code)]
         impl $bundle {
-            /// The prefix of every name, unless another is given.
+            /// The default prefix of every metric name.
             pub const PREFIX: &'static str = $prefix;
-            /// The names of all metrics, without prefix, in the order of the declaration.
+            /// The names of all metrics, without the prefix, in declaration order.
             pub const NAMES: &'static [&'static str] = &[$($(#[cfg($($cfg)+)])* $name),+];
 
-            /// Registers every metric of the bundle, or finds it registered alike.
+            /// Registers every metric of the bundle, or reuses an identical registration.
             ///
             /// # Errors
-            /// A metric is registered with another definition, or there are too many series.
+            /// Returns an error if a metric is already registered with a different definition, or
+            /// if there are too many series.
             #[inline]
             pub fn register(registry: &$crate::Registry) -> ::core::result::Result<Self, $crate::Error> {
                 Self::register_as(registry, Self::PREFIX, |metric| metric)
             }
 
-            /// Registers every metric under `prefix`, each passed through `adjust`.
+            /// Registers every metric under `prefix`, after passing it through `adjust`.
             ///
             /// # Errors
-            /// As `register`; and the prefix must make valid names.
+            /// Returns the errors of `register`, or an error if the prefix produces an invalid
+            /// name.
             #[inline]
             pub fn register_as(
                 registry: &$crate::Registry,
@@ -223,19 +239,20 @@ macro_rules! bundle {
                 .map(made)
             }
 
-            /// Removes all series whose label `label` is `value`, once they have no handle and no records.
+            /// Removes all series whose label `label` is `value`, once they have no handles and are
+            /// no longer updated.
             #[inline]
             pub fn forget(&self, label: &str, value: &str) {
                 $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::forget(&self.$field, label, value);)+
             }
 
-            /// The bundle's declaration as data.
+            /// Returns the bundle's declaration as data.
             #[inline]
             pub fn declaration() -> $crate::declare::Bundle {
                 Self::declaration_as(Self::PREFIX)
             }
 
-            /// The bundle's declaration as data, under another prefix.
+            /// Returns the bundle's declaration as data, with another prefix.
             #[inline]
             pub fn declaration_as(prefix: &str) -> $crate::declare::Bundle {
                 let mut series = ::std::vec::Vec::with_capacity(Self::NAMES.len());

@@ -5,14 +5,19 @@ use std::collections::hash_map::RandomState;
 use std::hash::{BuildHasher as _, Hasher as _};
 use std::num::NonZeroU32;
 
-/// Draws one in N of many alike events, each of which then counts as N. For events too many to measure each, and where
-/// [`Histogram::start_sampled`](crate::Histogram::start_sampled) does not do: the event begins on one thread and ends on
-/// another, or what is drawn is recorded in several metrics.
+/// Selects one in N events on average. Each selected event then represents N events.
 ///
-/// Gaps are drawn at random, uniform from 1 to 2N − 1, the first one as if many events had gone before, so that a workload
-/// with a period of its own is not sampled in step with it: counts and sums of what is drawn, with its weight, are
-/// unbiased estimates of all. Whoever draws keeps the sampler: a task, a connection, a thread. One is 16 bytes, without
-/// lock or allocation.
+/// Use a sampler for events that are too frequent to measure individually when
+/// [`Histogram::start_sampled`](crate::Histogram::start_sampled) does not fit: for example, if an
+/// event starts on one thread and ends on another, or is recorded in several metrics.
+///
+/// The gaps between selected events are uniformly random from 1 to 2N − 1, and the first gap is
+/// drawn as if sampling had already been running for a long time. Sampling therefore does not
+/// synchronize with a periodic workload, and weighted counts and sums are unbiased estimates of the
+/// totals.
+///
+/// Keep one sampler per task, connection or thread. A sampler is 16 bytes and does not lock or
+/// allocate.
 ///
 /// ```
 /// use std::num::NonZeroU32;
@@ -36,8 +41,8 @@ pub struct Sampler {
 }
 
 impl Sampler {
-    /// One in `n` is drawn; every event, if `n` is one. More than [`MAX_SAMPLE_EVERY`](crate::limits::MAX_SAMPLE_EVERY) is
-    /// taken as that.
+    /// Creates a sampler that selects one in `n` events, or every event if `n` is 1. `n` is capped
+    /// at [`MAX_SAMPLE_EVERY`](crate::limits::MAX_SAMPLE_EVERY).
     pub fn one_in(n: NonZeroU32) -> Self {
         let most = const { NonZeroU32::new(crate::limits::MAX_SAMPLE_EVERY).unwrap() };
         let mut sampler = Sampler {
@@ -51,7 +56,8 @@ impl Sampler {
         sampler
     }
 
-    /// How many events this one stands for, if it is drawn.
+    /// Decides whether to sample the current event. Returns the number of events that it represents
+    /// if it is selected, and `None` otherwise.
     #[inline]
     pub fn draw(&mut self) -> Option<NonZeroU32> {
         self.left -= 1;
