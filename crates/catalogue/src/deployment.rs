@@ -1,4 +1,5 @@
-//! Metrics of replicated deployments, under the names of fog-compute: replicas, requests, errors, latency.
+//! Metrics for replicated deployments: replicas, requests, errors and latency. The names are those
+//! that fog-compute uses.
 //!
 //! Recording rules derive the rates from the counters:
 //!
@@ -61,21 +62,22 @@ bundle! {
     }
 }
 
-/// The handles of one deployment. Made by [`DeploymentMetrics::deployment`].
+/// The handles for one deployment. Created by [`DeploymentMetrics::deployment`].
 #[derive(Clone, Debug)]
 pub struct DeploymentHandles {
-    /// Replicas that run.
+    /// The number of running replicas.
     pub replicas: Gauge,
-    /// Requests.
+    /// The number of requests.
     pub requests: Counter,
-    /// Requests that failed.
+    /// The number of failed requests.
     pub errors: Counter,
-    /// From a request to its answer, in nanoseconds.
+    /// The time from a request to its response, in nanoseconds.
     pub latency: Histogram,
 }
 
 impl DeploymentMetrics {
-    /// The handles of the deployment `deployment`. Its series live as long as they do: keep them for as long as the deployment is there.
+    /// Returns the handles for a deployment. Its series exist for as long as the handles do, so
+    /// keep them while the deployment exists.
     #[inline]
     pub fn deployment(&self, deployment: &str) -> DeploymentHandles {
         DeploymentHandles {

@@ -1,4 +1,4 @@
-//! Metrics of an event store and its control plane, under the names of AllSource.
+//! Metrics for an event store and its control plane. The names are those that AllSource uses.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -15,10 +15,13 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! The prefix is `allsource_`; [`EventStoreMetrics::register_as`] takes another, or none. Durations are recorded in
-//! nanoseconds and exported in seconds. Some counters do not end in `_total`: the names are the originals, and
-//! OpenMetrics, which demands the suffix, shows them as of type `unknown`. The label `endpoint` is for templates of routes
-//! (`/api/v1/events/{id}`), never for raw paths.
+//! The default prefix is `allsource_`. Use [`EventStoreMetrics::register_as`] for another prefix or
+//! none. Durations are recorded in nanoseconds and exported in seconds.
+//!
+//! Some counters keep their original names, which do not end in `_total`. OpenMetrics requires that
+//! suffix, so it exports them with the type `unknown`.
+//!
+//! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
 
 use super::{new_events, quantile};
 use std::time::Duration;
@@ -317,39 +320,39 @@ bundle! {
     }
 }
 
-/// The handles of one projection. Made by [`EventStoreMetrics::projection`].
+/// The handles for one projection. Created by [`EventStoreMetrics::projection`].
 #[derive(Clone, Debug)]
 pub struct ProjectionMetrics {
-    /// Events that it processed.
+    /// The number of events processed.
     pub events_processed: Counter,
-    /// Events at which it failed.
+    /// The number of events that failed to be processed.
     pub errors: Counter,
-    /// Projecting an event, in nanoseconds.
+    /// The time to project an event, in nanoseconds.
     pub processing_duration: Histogram,
 }
 
-/// The handles of one pipeline. Made by [`EventStoreMetrics::pipeline`].
+/// The handles for one pipeline. Created by [`EventStoreMetrics::pipeline`].
 #[derive(Clone, Debug)]
 pub struct PipelineMetrics {
-    /// Events that it processed.
+    /// The number of events processed.
     pub events_processed: Counter,
-    /// Events that it filtered out.
+    /// The number of events filtered out.
     pub events_filtered: Counter,
-    /// Processing an event, in nanoseconds.
+    /// The time to process an event, in nanoseconds.
     pub processing_duration: Histogram,
 }
 
-/// The handles of one core node, as the control plane sees it. Made by [`ControlPlaneMetrics::core_node`].
+/// The control plane's handles for one core node. Created by [`ControlPlaneMetrics::core_node`].
 #[derive(Clone, Debug)]
 pub struct CoreNodeMetrics {
-    /// Whether it is healthy: 1 or 0.
+    /// 1 if the node is healthy, and 0 otherwise.
     pub health_status: Gauge,
-    /// Events that it has stored.
+    /// The number of events that the node has stored.
     pub events: Gauge,
 }
 
 impl EventStoreMetrics {
-    /// The handles of the projection `projection`.
+    /// Returns the handles for a projection.
     #[inline]
     pub fn projection(&self, projection: &str) -> ProjectionMetrics {
         ProjectionMetrics {
@@ -359,7 +362,7 @@ impl EventStoreMetrics {
         }
     }
 
-    /// The handles of the pipeline `pipeline`.
+    /// Returns the handles for a pipeline.
     #[inline]
     pub fn pipeline(&self, pipeline: &str) -> PipelineMetrics {
         PipelineMetrics {
@@ -369,7 +372,7 @@ impl EventStoreMetrics {
         }
     }
 
-    /// Counts an event of `subject` that was checked against its schema.
+    /// Counts the schema validation of one event of `subject`.
     #[inline]
     pub fn validated(&self, subject: &str, result: Validation) {
         self.schema_validations.at([subject, Validation::VALUES[result.index()]]).inc();
@@ -377,8 +380,8 @@ impl EventStoreMetrics {
 }
 
 impl ControlPlaneMetrics {
-    /// The handles of the core node `node`. Its series live as long as they do: keep them for as long as the node belongs to
-    /// the store.
+    /// Returns the handles for a core node. Its series exist for as long as the handles do, so keep
+    /// them while the node belongs to the store.
     #[inline]
     pub fn core_node(&self, node: &str) -> CoreNodeMetrics {
         CoreNodeMetrics {

@@ -1,4 +1,4 @@
-//! Metrics that `tacho fleet` records of the targets and peers that it scrapes.
+//! Metrics that `tacho fleet` records about the targets and peers that it scrapes.
 //!
 //! ```
 //! use tachometer::Registry;

@@ -1,11 +1,12 @@
-//! Ready-made bundles of metrics for consensus engines (Raft, HotStuff-2) and the systems around them: event stores,
-//! mixnets, machines, processes. Programs use them as `tachometer::catalogue`.
+//! Ready-made metric bundles for consensus engines (Raft and HotStuff-2) and related systems: event
+//! stores, mixnets, machines and processes. Applications use this crate as `tachometer::catalogue`.
 //!
-//! A bundle is a struct of handles; a program records through it, whatever library it instruments. Panels, alerts and
-//! documentation are made of the bundle's declaration ([`declare`](tachometer_engine::declare)).
+//! A bundle is a struct of metric handles that is independent of the library being instrumented.
+//! Dashboard panels, alerts and documentation are generated from the bundle's declaration (see
+//! [`declare`](tachometer_engine::declare)).
 //!
-//! All functions here are `#[inline]`: they are compiled in the crates that call them, so that a program pays only for the
-//! bundles that it uses.
+//! The functions in this crate are `#[inline]`, so they are compiled in the calling crate and an
+//! application pays only for the bundles that it uses.
 
 pub mod deployment;
 pub mod event_store;
@@ -19,7 +20,7 @@ pub mod system;
 
 use tachometer_engine::declare::Bundle;
 
-/// The declarations of all bundles, each under its own prefix.
+/// Returns the declarations of all bundles, each with its default prefix.
 ///
 /// ```
 /// let raft = &tachometer::catalogue::declarations()[0];

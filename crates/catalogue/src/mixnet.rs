@@ -1,4 +1,4 @@
-//! Metrics of a mixnet node, under the names of Betanet.
+//! Metrics for a mixnet node. The names are those that Betanet uses.
 //!
 //! ```
 //! use tachometer::Registry;

@@ -1,4 +1,5 @@
-//! CPU, memory, disk and network of machines, one series for each node, under the names of fog-compute.
+//! CPU, memory, disk and network metrics for machines, with one series per node. The names are
+//! those that fog-compute uses.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -62,20 +63,20 @@ bundle! {
     }
 }
 
-/// The handles of one node. Made by [`NodeMetrics::node`].
+/// The handles for one node. Created by [`NodeMetrics::node`].
 #[derive(Clone, Debug)]
 pub struct NodeHandles {
-    /// The part of its processors that is in use.
+    /// The fraction of CPU capacity in use.
     pub cpu: Gauge,
-    /// The part of its memory that is in use.
+    /// The fraction of memory in use.
     pub memory: Gauge,
-    /// The part of its disk that is in use.
+    /// The fraction of disk space in use.
     pub disk: Gauge,
     network: [Counter; 2],
 }
 
 impl NodeHandles {
-    /// Bytes of one direction.
+    /// Returns the counter of network bytes in the given direction.
     #[inline]
     pub fn network(&self, flow: Flow) -> &Counter {
         &self.network[flow.index()]
@@ -83,7 +84,8 @@ impl NodeHandles {
 }
 
 impl NodeMetrics {
-    /// The handles of the node `node`. Its series live as long as they do: keep them for as long as the node is there.
+    /// Returns the handles for a node. Its series exist for as long as the handles do, so keep them
+    /// while the node exists.
     #[inline]
     pub fn node(&self, node: &str) -> NodeHandles {
         let network = |flow: Flow| self.network_io.member([node, Flow::VALUES[flow.index()]]);

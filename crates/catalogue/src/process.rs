@@ -1,5 +1,8 @@
-//! CPU, memory, files and I/O of a process, under the names of Prometheus's client libraries. `facade::process` (feature
-//! `process`) records them from `/proc`, as far as the machine has them; a program with another source registers the bundle.
+//! CPU, memory, file and I/O metrics for a process. The names are those that the Prometheus client
+//! libraries use.
+//!
+//! `facade::process` (feature `process`) records those that are available in `/proc`. An
+//! application with another data source can register the bundle itself.
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};

@@ -1,6 +1,8 @@
-//! Metrics of a Raft node: node and cluster, replication, elections, commits, snapshots, RPC, log, quorum.
+//! Metrics for a Raft node: node and cluster state, replication, elections, commits, snapshots,
+//! RPCs, the log and the quorum.
 //!
-//! Register it once for each group that the process has a replica of, with the group as a constant label:
+//! Register the bundle once for each Raft group in which the process has a replica, with the group
+//! as a constant label:
 //!
 //! ```
 //! use tachometer::Registry;
@@ -19,9 +21,12 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! Latencies are recorded in nanoseconds and exported in seconds. A group's histograms dominate its memory: about 1 KiB
-//! for each octave of values, bank and recording thread at the default precision. With thousands of groups, register
-//! with [`Precision::One`](tachometer_engine::Precision::One) (`RaftMetrics::register_as`), which takes a sixth of that.
+//! Latencies are recorded in nanoseconds and exported in seconds.
+//!
+//! Histograms account for most of a group's memory. At the default precision, each needs about 1
+//! KiB per power-of-two range of values, per buffer and per recording thread. With thousands of
+//! groups, use `RaftMetrics::register_as` to select
+//! [`Precision::One`](tachometer_engine::Precision::One), which needs a sixth of that.
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
@@ -103,23 +108,24 @@ labels! {
     }
 }
 
-/// What a node is, as the value of `node_state`.
+/// The role of a node, recorded as the value of `node_state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeState {
-    /// Not part of the group, or not running.
+    /// The node is not a member of the group, or is not running.
     None,
-    /// It orders the log.
+    /// The node is the leader.
     Leader,
-    /// It asks for votes.
+    /// The node is requesting votes.
     Candidate,
-    /// It follows a leader.
+    /// The node follows a leader.
     Follower,
-    /// It follows without a vote.
+    /// The node follows a leader but does not vote.
     Learner,
 }
 
 impl NodeState {
-    /// The value on the page: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
+    /// Returns the exported value: 0 for none, 1 for leader, 2 for candidate, 3 for follower and 4
+    /// for learner.
     pub fn value(self) -> f64 {
         f64::from(self as u8)
     }
@@ -410,40 +416,42 @@ bundle! {
     }
 }
 
-/// The handles that belong to one peer, to be kept where it is talked to. Made by [`RaftMetrics::peer`].
+/// The handles for one peer. Created by [`RaftMetrics::peer`].
+///
+/// Store them with the code that communicates with the peer.
 #[derive(Clone, Debug)]
 pub struct PeerMetrics {
-    /// Append-entries requests sent to it.
+    /// Append-entries requests sent to the peer.
     pub append_entries_sent: Counter,
-    /// Bytes of entries sent to it.
+    /// Bytes of entries sent to the peer.
     pub append_entries_sent_bytes: Counter,
-    /// Append-entries requests received from it.
+    /// Append-entries requests received from the peer.
     pub append_entries_received: Counter,
-    /// Entries that it lacks.
+    /// The number of entries that the peer is missing.
     pub lag_entries: Gauge,
-    /// Age of the oldest entry that it lacks; zero if it lacks none.
+    /// The age of the oldest entry that the peer is missing, or zero if it is up to date.
     pub lag_seconds: Gauge,
-    /// When it last answered, in seconds since 1970; 0 if it never did.
+    /// The Unix time of the peer's last response, in seconds, or 0 if it has never responded.
     pub last_heartbeat: Gauge,
-    /// Index of the last entry that it is known to have.
+    /// The index of the last entry that the peer is known to have.
     pub matched_index: Gauge,
-    /// Entries that it was seen to get.
+    /// Entries known to have been replicated to the peer.
     pub entries_replicated: Counter,
     requests: [RequestCounters; 3],
 }
 
-/// Calls of one kind to one peer.
+/// The counters for one type of RPC to one peer.
 #[derive(Clone, Debug)]
 pub struct RequestCounters {
-    /// Calls that were answered.
+    /// RPCs that received a response.
     pub ok: Counter,
-    /// Calls that failed.
+    /// RPCs that failed.
     pub error: Counter,
     errors: [Counter; 4],
 }
 
 impl RequestCounters {
-    /// Counts a call that failed, and why.
+    /// Counts a failed RPC and its reason.
     #[inline]
     pub fn failed(&self, error: RpcError) {
         let group = tachometer_engine::group();
@@ -453,7 +461,7 @@ impl RequestCounters {
 }
 
 impl PeerMetrics {
-    /// The counters of one kind of call.
+    /// Returns the counters for one type of RPC.
     #[inline]
     pub fn requests(&self, rpc: Rpc) -> &RequestCounters {
         &self.requests[rpc as usize]
@@ -461,8 +469,11 @@ impl PeerMetrics {
 }
 
 impl RaftMetrics {
-    /// The handles of `peer`. Keep them where the peer is kept, and drop them with it: its series live as long as they do.
-    /// Within two generations of the last drop the series are gone, and push targets are told so; new handles begin at zero.
+    /// Returns the handles for a peer.
+    ///
+    /// The peer's series exist for as long as the handles do, so store the handles with the peer's
+    /// state. The series are removed within two snapshots after the last handle is dropped, and
+    /// push targets are notified. New handles then start from zero.
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         use std::array::from_fn;
@@ -488,7 +499,8 @@ impl RaftMetrics {
         }
     }
 
-    /// Removes all series of `peer`, and of the node of that name. A series with a handle goes when the handle is dropped.
+    /// Removes all series of `peer`, including those of the node with that name. A series that
+    /// still has a handle is removed when the handle is dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
         ["peer", "follower", "node"].iter().for_each(|label| self.forget(label, peer));

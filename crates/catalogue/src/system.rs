@@ -1,4 +1,5 @@
-//! Totals of a fog-compute system, under its names: nodes, deployments, uptime.
+//! Totals for a fog-compute system: nodes, deployments and uptime. The names are those that
+//! fog-compute uses.
 //!
 //! ```
 //! use tachometer::Registry;

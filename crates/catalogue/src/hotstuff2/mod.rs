@@ -1,6 +1,7 @@
-//! Metrics of a HotStuff-2 replica: consensus, performance, network, storage, state.
+//! Metrics for a HotStuff-2 replica: consensus, performance, network, storage and state.
 //!
-//! Five bundles under one prefix, registered together. Peers and validators come and go with their handles:
+//! The five bundles share one prefix and are registered together. The series of a peer or validator
+//! exist for as long as its handles do:
 //!
 //! ```
 //! use tachometer::Registry;
@@ -43,38 +44,40 @@ pub use storage::StorageMetrics;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::{Counter, Error, Histogram, LabelEnum, MetricBuilder, Registry};
 
-/// What one HotStuff-2 replica records. See the module.
+/// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]
 pub struct HotStuffMetrics {
-    /// Blocks, views, votes, violations.
+    /// Blocks, views, votes and violations.
     pub consensus: ConsensusMetrics,
-    /// Latencies as clients see them, and throughput.
+    /// Client-visible latency and throughput.
     pub performance: PerformanceMetrics,
-    /// Messages, bytes, peers.
+    /// Messages, bytes and peers.
     pub network: NetworkMetrics,
-    /// What is stored.
+    /// Storage size, operations, latency and caching.
     pub storage: StorageMetrics,
     /// The replicated state.
     pub state: StateMetrics,
 }
 
 impl HotStuffMetrics {
-    /// The prefix of every name, unless another is given.
+    /// The default prefix of every metric name.
     pub const PREFIX: &'static str = ConsensusMetrics::PREFIX;
 
-    /// Registers every metric of the five bundles, or finds it registered alike.
+    /// Registers every metric of the five bundles, or reuses an identical registration.
     ///
     /// # Errors
-    /// A metric is registered with another definition, or there are too many series.
+    /// Returns an error if a metric is already registered with a different definition, or if there
+    /// are too many series.
     #[inline]
     pub fn register(registry: &Registry) -> Result<Self, Error> {
         Self::register_as(registry, Self::PREFIX, |metric| metric)
     }
 
-    /// Registers every metric under `prefix`, each passed through `adjust`.
+    /// Registers every metric under `prefix`, after passing it through `adjust`.
     ///
     /// # Errors
-    /// As [`register`](HotStuffMetrics::register); and the prefix must make valid names.
+    /// Returns the errors of [`register`](HotStuffMetrics::register), or an error if the prefix
+    /// produces an invalid name.
     #[inline]
     pub fn register_as(
         registry: &Registry,
@@ -90,13 +93,13 @@ impl HotStuffMetrics {
         })
     }
 
-    /// The declarations of the five bundles.
+    /// Returns the declarations of the five bundles.
     #[inline]
     pub fn declarations() -> Vec<Bundle> {
         Self::declarations_as(Self::PREFIX)
     }
 
-    /// The declarations of the five bundles, under another prefix.
+    /// Returns the declarations of the five bundles, with another prefix.
     #[inline]
     pub fn declarations_as(prefix: &str) -> Vec<Bundle> {
         vec![
@@ -108,8 +111,11 @@ impl HotStuffMetrics {
         ]
     }
 
-    /// The handles of the peer `peer`. Keep them where the peer is kept, and drop them with it: its series live as long as they
-    /// do. Within two generations of the last drop the series are gone, and push targets are told so; new handles begin at zero.
+    /// Returns the handles for a peer.
+    ///
+    /// The peer's series exist for as long as the handles do, so store the handles with the peer's
+    /// state. The series are removed within two snapshots after the last handle is dropped, and
+    /// push targets are notified. New handles then start from zero.
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         let network = &self.network;
@@ -125,20 +131,20 @@ impl HotStuffMetrics {
         }
     }
 
-    /// Removes all series of the peer `peer`, also those recorded by their names. A series with a handle goes when the handle is
-    /// dropped.
+    /// Removes all series of `peer`, including those that were recorded by label lookup. A series
+    /// that still has a handle is removed when the handle is dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
         self.network.forget("peer", peer);
     }
 
-    /// As [`forget_peer`](HotStuffMetrics::forget_peer), those of the validator `validator`.
+    /// Like [`forget_peer`](HotStuffMetrics::forget_peer), but removes the series of a validator.
     #[inline]
     pub fn forget_validator(&self, validator: &str) {
         self.consensus.forget("validator", validator);
     }
 
-    /// The handles that belong to the validator `validator`; its series come and go as those of a
+    /// Returns the handles for a validator. Its series have the same lifetime rules as those of a
     /// [`peer`](HotStuffMetrics::peer).
     #[inline]
     pub fn validator(&self, validator: &str) -> ValidatorMetrics {
@@ -154,34 +160,37 @@ impl HotStuffMetrics {
     }
 }
 
-/// The handles that belong to one peer, to be kept where it is talked to. Made by [`HotStuffMetrics::peer`].
+/// The handles for one peer. Created by [`HotStuffMetrics::peer`].
+///
+/// Store them with the code that communicates with the peer.
 #[derive(Clone, Debug)]
 pub struct PeerMetrics {
     messages_sent: Box<[Counter]>,
     messages_received: Box<[Counter]>,
-    /// Bytes sent to it.
+    /// Bytes sent to the peer.
     pub bytes_sent: Counter,
-    /// Bytes received from it.
+    /// Bytes received from the peer.
     pub bytes_received: Counter,
-    /// From a message to its answer, in nanoseconds.
+    /// The time from a message to its response, in nanoseconds.
     pub latency: Histogram,
 }
 
 impl PeerMetrics {
-    /// Messages of one kind that were to be sent to it.
+    /// Returns the counter of messages of the given kind that were submitted for sending to the
+    /// peer.
     #[inline]
     pub fn sent(&self, kind: Message) -> &Counter {
         &self.messages_sent[kind.index()]
     }
 
-    /// Messages of one kind received from it.
+    /// Returns the counter of messages of the given kind that were received from the peer.
     #[inline]
     pub fn received(&self, kind: Message) -> &Counter {
         &self.messages_received[kind.index()]
     }
 }
 
-/// The handles that belong to one validator. Made by [`HotStuffMetrics::validator`].
+/// The handles for one validator. Created by [`HotStuffMetrics::validator`].
 #[derive(Clone, Debug)]
 pub struct ValidatorMetrics {
     votes: Box<[Counter]>,
@@ -189,13 +198,13 @@ pub struct ValidatorMetrics {
 }
 
 impl ValidatorMetrics {
-    /// Its votes of one phase.
+    /// Returns the counter of the validator's votes in the given phase.
     #[inline]
     pub fn votes(&self, phase: VotePhase) -> &Counter {
         &self.votes[phase.index()]
     }
 
-    /// What it did of one kind that an honest validator does not.
+    /// Returns the counter of the validator's Byzantine behaviours of the given kind.
     #[inline]
     pub fn misbehaved(&self, kind: ByzantineBehavior) -> &Counter {
         &self.behaviors[kind.index()]

@@ -11,8 +11,11 @@ use std::time::Duration;
 const SHOWN_WINDOW: &str = "1m";
 
 impl Bundle {
-    /// The bundle's page of documentation, in Markdown: every series with its type, unit, labels, question and panels, and
-    /// every alert with what to do. The pages of the shipped bundles are in `docs/catalogue`.
+    /// Returns the bundle's documentation page in Markdown.
+    ///
+    /// The page lists every series with its type, unit, labels, question and panels, and every
+    /// alert with its recommended action. The pages of the built-in bundles are in
+    /// `docs/catalogue`.
     ///
     /// ```
     /// tachometer::bundle! {

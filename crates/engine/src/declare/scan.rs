@@ -1,11 +1,12 @@
-//! Tokens of PromQL expressions with a dashboard's variables in them, which a parser would refuse.
+//! Helpers for tokenizing PromQL expressions that contain dashboard variables, which a PromQL
+//! parser would reject.
 
-/// Whether `c` can be in a metric's name.
+/// Returns `true` if `c` is allowed in a metric name.
 pub fn is_of_name(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || c == ':'
 }
 
-/// The length of the quoted text at the start of `rest`.
+/// Returns the length in bytes of the quoted string at the start of `rest`, including its quotes.
 pub fn quoted(rest: &str) -> usize {
     let mut letters = rest.char_indices();
     let Some((_, quote)) = letters.next() else { return 0 };
