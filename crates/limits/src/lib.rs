@@ -1,255 +1,299 @@
-//! Every limit of the crates above tachometer's engine, in one place: constants, and what must hold between them.
+//! The limits of the crates built on tachometer's engine, and compile-time checks of the relations
+//! between them.
 //!
-//! What happens at each limit, and where it is counted, is told in the table of `tachometer::limits`. The engine's own limits
-//! stand with it (`tachometer_engine::limits`).
+//! The table in `tachometer::limits` describes what happens when each limit is reached and where
+//! that is reported. The engine's own limits are in `tachometer_engine::limits`.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-/// Handles of each type that a thread remembers for the macros of the `metrics` crate.
+/// The number of handles of each type that a thread caches for the macros of the `metrics` crate.
 pub const METRICS_THREAD_HANDLES: usize = 2_048;
-/// Marks along the log of an openraft node (feature `openraft`), 16 KiB: enough for the age and weight of any entry within a
-/// two-hundredth of the log.
+/// The maximum number of checkpoints that track an openraft node's log (feature `openraft`).
+///
+/// They take 16 KiB and give the age and size of any entry with a resolution of 1/200 of the log.
 pub const MAX_OPENRAFT_MARKS: usize = 512;
-/// Has no effect: the log of an openraft node is not read at its start. It stays for programs that name it.
+/// Unused, because an openraft node's log is not read at startup. Kept for compatibility.
 pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;
-/// Of events that are too many to measure each, one in so many is, unless an operator says otherwise: see
-/// `Sampler`.
+/// The default sampling interval for events that are too frequent to measure individually: one in
+/// this many is measured. See `Sampler`.
 pub const DEFAULT_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
-/// Bytes of a configuration file.
+/// The maximum size of a configuration file.
 pub const MAX_CONFIG_BYTES: usize = 1 << 20;
-/// Bytes of a file with a password or a token.
+/// The maximum size of a file that contains a password or token.
 pub const MAX_SECRET_BYTES: usize = 1 << 20;
-/// Bytes of a PEM file. A system's bundle of certificate authorities has about 220 KB.
+/// The maximum size of a PEM file. A system's certificate authority bundle is about 220 KB.
 pub const MAX_PEM_BYTES: usize = 16 << 20;
-/// Bytes that a scraped page or a backend's response may take in memory for each of its own bytes, on top of
-/// [`MIN_DECODED_BYTES`].
+/// The bytes of memory that a scrape response or backend response may use per byte of input, in
+/// addition to [`MIN_DECODED_BYTES`].
 pub const MAX_INPUT_EXPANSION: usize = 8;
-/// Bytes that a scraped page or a backend's response may take in memory, however short it is.
+/// The memory that a scrape response or backend response may use regardless of its size.
 pub const MIN_DECODED_BYTES: usize = 16 << 20;
-/// Bytes that a JSON snapshot, a run artifact's metrics or a backend's response may take in memory. A histogram takes 1 KiB (8 KiB
-/// with three significant figures) for each power of two in which it has values.
+/// The maximum memory for a decoded JSON snapshot, run artifact's metrics or backend response.
+///
+/// A histogram needs 1 KiB (8 KiB with three significant figures) for each power-of-two range in
+/// which it has values.
 pub const MAX_DECODED_BYTES: usize = 768 << 20;
-/// Bytes that a scraped page may take in memory for each series that its source may give, on top of [`MAX_INPUT_EXPANSION`].
+/// The memory that a scrape response may use for each series that its source is allowed, in
+/// addition to [`MAX_INPUT_EXPANSION`].
 pub const SOURCE_SERIES_BYTES: usize = 1 << 10;
-/// Attributes of an OTLP resource, and of its scope: OpenTelemetry's own default.
+/// The maximum number of attributes of an OTLP resource or scope. This is OpenTelemetry's default.
 pub const MAX_OTLP_ATTRIBUTES: usize = 128;
-/// Buckets of a native histogram by remote write, unless it is set otherwise: the figure that Prometheus's client libraries advise.
+/// The default maximum number of buckets of a native histogram sent by remote write. The Prometheus
+/// client libraries recommend this value.
 pub const DEFAULT_REMOTE_WRITE_BUCKETS: usize = 160;
-/// Bytes of one OTLP request, before compression: gRPC servers, OpenTelemetry's collector among them, take 4 MiB unless told otherwise.
+/// The maximum size of an OTLP request before compression. gRPC servers, including the
+/// OpenTelemetry Collector, accept 4 MiB by default.
 pub const MAX_OTLP_REQUEST_BYTES: usize = 4_000_000;
-/// Buckets of one point of an OTLP exponential histogram, zeros in between included, unless it is
-/// given another limit: what OpenTelemetry's own aggregation takes, so what every receiver expects.
+/// The default maximum number of buckets in an OTLP exponential histogram point, including empty
+/// buckets between occupied ones.
+///
+/// OpenTelemetry's own aggregation uses this value, so receivers expect it.
 pub const DEFAULT_OTLP_BUCKETS: usize = 160;
-/// The smallest limit for them: the coarsest buckets end at 1, with values on both sides of it.
+/// The lowest allowed bucket limit for OTLP exponential histograms. At the coarsest scale there is
+/// a boundary at 1, and values can lie on both sides of it.
 pub const MIN_OTLP_BUCKETS: usize = 2;
-/// Bytes of histograms that did not change since they were encoded last, which an encoder of Prometheus protobuf or remote write
-/// keeps so as not to encode them again. A native histogram of some hundred buckets has about 1 KiB.
+/// The size of the cache in which a Prometheus protobuf or remote write encoder keeps encoded
+/// histograms, so that it does not re-encode unchanged ones.
+///
+/// A native histogram with a few hundred buckets takes about 1 KiB.
 pub const MAX_KEPT_BYTES: usize = 16 << 20;
-/// Series of one remote write request unless the encoder is given another limit.
+/// The default maximum number of series in a remote write request.
 pub const DEFAULT_REMOTE_WRITE_SERIES: usize = 2_000;
-/// Bytes of one remote write request, before compression, unless the encoder is given another limit.
+/// The default maximum size of a remote write request before compression.
 pub const DEFAULT_REMOTE_WRITE_BYTES: usize = 1 << 20;
-/// The largest number of bytes that can be allowed a remote write request: receivers decode no more.
+/// The highest allowed size limit for a remote write request. Receivers do not decode larger
+/// requests.
 pub const MAX_REMOTE_WRITE_BYTES: usize = 32 << 20;
-/// Staleness markers that were in requests which were given up, and are to be sent again.
+/// The maximum number of staleness markers from abandoned requests that are kept to be sent again.
 pub const MAX_REMOTE_WRITE_MARKERS: usize = 10_000;
-/// HTTP connections that are served at once. Each costs a file descriptor and
-/// [`MAX_HTTP_HEADER_BYTES`] of memory, and no thread.
+/// The default maximum number of concurrent HTTP connections. Each uses a file descriptor and
+/// [`MAX_HTTP_HEADER_BYTES`] of memory, but no thread.
 pub const MAX_HTTP_CONNECTIONS: usize = 256;
-/// HTTP connections over [`MAX_HTTP_CONNECTIONS`] that are being told so at once.
+/// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are being sent a
+/// rejection at once.
 pub const MAX_HTTP_REFUSALS: usize = 32;
-/// Different pages that HTTP clients are being sent at once, which bounds the memory that clients
-/// who do not read can hold. Scrapes that arrive together share a page.
+/// The maximum number of distinct scrape responses that are being sent at once.
+///
+/// This limits the memory that stalled clients can hold. Scrapes that arrive together share a
+/// response.
 pub const MAX_HTTP_PAGES: usize = 8;
-/// Different pages (format, coding, filter) that the HTTP listener makes before it looks at its
-/// connections again, unless told otherwise. Whoever wants another one waits for the next turn.
+/// The default maximum number of distinct scrape responses (by format, encoding and filter) that
+/// the listener renders before it polls its connections again. Other scrapes wait for the next
+/// round.
 pub const MAX_HTTP_RENDERS: usize = 4;
-/// Names and labels by which one scrape may choose its series.
+/// The maximum number of name and label filters in one scrape.
 pub const MAX_HTTP_FILTERS: usize = 64;
-/// Bytes of an HTTP request: its first line and its headers.
+/// The default maximum size of an HTTP request line and headers together.
 pub const MAX_HTTP_HEADER_BYTES: usize = 8 << 10;
-/// Headers of an HTTP request.
+/// The maximum number of headers in an HTTP request.
 pub const MAX_HTTP_HEADERS: usize = 64;
-/// Requests that one HTTP connection may make; then it is closed and the client opens another.
+/// The maximum number of requests on one HTTP connection. The connection is then closed, and the
+/// client must open another.
 pub const MAX_HTTP_REQUESTS: u32 = 1_000;
-/// From an HTTP request's first byte (a connection's first one: from its acceptance) to its last.
+/// The default timeout for receiving an HTTP request, measured from its first byte or, for a
+/// connection's first request, from when the connection was accepted.
 pub const HTTP_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long an HTTP connection may stay without a request: longer than the usual scrape intervals,
-/// so that a scraper keeps its connection.
+/// The timeout for an idle HTTP connection. It is longer than typical scrape intervals, so that
+/// scrapers can reuse their connections.
 pub const HTTP_IDLE_TIMEOUT: Duration = Duration::from_secs(90);
-/// How long an HTTP client may take to read one response.
+/// The timeout for an HTTP client to read one response.
 pub const HTTP_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a closing HTTP connection waits for the client to read the last response and to close.
 pub const HTTP_LINGER: Duration = Duration::from_secs(1);
-/// How long the HTTP listener leaves new connections waiting when the process has no file
-/// descriptor for them.
+/// How long the listener stops accepting connections when the process has run out of file
+/// descriptors.
 pub const HTTP_ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Threads that evaluate queries for one HTTP listener, beside the one that serves.
+/// The number of query threads per HTTP listener, in addition to its serving thread.
 pub const HTTP_QUERY_THREADS: usize = 2;
-/// Endpoints of the host's own at one listener.
+/// The maximum number of application-defined endpoints per listener.
 pub const MAX_HTTP_ENDPOINTS: usize = 64;
-/// Queries, and calls of endpoints of the host's own, that wait, are evaluated or are being sent at once, for one HTTP listener. Others do
-/// not wait for them.
+/// The maximum number of queries and calls to application-defined endpoints that one listener has
+/// queued, running or being sent. Other requests do not wait for them.
 pub const MAX_HTTP_QUERIES: usize = 64;
-/// Bytes of the body of a call of the query API: a query of [`MAX_QUERY_BYTES`], percent-encoded, and room beside it.
+/// The maximum size of a query API request body. It fits a percent-encoded query of
+/// [`MAX_QUERY_BYTES`] and other parameters.
 pub const MAX_HTTP_FORM_BYTES: usize = 256 << 10;
-/// Parameters of a call of the query API.
+/// The maximum number of parameters in a query API request.
 pub const MAX_HTTP_PARAMETERS: usize = 256;
-/// Bytes of an answer of the query API: [`MAX_QUERY_STEPS`] points each of 50 series.
+/// The maximum size of a query API response. It fits 50 series with [`MAX_QUERY_STEPS`] points
+/// each.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
-/// Bytes of the answer to a PromQL query, of which only pieces are in memory: [`MAX_QUERY_STEPS`] points each of 200 series.
+/// The maximum size of the response to a PromQL query, which is held in memory only in chunks. It
+/// fits 200 series with [`MAX_QUERY_STEPS`] points each.
 pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
-/// How long a query goes on whose client has closed the connection: it may have closed its half alone, and wait for the answer.
+/// How long a query keeps running after its client has closed the connection. The client may have
+/// closed only its sending half and still be waiting for the response.
 pub const HTTP_LEAVE_PATIENCE: Duration = Duration::from_secs(1);
-/// How long after its time limit a query's client still waits for the answer: a source may be slow to say anything at all.
+/// How long the listener waits for a query's result after the query's timeout, because a data
+/// source may be slow to respond at all.
 pub const HTTP_QUERY_GRACE: Duration = Duration::from_secs(30);
-/// Threads that hand queries on to a backend for one HTTP listener: they wait more than they work.
+/// The number of threads per HTTP listener that forward queries to a backend. They spend most of
+/// their time waiting.
 pub const HTTP_BACKEND_THREADS: usize = 8;
-/// How long a connection to a query backend is kept without a call.
+/// The timeout for an idle connection to a query backend.
 pub const BACKEND_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
-/// The longest window, in milliseconds, that is fetched of a query backend to be evaluated here: ten years.
+/// The longest time range, in milliseconds, that is fetched from a query backend for local
+/// evaluation: ten years.
 pub const MAX_BACKEND_WINDOW_MS: i64 = 10 * 366 * 24 * 3_600_000;
-/// The window of `/metrics/aggregated`, unless asked for another one.
+/// The default window of `/metrics/aggregated`.
 pub const DEFAULT_AGGREGATION_WINDOW: Duration = Duration::from_secs(300);
-/// Quantiles that an encoder shows of each histogram.
+/// The maximum number of quantiles that an encoder exports per histogram.
 pub const MAX_QUANTILES: usize = 32;
-/// Bytes of a measurement and its tags in the Influx line protocol; InfluxDB takes 65,535.
+/// The maximum size of a measurement and its tags in the InfluxDB line protocol. InfluxDB accepts
+/// 65,535 bytes.
 pub const MAX_INFLUX_KEY_BYTES: usize = 65_000;
-/// Bytes of a name and its tags for Graphite; carbon closes a connection after a line of 16,384.
+/// The maximum size of a Graphite name and its tags. Carbon closes the connection if a line exceeds
+/// 16,384 bytes.
 pub const MAX_GRAPHITE_PATH_BYTES: usize = 16_000;
-/// Bytes of a StatsD datagram unless told otherwise: what an Ethernet frame of 1,500 carries, with room for tunnels.
+/// The default maximum size of a StatsD datagram. It fits in a 1,500-byte Ethernet frame, with room
+/// for tunnel headers.
 pub const STATSD_DATAGRAM_BYTES: usize = 1_432;
-/// The smallest limit of a StatsD datagram: the longest name, a hash, a value and a rate have room in it.
+/// The lowest allowed size limit for a StatsD datagram. It fits the longest name, a hash, a value
+/// and a sample rate.
 pub const MIN_STATSD_DATAGRAM_BYTES: usize = 512;
-/// Lines that one histogram becomes in one StatsD delta.
+/// The maximum number of lines per histogram in one StatsD delta.
 pub const MAX_STATSD_LINES: usize = 128;
-/// Bytes of a JSON page that is read.
+/// The maximum size of a JSON document that is parsed.
 pub const MAX_JSON_BYTES: usize = 64 << 20;
-/// Labels of one series in a JSON snapshot, and facts of a run artifact that is read.
+/// The maximum number of labels per series in a JSON snapshot, and of facts in a run artifact that
+/// is read.
 pub const MAX_JSON_MEMBERS: usize = 1 << 16;
-/// JSON values of a response with health, alerts or bundles that `tacho top` reads.
+/// The maximum number of JSON values in a health, alerts or bundles response that `tacho top`
+/// reads.
 pub const MAX_TOP_RESPONSE_VALUES: usize = 1 << 20;
-/// Bytes that `tacho open` unpacks from an archive, however small it is: twice [`DEFAULT_HISTORY_DISK_BYTES`].
+/// The number of bytes that `tacho open` may extract from an archive of any size: twice
+/// [`DEFAULT_HISTORY_DISK_BYTES`].
 pub const MIN_ARCHIVE_BYTES: u64 = 2 * DEFAULT_HISTORY_DISK_BYTES;
-/// Bytes that `tacho open` unpacks for each byte of an archive, if that is more than [`MIN_ARCHIVE_BYTES`].
+/// The number of bytes that `tacho open` may extract per byte of an archive, if the total exceeds
+/// [`MIN_ARCHIVE_BYTES`].
 pub const MAX_ARCHIVE_EXPANSION: u64 = 64;
-/// Bytes that `tacho open` unpacks from any archive.
+/// The maximum number of bytes that `tacho open` extracts from an archive.
 pub const MAX_ARCHIVE_BYTES: u64 = 16 << 30;
-/// Entries of an archive.
+/// The maximum number of entries in an archive.
 pub const MAX_ARCHIVE_ENTRIES: usize = 1 << 14;
-/// Bytes of the headers of one entry of an archive, its name included.
+/// The maximum size of the headers of one archive entry, including its name.
 pub const MAX_ARCHIVE_HEADER_BYTES: u64 = 1 << 20;
-/// Operations a second of a load: one in 11 days.
+/// The minimum rate of generated load, in operations per second: about one every 11 days.
 pub const MIN_LOAD_RATE: f64 = 1e-6;
-/// Operations a second of a load: one a nanosecond.
+/// The maximum rate of generated load, in operations per second: one per nanosecond.
 pub const MAX_LOAD_RATE: f64 = 1e9;
-/// Nodes of a test's network.
+/// The maximum number of nodes in a simulated network.
 pub const MAX_NETWORK_NODES: usize = 1_024;
-/// Partitions of a test's network.
+/// The maximum number of partitions in a simulated network.
 pub const MAX_NETWORK_PARTITIONS: usize = 65_536;
-/// Lines of a list in a message of an assertion: what one reads.
+/// The maximum number of lines in a list in an assertion message.
 pub const MAX_TEST_LINES: usize = 24;
-/// Values that a wait in vain tells.
+/// The maximum number of values that a timed-out wait reports.
 pub const MAX_WAITED_VALUES: usize = 24;
-/// How long the cuts of a test's collector wait: as long as a busy machine may leave another test's thread without a processor in
-/// the middle of a record.
+/// The cut timeout of a test collector. It is long because a busy machine can preempt a thread in
+/// the middle of an update for a long time.
 pub const TEST_CUT_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time between two writes of a run's artifact. What it says at its end, and of a panic, is written at once.
+/// The minimum interval between writes of a run artifact. The final result and panics are written
+/// immediately.
 pub const ARTIFACT_PERIOD: Duration = Duration::from_secs(1);
-/// Events of a run's artifact.
+/// The maximum number of events in a run artifact.
 pub const MAX_ARTIFACT_EVENTS: usize = 4_096;
-/// Readings of the process's memory in a run's artifact: one a minute for almost three days.
+/// The maximum number of memory readings in a run artifact. At one per minute, this covers almost
+/// three days.
 pub const MAX_ARTIFACT_READINGS: usize = 4_096;
-/// Facts of a run's artifact.
+/// The maximum number of facts in a run artifact.
 pub const MAX_ARTIFACT_FACTS: usize = 256;
-/// Bytes of one text of a run's artifact.
+/// The maximum size of one string in a run artifact.
 pub const MAX_ARTIFACT_TEXT_BYTES: usize = 1_024;
-/// Targets of one pusher. Each may need a descriptor, and a thread while its host's name is looked up.
+/// The maximum number of targets per pusher. Each may need a file descriptor, and a thread while
+/// its host name is resolved.
 pub const MAX_PUSH_TARGETS: usize = 32;
-/// Series that went, of which a target is still to get what they had in the end.
+/// The maximum number of removed series whose final values are waiting to be sent to a target.
 pub const MAX_PUSH_GONE_SERIES: usize = 10_000;
-/// How often a target is pushed to unless it is told otherwise.
+/// The default interval between pushes to a target.
 pub const DEFAULT_PUSH_INTERVAL: Duration = Duration::from_secs(10);
-/// The shortest interval and time limit that a push target accepts.
+/// The minimum interval and timeout of a push target.
 pub const MIN_PUSH_INTERVAL: Duration = Duration::from_millis(10);
-/// How long an attempt to push may take, from the look-up of the name to the last byte of the
-/// response.
+/// The default timeout for a push attempt, from name resolution to the last byte of the response.
 pub const DEFAULT_PUSH_TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The pause after a first attempt that failed; it doubles with each further one.
+/// The default backoff after the first failed push attempt. It doubles after each further failure.
 pub const DEFAULT_PUSH_RETRY_FIRST: Duration = Duration::from_millis(500);
-/// The longest pause between attempts, unless the server asks for a longer one.
+/// The default maximum backoff between push attempts. A server can request a longer one.
 pub const DEFAULT_PUSH_RETRY_LONGEST: Duration = Duration::from_secs(30);
-/// The longest pause that a server can ask for.
+/// The maximum backoff that a push target's server can request.
 pub const MAX_PUSH_RETRY_AFTER: Duration = Duration::from_secs(3600);
-/// Payloads that wait for one target: an hour of them at the default interval.
+/// The default maximum number of payloads queued for one target. At the default interval, this
+/// covers an hour.
 pub const DEFAULT_PUSH_SPOOL_ENTRIES: usize = 360;
-/// Bytes that wait for one target.
+/// The default maximum size of the payloads queued for one target.
 pub const DEFAULT_PUSH_SPOOL_BYTES: usize = 16 << 20;
-/// The most bytes that a target's spool can be given.
+/// The highest allowed size limit for a target's spool.
 pub const MAX_PUSH_SPOOL_BYTES: usize = 1 << 30;
-/// Bytes of settled payloads that a spool's file may hold beside as many bytes as wait.
+/// The number of bytes by which a spool file may exceed twice the size of its queued payloads
+/// before it is compacted.
 pub const PUSH_SPOOL_SLACK_BYTES: u64 = 1 << 20;
-/// How long the last flush may take.
+/// The default timeout for a pusher's final flush.
 pub const DEFAULT_PUSH_FLUSH_LIMIT: Duration = Duration::from_secs(5);
-/// Bytes of a UDP datagram: what an Ethernet frame carries over IPv6 or a tunnel.
+/// The default maximum size of a UDP datagram. It fits in an Ethernet frame, even over IPv6 or a
+/// tunnel.
 pub const DEFAULT_PUSH_DATAGRAM_BYTES: usize = 1432;
-/// Datagrams that are sent at once: a receiver's buffer, 208 KiB on Linux unless told otherwise, holds some fifty.
+/// The number of datagrams that are sent in one burst. A receive buffer of Linux's default size,
+/// 208 KiB, holds about fifty.
 pub const PUSH_DATAGRAMS_AT_ONCE: usize = 16;
-/// The pause after them: a StatsD server on one thread reads what they carry in a few milliseconds.
+/// The delay between bursts of datagrams. A single-threaded StatsD server processes a burst in a
+/// few milliseconds.
 pub const PUSH_DATAGRAMS_PAUSE: Duration = Duration::from_millis(10);
-/// Bytes that are read from one target before the others have their turn.
+/// The maximum number of bytes read from one target before the pusher serves the others.
 pub const PUSH_TURN_BYTES: usize = 256 << 10;
-/// Bytes of the head of a response to a push.
+/// The maximum size of the status line and headers of a push response.
 pub const MAX_PUSH_RESPONSE_HEAD_BYTES: usize = 16 << 10;
-/// Headers of a response to a push.
+/// The maximum number of headers in a push response.
 pub const MAX_PUSH_RESPONSE_HEADERS: usize = 64;
-/// Bytes of a response's body that are kept for the protocol to look at.
+/// The maximum number of bytes of a push response's body that are kept for inspection.
 pub const MAX_PUSH_RESPONSE_BYTES: usize = 64 << 10;
-/// Bytes of what a server says about points that it rejects that are kept for the target's status.
+/// The maximum size of a server's message about rejected points that is kept in the target's
+/// status.
 pub const MAX_PUSH_MESSAGE_BYTES: usize = 1 << 10;
-/// Bytes of a PromQL query.
+/// The maximum length of a PromQL query, in bytes.
 pub const MAX_QUERY_BYTES: usize = 64 << 10;
-/// Operators, calls, parentheses and brackets of a PromQL query, outside of selectors.
+/// The maximum number of operators, calls, parentheses and brackets in a PromQL query, outside of
+/// selectors.
 pub const MAX_QUERY_OPERATIONS: usize = 1_000;
-/// How deep a PromQL query's expressions may nest: each level takes some of the stack.
+/// The maximum nesting depth of a PromQL expression. Each level uses stack space.
 pub const MAX_QUERY_DEPTH: usize = 100;
-/// Bytes of a regular expression of a PromQL query, once compiled.
+/// The maximum compiled size of a regular expression in a PromQL query.
 pub const MAX_QUERY_REGEX_BYTES: usize = 1 << 20;
-/// Regular expressions in the selectors of a PromQL query.
+/// The maximum number of regular expressions in the selectors of a PromQL query.
 pub const MAX_QUERY_REGEXES: usize = 100;
-/// How long the evaluation of a PromQL query may take, unless told otherwise.
+/// The default timeout for evaluating a PromQL query.
 pub const DEFAULT_QUERY_TIME_LIMIT: Duration = Duration::from_secs(30);
-/// Samples that the evaluation of a PromQL query may touch, unless told otherwise. A histogram counts by its buckets.
+/// The default maximum number of samples that a PromQL query may read. Each bucket of a histogram
+/// counts.
 pub const DEFAULT_QUERY_SAMPLES: u64 = 50_000_000;
-/// Bytes of memory that a request may take for its PromQL queries, over all of their parts, and for the text of the answer, unless told
-/// otherwise.
+/// The default maximum memory for one request, covering all parts of its PromQL queries and the
+/// response text.
 pub const DEFAULT_QUERY_BYTES: usize = 256 << 20;
 /// How often a query that waits for processor time looks whether it still has to, and whether whoever asked is still there.
 #[doc(hidden)]
 pub const QUERY_WAIT: Duration = Duration::from_millis(20);
-/// Points that a PromQL query, or a part of it, may result in, unless told otherwise.
+/// The default maximum number of points in the result of a PromQL query or subexpression.
 pub const DEFAULT_QUERY_POINTS: u64 = 5_000_000;
-/// Steps of a PromQL range query, as Prometheus has it.
+/// The maximum number of steps in a PromQL range query, as in Prometheus.
 pub const MAX_QUERY_STEPS: u64 = 11_000;
-/// Steps of a subquery: a day by the second.
+/// The maximum number of steps in a subquery. This covers a day at one-second resolution.
 pub const MAX_QUERY_SUBSTEPS: u64 = 100_000;
-/// Tiers that a history can have.
+/// The maximum number of tiers in a history.
 pub const MAX_HISTORY_TIERS: usize = 4;
-/// The shortest step of a history's tier.
+/// The minimum step of a history tier.
 pub const MIN_HISTORY_STEP: Duration = Duration::from_millis(1);
-/// The longest span of a history's tier: ten years.
+/// The maximum span of a history tier: ten years.
 pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// Bytes that a history may take unless told otherwise.
+/// The default memory limit of a history.
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
-/// The smallest bound on a history's bytes.
+/// The lowest allowed memory limit of a history.
 pub const MIN_HISTORY_BYTES: usize = 64 << 10;
-/// Rows of one block of a history: generations in the finest tier, steps in the others. A block is packed, and leaves,
-/// as a whole.
+/// The number of rows in a history block. A row is a snapshot in the finest tier and a step in the
+/// others. A block is compressed and evicted as a whole.
 pub const HISTORY_BLOCK_ROWS: usize = 240;
-/// Bytes that a history may take on disk unless told otherwise.
+/// The default disk space limit of a history.
 pub const DEFAULT_HISTORY_DISK_BYTES: u64 = 1 << 30;
-/// The smallest bound on a history's bytes on disk.
+/// The lowest allowed disk space limit of a history.
 pub const MIN_HISTORY_DISK_BYTES: u64 = 256 << 10;
 /// How many segments of one size the bound of a history's bytes on disk is divided into.
 #[doc(hidden)]
@@ -257,25 +301,29 @@ pub const HISTORY_SEGMENTS: u64 = 32;
 /// The smallest and the largest size at which a segment of a history ends, unless four times its first row is more.
 #[doc(hidden)]
 pub const HISTORY_SEGMENT_BYTES: (usize, usize) = (16 << 10, 16 << 20);
-/// The part of its tier's span (one in so many) after which a segment of a history ends.
+/// A history segment is closed once it covers its tier's span divided by this number.
 pub const HISTORY_SPAN_SEGMENTS: i64 = 8;
-/// Bytes of one row of a history on disk.
+/// The maximum size of one history row on disk.
 pub const MAX_HISTORY_RECORD_BYTES: usize = 256 << 20;
-/// Rows of a history that may wait for the disk.
+/// The maximum number of history rows queued for writing to disk.
 pub const MAX_HISTORY_QUEUE_ROWS: usize = 1_024;
-/// Bytes of rows that may wait for the disk, but for the last one.
+/// The maximum size of the history rows queued for writing to disk, not counting the last row.
 pub const MAX_HISTORY_QUEUE_BYTES: usize = 32 << 20;
-/// How often what was written of a history is synced: what a loss of power may cost.
+/// The interval at which a history is synced to disk. A power failure can lose this much data.
 pub const HISTORY_LOG_SYNC: Duration = Duration::from_secs(5);
-/// How long after the disk refused a row of a history the next attempt is made.
+/// The delay before a history retries after a failed write to disk.
 pub const HISTORY_LOG_RETRY: Duration = Duration::from_secs(5);
-/// More than this between two generations of a history, and more than twice its coarsest tier's step, is a gap: rows do not age in it.
+/// The minimum length of a gap in a history. Rows do not age during a gap.
+///
+/// The time between two snapshots is a gap if it exceeds both this value and twice the step of the
+/// coarsest tier.
 pub const HISTORY_GAP: Duration = Duration::from_secs(5 * 60);
-/// How long who reads a history waits for its past, while that is still being read from the disk. The host never does.
+/// How long a reader waits for persisted history that is still being loaded from disk. The
+/// application's startup and recording do not wait for it.
 pub const HISTORY_PATIENCE: Duration = Duration::from_secs(60);
-/// Damaged parts of a history on disk that are told one by one.
+/// The maximum number of damaged parts of a persisted history that are reported individually.
 pub const MAX_HISTORY_DAMAGE: usize = 1_000;
-/// Rule files that a configuration names.
+/// The maximum number of rule files that a configuration lists.
 pub const MAX_RULE_FILES: usize = 1_000;
 /// Generations over which a history packs a closed block's columns: five sixths of those that the block took, within
 /// these bounds. A block's packing is over before the next one closes.
@@ -305,148 +353,169 @@ pub const HISTORY_KNOWN_PART: usize = 64;
 /// The least work of a generation's packing, in bytes of numbers: small histories are packed within a few generations.
 #[doc(hidden)]
 pub const HISTORY_PACKING_WORK: usize = 4 << 10;
-/// Bytes of a rule file.
+/// The maximum size of a rule file.
 pub const MAX_RULE_FILE_BYTES: usize = 1 << 20;
-/// Values of a rule file's YAML, those that its aliases repeat counted each time.
+/// The maximum number of YAML values in a rule file. A value is counted again each time an alias
+/// repeats it.
 pub const MAX_RULE_FILE_NODES: usize = 100_000;
-/// Bytes of a rule file's text once aliases are expanded and each rule has its group's labels. Expressions count eight times,
-/// because each is parsed into a tree.
+/// The maximum size of a rule file's text after aliases are expanded and each rule has its group's
+/// labels. Expressions count eight times, because each is parsed into a tree.
 pub const MAX_RULE_FILE_EXPANDED_BYTES: usize = 16 << 20;
-/// Bytes of a rule file's compiled regular expressions. Each counts as at least 16 KiB.
+/// The maximum total size of a rule file's compiled regular expressions. Each counts as at least 16
+/// KiB.
 pub const MAX_RULE_FILE_REGEX_BYTES: usize = 256 << 20;
-/// Bytes of expanded text and compiled regular expressions in all rule files of one configuration.
+/// The maximum total size of the expanded text and compiled regular expressions in all rule files
+/// of one configuration.
 pub const MAX_RULE_FILES_EXPANDED_BYTES: usize = 512 << 20;
-/// How deep a rule file's YAML may nest; rules need six levels.
+/// The maximum nesting depth of a rule file's YAML. Rules need six levels.
 pub const MAX_RULE_FILE_DEPTH: usize = 32;
-/// How deep actions and parentheses of a template may nest.
+/// The maximum nesting depth of actions and parentheses in a template.
 pub const MAX_TEMPLATE_DEPTH: usize = 32;
-/// How deep they may nest while it is expanded, with those of the templates that it calls, which may call themselves.
+/// The maximum nesting depth while a template is expanded, including the templates that it calls,
+/// which may be recursive.
 pub const MAX_TEMPLATE_LEVELS: usize = 4 * MAX_TEMPLATE_DEPTH;
-/// Bytes that a template may expand to.
+/// The maximum size of an expanded template.
 pub const MAX_TEMPLATE_BYTES: usize = 64 << 10;
-/// Actions, arguments and turns of `range` in one expansion of a template.
+/// The maximum number of actions, arguments and `range` iterations in one expansion of a template.
 pub const MAX_TEMPLATE_STEPS: usize = 100_000;
-/// Alerts that one rule may have, pending and firing, whatever its group's `limit` says.
+/// The maximum number of pending and firing alerts per rule, regardless of its group's `limit`.
 pub const MAX_RULE_ALERTS: usize = 10_000;
-/// Series that rules record, `ALERTS` and `ALERTS_FOR_STATE` among them, that are kept for later rules.
+/// The maximum number of series recorded by rules, including `ALERTS` and `ALERTS_FOR_STATE`, that
+/// are kept for later rules to read.
 pub const MAX_RECORDED_SERIES: usize = 100_000;
-/// How long what rules record is kept for later rules, unless told otherwise.
+/// The default time for which the results of recording rules are kept for later rules to read.
 pub const DEFAULT_RECORDED_RETENTION: Duration = Duration::from_secs(3_600);
-/// How long an alert that resolved is remembered, as Prometheus has it.
+/// How long a resolved alert is retained, as in Prometheus.
 pub const RESOLVED_RETENTION: Duration = Duration::from_secs(900);
-/// After how long without an evaluation the alerts of a saved state are no longer taken up, as Prometheus has it.
+/// The longest time without an evaluation after which alerts are still restored from saved state,
+/// as in Prometheus.
 pub const RULE_OUTAGE_TOLERANCE: Duration = Duration::from_secs(3_600);
-/// The longest time that a threshold of an alert configuration may have: the default history reaches no further back.
+/// The maximum duration in an alert threshold. It equals the retention of the default history.
 pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
-/// Silences at a time.
+/// The maximum number of silences.
 pub const MAX_SILENCES: usize = 10_000;
-/// Intervals without a generation after which rules are evaluated all the same, at the clock's time.
+/// The number of intervals without a snapshot after which rules are evaluated anyway, at the
+/// current time.
 pub const RULE_OVERDUE_INTERVALS: u32 = 3;
-/// How often, at least, rules look for metrics that are not there.
+/// The maximum interval between checks for metrics that a rule refers to but that do not exist.
 pub const RULE_METRICS_PERIOD: Duration = Duration::from_secs(15);
-/// How often the state of rules is written while alerts change.
+/// The interval at which rule state is saved while alerts are changing.
 pub const RULE_STATE_PERIOD: Duration = Duration::from_secs(1);
-/// How often it is written while alerts are pending or fire and nothing changes: it says how long the process was away.
+/// The interval at which rule state is saved while alerts are pending or firing but unchanged.
+/// After a restart, the saved time shows how long the process was down.
 pub const RULE_STATE_REFRESH: Duration = Duration::from_secs(15);
-/// Bytes of a file with the state of rules.
+/// The maximum size of a rule state file.
 pub const MAX_RULE_STATE_BYTES: usize = 64 << 20;
-/// Changes of alerts that are kept for streams of events that come back, or read slowly.
+/// The maximum number of alert changes that are buffered for event streams that reconnect or read
+/// slowly.
 pub const MAX_RULE_EVENTS: usize = 1_024;
-/// Bytes of changes of alerts that are kept so.
+/// The maximum total size of the alert changes that are buffered for event streams.
 pub const MAX_RULE_EVENT_BYTES: usize = 4 << 20;
-/// Streams of events at once, of one listener or router.
+/// The maximum number of concurrent event streams per listener or router.
 pub const MAX_HTTP_EVENT_STREAMS: usize = 64;
-/// Bytes that a stream of events is given at a time; one more event may begin below it.
+/// The size of a batch written to an event stream. The last event of a batch may extend beyond it.
 pub const HTTP_EVENT_BATCH_BYTES: usize = 64 << 10;
-/// After how long without an event a stream has a comment, so that both ends see that the other is there.
+/// The idle time after which an event stream is sent a comment, so that both ends can tell that the
+/// connection is alive.
 pub const HTTP_EVENT_HEARTBEAT: Duration = Duration::from_secs(15);
-/// Streams of the live page at once, of one listener.
+/// The maximum number of concurrent dashboard streams per listener.
 pub const MAX_HTTP_LIVE_STREAMS: usize = 16;
-/// Queries and heat maps of one stream of the live page.
+/// The maximum number of queries and heat maps in one dashboard stream.
 pub const MAX_HTTP_LIVE_QUERIES: usize = 200;
-/// Answers of one moment that viewers of the live page share.
+/// The maximum number of query results for one point in time that are shared between dashboard
+/// viewers.
 pub const MAX_HTTP_LIVE_SHARED: usize = 4 * MAX_HTTP_LIVE_QUERIES;
-/// How long the queries of one tick of the live page may take together.
+/// The timeout for all queries of one dashboard update together.
 pub const HTTP_LIVE_TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The shortest time between two ticks of the live page: generations that scrapes ask for in between have none.
+/// The minimum interval between dashboard updates. Snapshots that scrapes trigger in between do not
+/// cause an update.
 pub const HTTP_LIVE_GAP: Duration = Duration::from_millis(500);
-/// The same, where each query goes to a backend.
+/// The minimum interval between dashboard updates when queries are forwarded to a backend.
 pub const HTTP_LIVE_BACKEND_GAP: Duration = Duration::from_secs(5);
-/// After how long without a generation the live page gets a tick all the same.
+/// The time without a snapshot after which the dashboard is updated anyway.
 pub const HTTP_LIVE_PATIENCE: Duration = Duration::from_secs(2);
-/// Columns of a heat map.
+/// The maximum number of columns in a heat map.
 pub const MAX_HEATMAP_COLUMNS: usize = 1_000;
-/// Components of a health report, `metrics` and `other` among them.
+/// The maximum number of components in a health report, including `metrics` and `other`.
 pub const MAX_HEALTH_COMPONENTS: usize = 64;
-/// Issues that each list of a component has in a health report.
+/// The maximum number of issues in each list of a component in a health report.
 pub const MAX_HEALTH_ISSUES: usize = 50;
-/// Bytes of a text in a health report: an alert's summary, a label's value, an expression, what a check says.
+/// The maximum size of a string in a health report, such as an alert summary, a label value, an
+/// expression or a check's message.
 pub const MAX_HEALTH_TEXT_BYTES: usize = 1 << 10;
-/// Bytes of the name of a component, or of a check.
+/// The maximum length of a component or check name, in bytes.
 pub const MAX_HEALTH_NAME_BYTES: usize = 128;
-/// Checks of the host. Each has a thread, so that one that hangs holds up no other.
+/// The maximum number of application-defined health checks. Each runs on its own thread, so a check
+/// that hangs does not block the others.
 pub const MAX_HEALTH_CHECKS: usize = 64;
-/// The shortest interval and time limit of a check.
+/// The minimum interval and timeout of a health check.
 pub const MIN_HEALTH_INTERVAL: Duration = Duration::from_millis(1);
-/// How long the series of a component stays that nobody names any more.
+/// How long a component's series is kept after nothing refers to the component any more.
 pub const HEALTH_SERIES_IDLE: Duration = Duration::from_secs(60);
-/// Endpoints of one notifier: each handler is one, one of Alertmanagers as many as it has addresses. Each has a thread.
+/// The maximum number of endpoints per notifier. Each has its own thread.
+///
+/// An Alertmanager handler has one endpoint per address, and every other handler has one.
 pub const MAX_NOTIFY_ENDPOINTS: usize = 32;
-/// Alerts that wait for one endpoint of a notifier, as many as Prometheus keeps.
+/// The default maximum number of alerts queued for one notifier endpoint, as in Prometheus.
 pub const DEFAULT_NOTIFY_QUEUE: usize = 10_000;
-/// The most alerts that can be allowed to wait for one endpoint of a notifier.
+/// The highest allowed queue limit for one notifier endpoint.
 pub const MAX_NOTIFY_QUEUE: usize = 1_000_000;
-/// Alerts of one request to Alertmanager, as Prometheus has it.
+/// The maximum number of alerts in one request to Alertmanager, as in Prometheus.
 pub const MAX_NOTIFY_BATCH: usize = 64;
-/// Alerts of one message to a webhook.
+/// The maximum number of alerts in one webhook message.
 pub const MAX_WEBHOOK_ALERTS: usize = 1_000;
-/// After how long Alertmanager is told again of an alert, unless told otherwise, as Prometheus does.
+/// The default delay before an alert is sent to Alertmanager again, as in Prometheus.
 pub const DEFAULT_NOTIFY_RESEND_DELAY: Duration = Duration::from_secs(60);
-/// How long an attempt to notify may take, from the look-up of the name to the end of the answer's head.
+/// The default timeout for a notification attempt, from name resolution to the end of the response
+/// headers.
 pub const DEFAULT_NOTIFY_TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The shortest time limit, pause and delay that a handler of notifications accepts.
+/// The minimum timeout, backoff and delay of a notification handler.
 pub const MIN_NOTIFY_TIME: Duration = Duration::from_millis(10);
-/// The pause after a first attempt to notify that failed; it doubles with each further one.
+/// The default backoff after the first failed notification attempt. It doubles after each further
+/// failure.
 pub const DEFAULT_NOTIFY_RETRY_FIRST: Duration = Duration::from_millis(500);
-/// The longest pause between attempts to notify, unless the server asks for a longer one.
+/// The default maximum backoff between notification attempts. A server can request a longer one.
 pub const DEFAULT_NOTIFY_RETRY_LONGEST: Duration = Duration::from_secs(30);
-/// The longest pause that a server which is notified can ask for: whoever waits longer for an alert has no alert.
+/// The maximum backoff that a notified server can request. An alert that is delayed for longer is
+/// of little use.
 pub const MAX_NOTIFY_RETRY_AFTER: Duration = Duration::from_secs(300);
-/// Bytes of what a server says when it does not take a notification that are kept for the handler's status.
+/// The maximum size of a server's error message that is kept in a notification handler's status.
 pub const MAX_NOTIFY_MESSAGE_BYTES: usize = 512;
-/// Bytes of a line in the log about an alert.
+/// The maximum size of a log line about an alert.
 pub const MAX_NOTIFY_LINE_BYTES: usize = 16 << 10;
-/// How long the last flush of notifications may take.
+/// The default timeout for a notifier's final flush.
 pub const DEFAULT_NOTIFY_FLUSH_LIMIT: Duration = Duration::from_secs(5);
-/// Sources at a time. Each has a thread, so that one that hangs holds up no other.
+/// The maximum number of sources. Each is polled on its own thread, so a source that hangs does not
+/// block the others.
 pub const MAX_SOURCES: usize = 1_000;
-/// Bytes of a source's name.
+/// The maximum length of a source's name, in bytes.
 pub const MAX_SOURCE_NAME_BYTES: usize = 128;
-/// From one poll of a source to the next, unless told otherwise.
+/// The default interval between polls of a source.
 pub const DEFAULT_SOURCE_INTERVAL: Duration = Duration::from_secs(15);
-/// How long a poll of a source may take, unless told otherwise, as Prometheus has it.
+/// The default timeout for polling a source, as in Prometheus.
 pub const DEFAULT_SOURCE_TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The shortest interval and time limit of a source.
+/// The minimum interval and timeout of a source.
 pub const MIN_SOURCE_TIME: Duration = Duration::from_millis(1);
-/// The longest interval and time limit of a source.
+/// The maximum interval and timeout of a source.
 pub const MAX_SOURCE_TIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// Intervals without a good poll after which the series of a source end.
+/// The default number of intervals without a successful poll after which a source's series expire.
 pub const SOURCE_STALE_INTERVALS: u32 = 3;
-/// The longest pause after polls that failed, unless the interval is longer: eight intervals, and at most this.
+/// The maximum backoff after failed polls. The backoff is also limited to eight intervals, but is
+/// never shorter than one interval.
 pub const SOURCE_RETRY_LONGEST: Duration = Duration::from_secs(60);
-/// Bytes that a poll of a source may read, after unpacking, unless told otherwise.
+/// The default maximum number of bytes that a poll reads, after decompression.
 pub const DEFAULT_SOURCE_BYTES: usize = 16 << 20;
-/// Series that a source may give, each bucket and quantile counted, unless told otherwise.
+/// The default maximum number of series per source. Each bucket and quantile counts as a series.
 pub const DEFAULT_SOURCE_SERIES: usize = 50_000;
-/// How long the series about a source stay after it was removed.
+/// How long the series that describe a source are kept after the source is removed.
 pub const SOURCE_SERIES_IDLE: Duration = Duration::from_secs(60);
-/// Bytes of what a command says, or a server, that are kept for an error.
+/// The maximum number of bytes of a command's or server's output that are included in an error.
 pub const MAX_SOURCE_MESSAGE_BYTES: usize = 512;
-/// Metrics of a mapping of JSON.
+/// The maximum number of metrics in a JSON mapping.
 pub const MAX_MAPPING_METRICS: usize = 1_000;
-/// Steps of a path in a mapping of JSON.
+/// The maximum number of steps in a path of a JSON mapping.
 pub const MAX_MAPPING_STEPS: usize = 32;
-/// Tiers of a history unless told otherwise, each with its step and its span.
+/// The default history tiers, as pairs of step and span.
 pub const DEFAULT_HISTORY_TIERS: [(Duration, Duration); 2] = [
     (Duration::from_secs(1), Duration::from_secs(15 * 60)),
     (Duration::from_secs(15), Duration::from_secs(24 * 60 * 60)),
