@@ -13,6 +13,8 @@ mod budget;
 pub mod declare;
 mod error;
 pub mod limits;
+mod moment;
+mod page;
 mod process;
 #[allow(unsafe_code)]
 mod record;
@@ -59,6 +61,7 @@ pub mod inside {
     pub use crate::aggregate::time::{SystemClock, unix_now};
     pub use crate::budget::memory::{Claim, Kept, Memory, Room};
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
+    pub use crate::page::{Page, Values, Versioned};
     pub use crate::process::ShardUse;
     pub use crate::record::lease::Lease;
     pub use crate::registry::definition::{
@@ -66,10 +69,9 @@ pub mod inside {
     };
     pub use crate::registry::expiry::{Generation, Idle, Step, Sweep};
     pub use crate::registry::layout::{FamilyLayout, Identity, Labels, Layout, SeriesLayout};
-    pub use crate::registry::outside::{Newcomer, Page, Place, Placed, Values, Versioned};
+    pub use crate::registry::outside::{Newcomer, Place, Placed};
     pub use crate::registry::settings::check_pattern;
-    pub use crate::registry::{HeldSlot, checked_labels, layout};
-    pub use crate::snapshot::REJECTED_RECORDS;
+    pub use crate::registry::{HeldSlot, REJECTED_RECORDS, checked_labels, layout};
     pub use crate::snapshot::gain::{Gain, Gains};
     #[cfg(feature = "hdr-v2")]
     pub use crate::snapshot::hdr_v2;

@@ -5,8 +5,9 @@
 
 use super::paired;
 use super::time::{Clock, Moment};
+use crate::page::{Page, Values, Versioned};
 use crate::registry::layout::{Identity, Labels, Layout, NO_CELL, SeriesLayout, ValueSource};
-use crate::registry::outside::{Page, Place, Values, Versioned};
+use crate::registry::outside::Place;
 use crate::registry::{Collector, Kind, Registry, Rejected, expiry};
 use crate::snapshot::Straggler;
 use crate::snapshot::columns::{Columns, HistogramRow};
@@ -133,16 +134,18 @@ impl Generations {
                 ValueSource::State(at, index) => {
                     // Read once for all states of a set: one of them holds.
                     let state = *states.entry(*at).or_insert_with(|| shared_value(*at));
-                    f64::from(state == *index as u64).to_bits()
+                    f64::from(state == u64::from(*index)).to_bits()
                 }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
-                    callbacks.push((series.value, read.clone()));
+                    callbacks.push((series.value, Arc::clone(&**read)));
                     0
                 }
-                ValueSource::Outside(page, place) => {
-                    let values = pages.entry(Arc::as_ptr(page)).or_insert_with(|| page.values());
-                    match *place {
+                ValueSource::Outside(foreign) => {
+                    let page = Page::of(foreign);
+                    let values =
+                        pages.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());
+                    match foreign.place {
                         Place::Scalar(at) => family.definition.bits_of(values.scalars[at]),
                         Place::Histogram(at) => {
                             spare.next();
@@ -269,12 +272,12 @@ fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
 /// How often something was recorded through a refused handle, over all of its series. What goes up and down keeps no count.
 fn recorded(cutter: &Cutter, rejected: &Rejected) -> u64 {
     let Rejected { bound, kind, .. } = rejected;
-    match bound.life.0 {
+    match bound.range() {
         _ if matches!(kind, Kind::Gauge | Kind::StateSet | Kind::UpDownCounter) => 0,
         Some(range) => (0..range.len)
             .map(|at| count(cutter, range.slot + at * range.class.stride(), *kind))
             .fold(0, u64::wrapping_add),
-        None => count(cutter, bound.slot, *kind),
+        None => count(cutter, bound.slot(), *kind),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Where the aggregator takes the time from: the system, or a clock that a test moves. Neither's jumps reach it: see `steady`.
 
+pub use crate::moment::Moment;
+
 use super::steady::{Reading, Steady};
 use once_cell::race::OnceBox;
 use std::fmt;
@@ -7,16 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tachometer_kernel::uptime::uptime;
-
-/// A moment on both clocks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment {
-    /// Since 1970-01-01 UTC. An engine's follows the wall's clock, but not its jumps, and steps back only where that was hours
-    /// ahead.
-    pub unix: Duration,
-    /// On the monotonic clock, since the clock was made.
-    pub elapsed: Duration,
-}
 
 /// What tells the aggregator the time.
 pub trait Clock: Send + Sync + fmt::Debug {

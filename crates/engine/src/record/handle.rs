@@ -92,7 +92,7 @@ impl HandleSlot {
         if let Some(_busy) = Busy::begin()
             && self.binding.resume()
         {
-            self.ignored.warn(self.held.as_ref().map_or(text.name, |held| &held.definition.name));
+            self.ignored.warn(self.held.as_ref().map_or(text.name, |held| &held.definition().name));
         }
     }
 

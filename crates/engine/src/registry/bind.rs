@@ -3,18 +3,16 @@
 use super::definition::{check_label_name, check_label_value};
 use super::durations::DurationScale;
 use super::layout::{Labels, ValueSource};
-use super::state::{HeldSlot, Life, Series};
-use super::{Definition, Kind, Registry, Rejected, Unit};
+use super::{Definition, HeldSlot, Kind, Life, REJECTED_RECORDS, Registry, Rejected, Unit};
 use crate::error::Error;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
-use crate::snapshot::REJECTED_RECORDS;
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::cut::reclaim;
+use tachometer_kernel::locks;
 use tachometer_kernel::shard::DOMAIN;
 use tachometer_kernel::shard::binding::Route;
 use tachometer_kernel::shard::layout::Class;
-use tachometer_kernel::{locks, slots};
 
 impl Registry {
     /// Registers one series per element of `combinations`, in neighbouring slots, or finds them registered alike.
@@ -61,12 +59,14 @@ impl Registry {
         let range = slots.allot(class, len, shared)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
         let registered = state.family(definition)?.definition.clone();
-        let life = Arc::new(Life(Some(range)));
+        let held = match definition.kind {
+            Kind::StateSet => HeldSlot::state_set(registered, range, labels.len()),
+            _ => HeldSlot::owning(registered, range),
+        };
         for (index, labels) in labels.into_iter().enumerate() {
-            let source = ValueSource::nth(definition.kind, class, range.slot, index * width);
-            state.insert(definition, labels, Series { source, life: life.clone() });
+            state.insert(&definition.name, labels, held.life.clone(), index * width);
         }
-        Ok(HeldSlot::new(range.slot, registered, life))
+        Ok(held)
     }
 
     /// Registers a gauge that is read by calling `read` after each cut.
@@ -76,7 +76,7 @@ impl Registry {
         own: Vec<(String, String)>,
         read: Arc<dyn Fn() -> f64 + Send + Sync>,
     ) -> Result<(), Error> {
-        self.bind_one(definition, own, ValueSource::Callback(read), |_, labels| {
+        self.bind_one(definition, own, ValueSource::Callback(Arc::new(read)), |_, labels| {
             let existing = format!("{definition} with labels {labels:?}");
             let refused = format!("a callback for the same series ({definition})");
             Err(Error::Conflict { existing, refused })
@@ -113,10 +113,12 @@ impl Registry {
         let mut state = self.inner.lock();
         state.make_room(definition);
         state.evict(&definition.name, &labels);
-        if let Some(series) = state.family(definition)?.series.get(&labels) {
-            return found(&series.source, &labels);
+        let family = state.family(definition)?;
+        if let Some(series) = family.series.get(&labels) {
+            return found(&series.source(), &labels);
         }
-        state.insert(definition, labels, Series { source, life: Arc::new(Life(None)) });
+        let life = Life::without_slot(family.definition.clone(), source);
+        state.insert(&definition.name, labels, life, 0);
         Ok(())
     }
 
@@ -156,7 +158,7 @@ impl Registry {
         let class = class_of(definition);
         let known = |r: &&Rejected| {
             (&r.name, r.kind) == (&definition.name, definition.kind)
-                && r.bound.life.0.is_some_and(|l| l.class == class && l.len == len)
+                && r.bound.range().is_some_and(|l| l.class == class && l.len == len)
         };
         if let Some(known) = state.rejected.iter().find(known) {
             return (known.bound.clone(), false);
@@ -166,12 +168,15 @@ impl Registry {
             .open_shared()
             .filter(|_| room)
             .and_then(|shared| table.allot(class, len, shared).ok());
-        let slot = range.map_or_else(|| slots::sink(class), |range| range.slot);
         // Only the number of records is shown, so durations need no slots of their own.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
-        let bound = HeldSlot::new(slot, counted, Arc::new(Life(range)));
+        let bound = match range {
+            Some(range) => HeldSlot::owning(counted, range),
+            None => HeldSlot::sink(counted),
+        };
         // All that share a sink are shown together, under the name of the first.
-        let is_new = range.is_some() || state.rejected.iter().all(|r| r.bound.slot != slot);
+        let is_new =
+            range.is_some() || state.rejected.iter().all(|r| r.bound.slot() != bound.slot());
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
             state.rejected.push(Rejected { name, error, bound: bound.clone(), kind });

@@ -8,6 +8,7 @@
 //! on they show the sum of both slots in billionths, for as long as the metric is registered.
 
 use super::layout::ValueSource;
+use super::scan::{CHUNK, Cursor, Progress, after};
 use super::{Definition, Inner, Kind, Unit};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
@@ -142,27 +143,70 @@ impl Inner {
     /// Switches every paired histogram that has its first duration to billionths. Called after each cut, with a function that tells
     /// whether a slot has values.
     pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
-        let state = &mut *self.lock();
-        for (name, shown) in state.paired.iter_mut().filter(|(_, shown)| shown.is_none()) {
-            let family = &state.families[name];
-            let mut slots = family.series.values().filter_map(|series| match series.source {
-                ValueSource::Head(slot) => Some(slot),
-                _ => None,
-            });
-            if !slots.clone().any(|slot| has_values(second_of_pair(slot))) {
-                continue;
+        let mut last: Option<String> = None;
+        loop {
+            let tables = self.lock();
+            let chunk = after(&tables.paired, last.as_deref()).take(CHUNK);
+            let (mut waiting, mut end) = (Vec::new(), None);
+            for (index, (name, shown)) in chunk.enumerate() {
+                if shown.is_none() {
+                    waiting.push(tables.families[name].definition.clone());
+                }
+                end = (index + 1 == CHUNK).then(|| name.clone());
             }
-            let is_seconds = name.strip_suffix("_total").unwrap_or(name).ends_with("_seconds");
-            let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
-            *shown = Some(Arc::new(Definition { unit, ..(*family.definition).clone() }));
-            state.version += 1;
-            if slots.any(&has_values) {
-                let message = format!(
-                    "the histogram {name:?} has both integers and durations: its integers count as \
-                     whole units, and its snapshots are in `Unit::{unit:?}` from now on; declare \
-                     that unit to keep it fixed"
-                );
-                tell(Level::Warn, message);
+            drop(tables);
+            waiting.iter().for_each(|definition| self.find_first_duration(definition, &has_values));
+            if end.is_none() {
+                return;
+            }
+            last = end;
+        }
+    }
+
+    fn find_first_duration(
+        &self,
+        definition: &Arc<Definition>,
+        has_values: impl Fn(usize) -> bool,
+    ) {
+        if !self.any_head(definition, |slot| has_values(second_of_pair(slot))) {
+            return;
+        }
+        let name = &definition.name;
+        let is_seconds = name.strip_suffix("_total").unwrap_or(name).ends_with("_seconds");
+        let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
+        let shown = Arc::new(Definition { unit, ..(**definition).clone() });
+        let mut tables = self.lock();
+        if !tables.families.get(name).is_some_and(|now| Arc::ptr_eq(&now.definition, definition)) {
+            return;
+        }
+        tables.paired.insert(name.clone(), Some(shown));
+        tables.version += 1;
+        drop(tables);
+        if self.any_head(definition, has_values) {
+            let message = format!(
+                "the histogram {name:?} has both integers and durations: its integers count as \
+                 whole units, and its snapshots are in `Unit::{unit:?}` from now on; declare \
+                 that unit to keep it fixed"
+            );
+            tell(Level::Warn, message);
+        }
+    }
+
+    /// Whether `test`, which runs outside the lock, accepts the slot of any series of a histogram.
+    fn any_head(&self, definition: &Arc<Definition>, test: impl Fn(usize) -> bool) -> bool {
+        let mut cursor = Cursor::new(definition.clone());
+        let mut slots = [0; CHUNK];
+        loop {
+            let mut len = 0;
+            let progress = cursor.advance(self, |_, series| {
+                if let ValueSource::Head(slot) = series.source() {
+                    slots[len] = slot;
+                    len += 1;
+                }
+            });
+            let found = slots[..len].iter().any(|slot| test(*slot));
+            if found || progress != Progress::More {
+                return found;
             }
         }
     }

@@ -8,7 +8,8 @@
 //! Nothing is lost on the way, by [`tachometer_kernel::shard::tenancy`]: a record that did not see the slot taken back had
 //! announced itself before the next cut's barrier. A complete cut has waited for it and has it, so the series stays.
 
-use super::{HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
+use super::scan::CHUNK;
+use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
 use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -108,14 +109,14 @@ impl Idle {
 impl Inner {
     /// Lets idle series go, after a cut.
     pub(crate) fn expire(&self, generation: &Generation<'_>) {
-        let (families, mut sweepers) = (self.lock().dynamic.clone(), Vec::new());
-        families.iter().for_each(|members| members.sweep(generation));
-        self.lock().sweepers.retain(|sweeper| {
-            let alive = sweeper.upgrade();
-            sweepers.extend(alive.clone());
-            alive.is_some()
-        });
-        sweepers.iter().for_each(|sweeper| sweeper.sweep(generation));
+        self.for_each(
+            |tables| &mut tables.dynamic,
+            |members| Some(members.clone()),
+            |members| members.sweep(generation),
+        );
+        self.for_each(|tables| &mut tables.sweepers, Weak::upgrade, |one| one.sweep(generation));
+        // Continue while it pays: the work is then proportional to the number of label sets that are freed.
+        while self.lock().labels.prune(CHUNK) >= CHUNK / 8 {}
     }
 }
 
@@ -143,8 +144,8 @@ impl Registry {
         let mut state = self.inner.lock();
         let Some(family) = state.families.get_mut(name) else { return false };
         let Some(series) = family.series.get(&labels) else { return false };
-        // The series' own hold and the caller's. Under the lock, nobody can be given another.
-        if !Arc::ptr_eq(&series.life, &bound.life) || Arc::strong_count(&bound.life) > 2 {
+        // Under the lock, nobody can be given another hold.
+        if !Arc::ptr_eq(&series.life, &bound.life) || bound.has_other_holders() {
             return false;
         }
         family.series.remove(&labels);
@@ -157,8 +158,8 @@ impl Registry {
 impl Tables {
     /// Frees the name of a family without series, unless some may still join: names that come and go must not pile up.
     pub(super) fn give_up(&mut self, name: &str) {
-        let is_empty = self.families.get(name).is_some_and(|family| family.series.is_empty());
-        if !is_empty || self.dynamic.iter().any(|members| members.name() == name) {
+        let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
+        if !self.families.get(name).is_some_and(is_unused) {
             return;
         }
         self.paired.remove(name);

@@ -2,14 +2,18 @@
 //!
 //! A layout is made when the registry has changed since the last one and shared by all snapshots until it changes again.
 
-use super::outside::{Page, Place};
-use super::{Definition, Inner, Kind, Life};
-use std::collections::{HashMap, HashSet};
+mod build;
+mod constants;
+
+pub(crate) use constants::with_constants;
+
+use super::outside::Foreign;
+use super::{Definition, Kind, Life};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tachometer_kernel::shard::layout::{Class, scalar_index};
+use tachometer_kernel::shard::layout::Class;
 
 /// Labels of a series, in the order of their names.
 pub type Labels = Arc<[(String, String)]>;
@@ -28,13 +32,13 @@ pub(crate) enum ValueSource {
     /// In a layout only: the first of a histogram's [pair of slots](super::durations), both of which are shown.
     Pair(usize),
     /// One state of a set: 1 if the shared cell, read after the cut, has its index.
-    State(usize, usize),
+    State(usize, u32),
     /// Always 1.
     One,
-    /// A function of the host's, called after the cut.
-    Callback(Arc<dyn Fn() -> f64 + Send + Sync>),
+    /// A function of the host's, called after the cut. The outer pointer is thin, which keeps this type at two words.
+    Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
     /// A place on a page that was read elsewhere.
-    Outside(Arc<Page>, Place),
+    Outside(Arc<Foreign>),
 }
 
 impl fmt::Debug for ValueSource {
@@ -48,7 +52,7 @@ impl fmt::Debug for ValueSource {
             ValueSource::One => write!(f, "One"),
             ValueSource::Process(word) => write!(f, "Process({word})"),
             ValueSource::Callback(_) => write!(f, "Callback"),
-            ValueSource::Outside(_, place) => write!(f, "Outside({place:?})"),
+            ValueSource::Outside(foreign) => write!(f, "Outside({:?})", foreign.place),
         }
     }
 }
@@ -68,7 +72,7 @@ impl ValueSource {
     pub(crate) fn nth(kind: Kind, class: Class, slot: usize, index: usize) -> ValueSource {
         match kind {
             // One cell has the state of all of them.
-            Kind::StateSet => ValueSource::State(slot, index),
+            Kind::StateSet => ValueSource::State(slot, index as u32),
             kind => ValueSource::of(kind, slot + index * class.stride()),
         }
     }
@@ -173,121 +177,7 @@ impl SeriesLayout {
     }
 }
 
-fn with_constant(labels: &Labels, constant: &Labels) -> Labels {
-    if constant.is_empty() {
-        return labels.clone();
-    }
-    let absent = constant.iter().filter(|c| labels.iter().all(|l| l.0 != c.0));
-    let mut all: Vec<_> = labels.iter().chain(absent).cloned().collect();
-    all.sort_by(|a, b| a.0.cmp(&b.0));
-    all.into()
-}
-
-/// The labels of each series of a family, with the constant ones. A series whose text would then be that of another goes
-/// without them: a page must not contain the same line twice.
-pub(crate) fn with_constants<'a>(
-    own: impl Iterator<Item = &'a Labels> + Clone,
-    constant: &Labels,
-) -> Vec<Labels> {
-    let all: Vec<Labels> = own.clone().map(|labels| with_constant(labels, constant)).collect();
-    let unchanged = own.clone().zip(&all).filter(|(own, all)| own == all);
-    let mut taken: HashSet<Labels> = unchanged.map(|(_, all)| all.clone()).collect();
-    let free = |(own, all): (&Labels, Labels)| match *own == all || taken.insert(all.clone()) {
-        true => all,
-        false => own.clone(),
-    };
-    own.zip(all).map(free).collect()
-}
-
 impl Layout {
-    /// The layout of `registry` now; `last` if nothing changed since.
-    ///
-    /// `constant` labels are added to every series that has no label of that name. What is not in `known`, the layout that
-    /// this engine or the one before it had, began after `since`, the time of the last snapshot.
-    pub(crate) fn of(
-        registry: &Inner,
-        last: Option<&Arc<Layout>>,
-        constant: &Labels,
-        known: &Layout,
-        since: Duration,
-    ) -> Arc<Layout> {
-        let state = registry.lock();
-        if let Some(last) = last.filter(|last| last.version == state.version) {
-            return last.clone();
-        }
-        let known: HashMap<Identity, Duration> =
-            known.series().map(|(_, series)| (series.identity(), series.created)).collect();
-        let (mut scalars, mut histograms) = (0, 0);
-        let mut families = Vec::with_capacity(state.families.len());
-        let (mut cells, mut shared, mut others) = (Vec::new(), Vec::new(), Vec::new());
-        for family in state.families.values().filter(|f| !f.series.is_empty()) {
-            let place = match family.definition.kind {
-                Kind::Histogram => &mut histograms,
-                _ => &mut scalars,
-            };
-            let with_durations = state.paired.get(&family.definition.name).and_then(Option::as_ref);
-            let labels = with_constants(family.series.keys(), constant);
-            let mut series: Vec<_> = labels
-                .into_iter()
-                .zip(family.series.values())
-                .map(|(labels, series)| {
-                    let source = match (&series.source, with_durations) {
-                        (ValueSource::Head(slot), Some(_)) => ValueSource::Pair(*slot),
-                        (source, _) => source.clone(),
-                    };
-                    let life = Arc::downgrade(&series.life);
-                    let mut one = SeriesLayout { labels, source, life, created: since, value: 0 };
-                    if let Some(&created) = known.get(&one.identity()) {
-                        one.created = created.min(since);
-                    }
-                    one
-                })
-                .collect();
-            // Constant labels may change the order.
-            series.sort_by(|a, b| a.labels.cmp(&b.labels));
-            for (at, one) in series.iter_mut().enumerate() {
-                one.value = *place;
-                *place += 1;
-                let mut cell = NO_CELL;
-                let mut other = |head| {
-                    others.push(Other { family: families.len() as u32, at: at as u32, head });
-                };
-                match one.source {
-                    ValueSource::Cells(slot) => cell = scalar_index(slot) as u32,
-                    ValueSource::Shared(slot) | ValueSource::Process(slot) => {
-                        shared.push((one.value as u32, slot as u32));
-                    }
-                    ValueSource::Head(slot) => other(slot as u32),
-                    _ => other(NO_CELL),
-                }
-                if family.definition.kind != Kind::Histogram {
-                    cells.push(cell);
-                }
-            }
-            let definition = with_durations.unwrap_or(&family.definition).clone();
-            let bounds = definition.recorded_bounds();
-            families.push(FamilyLayout { definition, bounds, series });
-        }
-        let last = cells.iter().filter(|cell| **cell != NO_CELL).max();
-        let mut places = vec![NO_CELL; last.map_or(0, |last| *last as usize + 1)];
-        for (at, &cell) in cells.iter().enumerate().filter(|(_, cell)| **cell != NO_CELL) {
-            places[cell as usize] = at as u32;
-        }
-        let version = state.version;
-        let own = Layout::unique();
-        Arc::new(Layout {
-            version,
-            families,
-            scalars,
-            histograms,
-            cells,
-            places,
-            shared,
-            others,
-            ..own
-        })
-    }
-
     /// An empty layout with an identity of its own.
     pub(crate) fn unique() -> Layout {
         // Zero is the empty layout of a snapshot before the first.

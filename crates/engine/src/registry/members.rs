@@ -16,8 +16,8 @@ pub(crate) use register::Options;
 
 use super::durations::{DurationScale, second_of_pair};
 use super::expiry::{Generation, Idle, Step};
-use super::layout::{Labels, ValueSource};
-use super::{Definition, HeldSlot, Inner, Kind, Life, Series, Tables, class_of, let_go};
+use super::layout::Labels;
+use super::{Definition, HeldSlot, Inner, Kind, Series, Tables, class_of, let_go};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use arc_swap::ArcSwapOption;
 use std::collections::HashMap;
@@ -40,7 +40,8 @@ pub(crate) struct Members {
     pub(crate) id: usize,
     pub(crate) tenancy: Tenancy,
     definition: Arc<Definition>,
-    keys: Vec<String>,
+    /// Shared between the scopes of a metric.
+    keys: Arc<[String]>,
     scope: Labels,
     /// That of the definition, where every record finds it.
     shape: Shape,
@@ -96,7 +97,7 @@ impl Member {
 
     /// The slot that lookups return; see [`gauge_slots`].
     fn lookup_slot(&self) -> usize {
-        if self.untracked { self.bound.slot | UNTRACKED } else { self.bound.slot }
+        if self.untracked { self.bound.slot() | UNTRACKED } else { self.bound.slot() }
     }
 
     fn resolved(&self, version: u64) -> Resolved {
@@ -203,7 +204,7 @@ impl Members {
     fn to_overflow(&self) -> Resolved {
         DOMAIN.count_overflow_series();
         self.show_overflow();
-        Resolved { slot: self.overflow.slot, version: 0, overflow: true }
+        Resolved { slot: self.overflow.slot(), version: 0, overflow: true }
     }
 
     /// Puts the overflow series on the page, when it is first needed.
@@ -220,7 +221,7 @@ impl Members {
     fn show_overflow_in(&self, state: &mut Tables, table: &mut Table) {
         if !std::mem::replace(&mut table.overflow_shown, true) {
             let label = [("overflow".to_owned(), "true".to_owned())];
-            self.show(state, &label, self.overflow.clone());
+            self.show(state, &label, &self.overflow);
         }
     }
 
@@ -238,22 +239,14 @@ impl Members {
         state.families.get(&self.definition.name)?.series.get(&self.labels(own))
     }
 
-    /// Makes an existing series a member, with its value. Fails for a gauge that is read by a callback.
-    fn adopt(&self, series: &Series) -> Option<HeldSlot> {
-        Some(HeldSlot::new(series.source.slot()?, self.definition.clone(), series.life.clone()))
-    }
-
     fn allot(&self, slots: &mut Slots) -> Option<HeldSlot> {
         let len = width(self.definition.kind) * self.scale.width();
         let range = slots.allot(class_of(&self.definition), len, DOMAIN.shared()?).ok()?;
-        Some(HeldSlot::new(range.slot, self.definition.clone(), Arc::new(Life(Some(range)))))
+        Some(HeldSlot::owning(self.definition.clone(), range))
     }
 
-    fn show(&self, state: &mut Tables, own: &[(String, String)], bound: HeldSlot) -> Labels {
-        let labels = self.labels(own);
-        let source = ValueSource::of(self.definition.kind, bound.slot);
-        state.insert(&self.definition, labels.clone(), Series { source, life: bound.life });
-        labels
+    fn show(&self, state: &mut Tables, own: &[(String, String)], bound: &HeldSlot) -> Labels {
+        state.insert_held(self.labels(own), bound)
     }
 
     fn lock(&self) -> Held<'_, Table> {
@@ -306,7 +299,7 @@ impl Members {
         let bound = match registered {
             _ if !room => None,
             // A series that cannot be adopted does not make the family full.
-            Some(series) => Some(self.adopt(series)?),
+            Some(series) => Some(series.hold()?),
             None => self.allot(&mut slots),
         };
         let Some(bound) = bound else {
@@ -315,7 +308,7 @@ impl Members {
         };
         // It may have been full for want of slots alone, which others have given back.
         self.frozen.store(None);
-        let labels = self.show(&mut state, &own, bound.clone());
+        let labels = self.show(&mut state, &own, &bound);
         let member = Member { had_handle, owned, untracked, ..Member::new(labels, bound.clone()) };
         let resolved = member.resolved(version);
         table.members.insert(key, member);
@@ -353,11 +346,11 @@ impl Members {
         for (key, member) in table.members.iter_mut().filter(|(_, member)| !member.untracked) {
             let kind = self.definition.kind;
             let count = |slot| (generation.value)(slot, kind);
-            let mut value = count(touched_slot(kind, member.bound.slot));
+            let mut value = count(touched_slot(kind, member.bound.slot()));
             if self.scale.is_paired() {
-                value = value.wrapping_add(count(second_of_pair(member.bound.slot)));
+                value = value.wrapping_add(count(second_of_pair(member.bound.slot())));
             }
-            let held = Arc::strong_count(&member.bound.life) > 2;
+            let held = member.bound.has_other_holders();
             let used = member.idle.count(value) && !was_quiet || held;
             let open = match kind {
                 // What was added and not taken off yet is in use: began it from zero, it would fall below.

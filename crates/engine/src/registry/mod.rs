@@ -10,11 +10,14 @@ pub(crate) mod definition;
 pub(crate) mod durations;
 #[doc(hidden)]
 pub mod expiry;
+mod held;
+mod interner;
 #[doc(hidden)]
 pub mod layout;
 pub(crate) mod members;
 #[doc(hidden)]
 pub mod outside;
+mod scan;
 pub(crate) mod settings;
 mod state;
 
@@ -23,8 +26,9 @@ pub use settings::RegistrySettings;
 
 pub use bind::checked_labels;
 pub(crate) use bind::class_of;
-pub use state::HeldSlot;
-pub(crate) use state::{Collector, Family, Inner, Life, Series, Tables, let_go};
+pub use held::HeldSlot;
+pub(crate) use held::{Life, let_go};
+pub(crate) use state::{Collector, Family, Inner, Series, Tables};
 
 use crate::declare::Bundle;
 use crate::error::Error;
@@ -35,6 +39,10 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::Busy;
+
+/// What refused handles recorded, as a counter on every page.
+#[doc(hidden)]
+pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
 /// A namespace of metrics. Clones are the same registry.
 #[derive(Clone)]
@@ -210,9 +218,15 @@ impl Registry {
     /// The names of all registered metrics, with those of the parts of histograms; also of families that have no series yet.
     #[doc(hidden)]
     pub fn names(&self) -> Vec<String> {
-        let _setup = locks::setup();
-        let state = self.inner.lock();
-        state.families.keys().chain(state.claims.keys()).cloned().collect()
+        let next = |last: Option<&Arc<Definition>>| {
+            let _setup = locks::setup();
+            let state = self.inner.lock();
+            let mut rest = scan::after(&state.families, last.map(|last| last.name.as_str()));
+            rest.next().map(|(_, family)| family.definition.clone())
+        };
+        let all: Vec<_> = std::iter::successors(next(None), |last| next(Some(last))).collect();
+        let names = all.iter().map(|definition| definition.name.clone());
+        names.chain(all.iter().flat_map(|definition| definition.claims())).collect()
     }
 
     /// The `static` handles that could not be registered as they stand, and why. Their records are not lost: they are

@@ -1,6 +1,6 @@
 //! Series from outside, as `tachometer-source` reads them from other programs: their values are set and not recorded.
 //!
-//! A [`Page`] holds the values of many series, and is exchanged in one piece: a snapshot has all of one exchange or nothing of
+//! A page holds the values of many series, and is exchanged in one piece: a snapshot has all of one exchange or nothing of
 //! it. Which series there are is the registry's matter as ever; each is a place on a page, and keeps it for as long as it
 //! lives.
 //!
@@ -8,43 +8,12 @@
 //! its [`Placed`] says so ([`Placed::is_evicted`]).
 
 use super::{Definition, Family, Kind, Life, Registry, Series, Tables, checked_labels};
+use crate::Error;
 use crate::registry::layout::{Labels, ValueSource};
-use crate::{Error, HistogramSnapshot};
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::locks;
-use tachometer_kernel::sync::ArcSwap;
-
-/// The values of many series.
-#[derive(Default)]
-pub struct Page(ArcSwap<Values>);
-
-/// What a page has now. Never shorter than before.
-#[derive(Clone, Debug, Default)]
-pub struct Values {
-    #[doc(hidden)]
-    /// In the exported unit.
-    pub scalars: Vec<f64>,
-    #[doc(hidden)]
-    pub histograms: Vec<Versioned>,
-}
-
-/// A histogram, and a number that no other state of any histogram has.
-#[derive(Clone, Debug)]
-pub struct Versioned {
-    pub histogram: Arc<HistogramSnapshot>,
-    pub(crate) version: u64,
-}
-
-impl Versioned {
-    pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
-        // The cutter counts turns from below, and never gets here.
-        static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
-        // Relaxed: only unique.
-        Versioned { histogram, version: VERSIONS.fetch_add(1, Ordering::Relaxed) }
-    }
-}
 
 /// A place on a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,20 +22,12 @@ pub enum Place {
     Histogram(usize),
 }
 
-crate::debug! { Page {} }
-
-impl Page {
-    #[doc(hidden)]
-    /// What it has now.
-    pub fn values(&self) -> Arc<Values> {
-        self.0.load_full()
-    }
-
-    #[doc(hidden)]
-    /// Exchanges all values.
-    pub fn set(&self, values: Values) {
-        self.0.store(Arc::new(values));
-    }
+/// Where the value of a series from outside is.
+#[derive(Debug)]
+pub(crate) struct Foreign {
+    /// The registry only stores it.
+    pub(crate) page: Arc<dyn Any + Send + Sync>,
+    pub(crate) place: Place,
 }
 
 /// A series that is to come.
@@ -93,15 +54,10 @@ impl Placed {
 }
 
 impl Registry {
-    #[doc(hidden)]
-    /// Takes the series of `gone` away, and then brings those of `come`, in the same order, whose values are on `page`
-    /// already. No snapshot sees a part of it.
-    ///
-    /// A family that is there already keeps its help and its bounds, if type, unit and precision are those of the newcomer.
-    /// One that has only come from outside is of gauges as soon as one of its numbers is: a counter here has no fractions.
-    pub fn exchange(
+    /// Removes the series of `gone` and adds those of `come`, between two snapshots. See [`Registry::exchange`].
+    pub(crate) fn replace_foreign(
         &self,
-        page: &Arc<Page>,
+        page: &Arc<dyn Any + Send + Sync>,
         gone: Vec<Placed>,
         come: Vec<Newcomer>,
     ) -> Vec<Result<Placed, Error>> {
@@ -114,14 +70,14 @@ impl Registry {
                 Ok((newcomer.definition, labels, newcomer.place))
             })
             .collect();
-        let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        gone.into_iter().for_each(|placed| state.leave(&placed));
+        // No layout is built meanwhile, so the registry can be unlocked between series.
+        let _cutter = locks::cutter();
+        gone.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
         checked
             .into_iter()
             .map(|checked: Result<_, Error>| {
                 let (definition, labels, place) = checked?;
-                state.enter(page, definition, labels, place)
+                self.inner.lock().enter(definition, labels, Foreign { page: page.clone(), place })
             })
             .collect()
     }
@@ -141,16 +97,15 @@ impl Definition {
 impl Tables {
     fn enter(
         &mut self,
-        page: &Arc<Page>,
         definition: Definition,
         labels: Labels,
-        place: Place,
+        foreign: Foreign,
     ) -> Result<Placed, Error> {
         let conflict = |existing: String| {
             Err(Error::Conflict { existing, refused: format!("{definition}, from a source") })
         };
         match self.families.get_mut(&definition.name) {
-            Some(Family { definition: known, series, outside }) => {
+            Some(Family { definition: known, series, outside, .. }) => {
                 let kinds = (known.kind, definition.kind);
                 if *outside && kinds == (Kind::Counter, Kind::Gauge) {
                     *known = Arc::new(definition.clone());
@@ -170,9 +125,9 @@ impl Tables {
                 self.family(&definition)?.outside = true;
             }
         }
-        let life = Arc::new(Life(None));
-        let source = ValueSource::Outside(page.clone(), place);
-        self.insert(&definition, labels.clone(), Series { source, life: life.clone() });
+        let registered = self.families[&definition.name].definition.clone();
+        let life = Life::without_slot(registered, ValueSource::Outside(Arc::new(foreign)));
+        let labels = self.insert(&definition.name, labels, life.clone(), 0);
         Ok(Placed { name: definition.name, labels, life })
     }
 
@@ -206,7 +161,7 @@ impl Tables {
     /// Drops the series of these labels, if it came from outside.
     pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
         let Some(family) = self.families.get_mut(name) else { return };
-        let from_outside = |series: &Series| matches!(series.source, ValueSource::Outside(..));
+        let from_outside = |series: &Series| matches!(series.source(), ValueSource::Outside(..));
         if family.series.get(labels).is_some_and(from_outside) {
             family.series.remove(labels);
             self.version += 1;

@@ -1,29 +1,29 @@
-//! The tables of a registry, and what holds the slots of its series.
+//! The tables of a registry.
 
 use super::bind::class_of;
 use super::durations::DurationScale;
+use super::held::{HeldSlot, Life};
+use super::interner::Interner;
 use super::layout::{Labels, ValueSource};
 use super::members::Members;
+use super::scan::List;
 use super::{Definition, Kind, Rejected, expiry, settings};
-use crate::Snapshot;
 use crate::error::Error;
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
+use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
-use tachometer_kernel::shard::binding::Route;
-use tachometer_kernel::shard::layout::Range;
-use tachometer_kernel::slots::is_sink;
-use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::held::{Held, lock};
 
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
     state: Mutex<Tables>,
+    /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a waiting one.
+    turnstile: Mutex<()>,
 }
 
-/// The tables of a registry. Changed only under [`locks::setup`].
+/// The tables of a registry. Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, Family>,
@@ -32,22 +32,25 @@ pub(crate) struct Tables {
     /// The histograms whose series have a [pair of slots](super::durations). Once one has a duration, the definition that snapshots
     /// show for it.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
-    /// Families with dynamic labels.
-    pub(crate) dynamic: Vec<Arc<Members>>,
+    /// All families with dynamic labels, for expiry.
+    pub(super) dynamic: List<Arc<Members>>,
+    pub(super) labels: Interner,
+    /// The number of layouts that were started, modulo 2³².
+    pub(super) epoch: u32,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: settings::Settings,
     /// What is called before each cut.
-    pub(super) collectors: Vec<Collector>,
+    pub(super) collectors: List<Collector>,
     /// State of collectors and adapters.
     pub(super) attached: super::attached::Attached,
     /// What lets idle series of a facade go after each cut.
-    pub(super) sweepers: Vec<Weak<dyn expiry::Sweep>>,
+    pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
     /// Rises with every change of what a page shows.
     pub(crate) version: u64,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
     /// The last complete snapshot of the engine that ran before, with its fork generation: exact sums go on from it.
-    pub(super) left: Option<(u64, Arc<Snapshot>)>,
+    pub(super) left: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// What the bundles registered here say of themselves.
     pub(super) bundles: Vec<Arc<crate::declare::Bundle>>,
     /// Drawn at random: tells its counts from those of another registry or process.
@@ -58,15 +61,31 @@ pub(crate) struct Tables {
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,
     pub(crate) series: BTreeMap<Labels, Series>,
+    /// Its families with dynamic labels, by scope.
+    pub(super) dynamic: BTreeMap<Labels, Arc<Members>>,
     /// Only [`outside`](super::outside) has registered it.
     pub(crate) outside: bool,
 }
 
 #[derive(Debug)]
 pub(crate) struct Series {
-    pub(crate) source: ValueSource,
     /// Keeps the slots until the series goes; handles hold it too.
-    pub(crate) life: Arc<Life>,
+    pub(super) life: Arc<Life>,
+    /// The distance from the first slot of `life`, in slots; in a state set, the index of the state.
+    offset: u32,
+    /// Equal to [`Tables::epoch`] if the series was registered after the latest layout was started.
+    pub(super) epoch: u32,
+}
+
+impl Series {
+    pub(super) fn source(&self) -> ValueSource {
+        self.life.source(self.offset as usize)
+    }
+
+    /// Holds the slot of the series, if it has one.
+    pub(super) fn hold(&self) -> Option<HeldSlot> {
+        Some(HeldSlot::sharing(self.source().slot()?, &[&self.life]))
+    }
 }
 
 /// A function of the host's that is called before each cut.
@@ -79,109 +98,50 @@ pub(crate) struct Collector {
 
 crate::debug! { Collector {} }
 
-/// Holds slots; gives them up when the last handle and the registry have gone.
-#[derive(Debug)]
-pub(crate) struct Life(pub(crate) Option<Range>);
-
-impl Drop for Life {
-    #[allow(unsafe_code)]
-    fn drop(&mut self) {
-        if let Some(range) = self.0 {
-            // SAFETY: a `Life` is made once for each allocated range, and whatever records in the range keeps it.
-            unsafe { locks::retire(range) };
-        }
-    }
-}
-
-/// Where a handle records, and what keeps that place.
-#[derive(Clone, Debug)]
-pub struct HeldSlot {
-    pub(crate) slot: usize,
-    /// What the slot was allocated for. It decides how the slot is written.
-    pub(crate) definition: Arc<Definition>,
-    pub(crate) life: Arc<Life>,
-    /// Keeps the following slots of an enum family whose series were registered separately.
-    _others: Option<Arc<Vec<Arc<Life>>>>,
-    /// Dropped after the hold on the slot.
-    _let_go: LetGo,
-}
-
-impl HeldSlot {
-    pub(crate) fn new(slot: usize, definition: Arc<Definition>, life: Arc<Life>) -> HeldSlot {
-        HeldSlot { slot, definition, life, _others: None, _let_go: LetGo }
-    }
-
-    #[doc(hidden)]
-    pub fn slot(&self) -> usize {
-        self.slot
-    }
-
-    /// How a handle records in the slot.
-    pub(crate) fn route(&self) -> Route {
-        let route = match self.definition.kind {
-            Kind::Histogram => {
-                let scale = DurationScale::of(&self.definition);
-                Route::histogram(self.slot, self.definition.precision.figures(), scale.0)
-            }
-            _ => Route::scalar(self.slot),
-        };
-        if is_sink(self.slot) { route.into_sink() } else { route }
-    }
-}
-
-/// Counts how often a slot was let go in this process, so that series which wait for that are looked at only then.
-#[derive(Clone, Debug)]
-struct LetGo;
-
-static LET_GO: AtomicU64 = AtomicU64::new(1);
-
-impl Drop for LetGo {
-    fn drop(&mut self) {
-        // Release: whoever sees the number sees that the slot has a hold less.
-        LET_GO.fetch_add(1, Ordering::Release);
-    }
-}
-
-/// A number that changes whenever a slot is let go. Never 0.
-pub(crate) fn let_go() -> u64 {
-    // Acquire: see `LetGo`.
-    LET_GO.load(Ordering::Acquire)
-}
-
 impl Inner {
     pub(crate) fn lock(&self) -> Held<'_, Tables> {
+        let _turn = lock(&self.turnstile);
         lock(&self.state)
     }
-}
 
-impl Inner {
     /// Marks the registry as served by an engine of fork generation `generation`. Returns what the one before left.
-    pub(crate) fn claim_engine(&self, generation: u64) -> Result<Option<Arc<Snapshot>>, Error> {
+    pub(crate) fn claim_engine<T: Any + Send + Sync>(
+        &self,
+        generation: u64,
+    ) -> Result<Option<Arc<T>>, Error> {
         let _setup = locks::setup();
         let mut state = self.lock();
         if state.running == Some(generation) {
             return Err(Error::AlreadyRunning);
         }
         state.running = Some(generation);
-        Ok(state.left.take().filter(|left| left.0 == generation).map(|left| left.1))
+        let left = state.left.take().filter(|left| left.0 == generation);
+        Ok(left.and_then(|left| left.1.downcast().ok()))
     }
 
     /// The engine has stopped, and leaves its last complete snapshot to the next.
-    pub(crate) fn release_engine(&self, generation: u64, left: Option<Arc<Snapshot>>) {
+    pub(crate) fn release_engine<T: Any + Send + Sync>(
+        &self,
+        generation: u64,
+        left: Option<Arc<T>>,
+    ) {
         let _setup = locks::setup();
         let mut state = self.lock();
         state.running = None;
-        state.left = left.map(|left| (generation, left));
+        state.left = left.map(|left| (generation, left as _));
     }
 
-    /// What is to be called before a cut.
+    /// What is to be called before a cut. Takes the cutter's lock.
     pub(crate) fn collectors(&self) -> Vec<Collector> {
-        // As for a change: `fork` knows this lock, not the registry's own.
-        let _setup = locks::setup();
-        let collectors = &mut self.lock().collectors;
-        let is_gone = |owner: &Weak<_>| owner.strong_count() == 0;
-        collectors.retain(|collector| !collector.owner.as_ref().is_some_and(is_gone));
-        collectors.clone()
+        let _no_fork = locks::cutter();
+        let is_alive = |one: &Collector| one.owner.as_ref().is_none_or(|o| o.strong_count() > 0);
+        let mut all = Vec::new();
+        self.for_each(
+            |tables| &mut tables.collectors,
+            |one| is_alive(one).then(|| one.clone()),
+            |one| all.push(one),
+        );
+        all
     }
 }
 
@@ -213,8 +173,8 @@ impl Tables {
             }
             let definition = Arc::new(definition.clone());
             let name = definition.name.clone();
-            self.families
-                .insert(name, Family { definition, series: BTreeMap::new(), outside: false });
+            let (series, dynamic) = Default::default();
+            self.families.insert(name, Family { definition, series, dynamic, outside: false });
             self.version += 1;
         }
         let family = self.families.get_mut(&definition.name).expect("inserted above");
@@ -234,16 +194,15 @@ impl Tables {
         if found.is_empty() {
             return Ok(None);
         }
-        let slots: Vec<_> = found.iter().filter_map(|s| s.source.slot()).collect();
+        let slots: Vec<_> = found.iter().filter_map(|s| s.source().slot()).collect();
         let (class, width) = (class_of(definition), DurationScale::of(definition).width());
         let expected = |index| ValueSource::nth(definition.kind, class, slots[0], index * width);
-        let mut sources = found.iter().map(|series| &series.source).enumerate();
+        let mut sources = found.iter().map(|series| series.source()).enumerate();
         let mut whole = slots.len() == labels.len()
             && sources.all(|(index, source)| source.is_same(&expected(index)));
         if definition.kind == Kind::StateSet {
             // Not some of the states of another set.
-            let of_set = series.values().filter(|s| s.source.slot() == slots.first().copied());
-            whole &= of_set.count() == labels.len();
+            whole &= found[0].life.states() == Some(labels.len());
         }
         if !whole {
             let existing = format!(
@@ -252,18 +211,41 @@ impl Tables {
             let refused = format!("{definition} with {} series", labels.len());
             return Err(Error::Conflict { existing, refused });
         }
-        let first = HeldSlot::new(slots[0], family.definition.clone(), found[0].life.clone());
         // Series that were registered separately could otherwise expire separately.
-        let lives = found.iter().map(|series| &series.life);
-        let others: Vec<_> =
-            lives.filter(|life| !Arc::ptr_eq(life, &first.life)).cloned().collect();
-        Ok(Some(HeldSlot { _others: (!others.is_empty()).then(|| Arc::new(others)), ..first }))
+        let mut owners: Vec<_> = found.iter().map(|series| &series.life).collect();
+        owners.dedup_by(|a, b| Arc::ptr_eq(a, b));
+        Ok(Some(HeldSlot::sharing(slots[0], &owners)))
     }
 
-    pub(crate) fn insert(&mut self, definition: &Definition, labels: Labels, series: Series) {
-        let family = self.families.get_mut(&definition.name).expect("made by `family`");
-        family.series.insert(labels, series);
+    /// Adds the series at `offset` in `life` to the family `name`, or replaces that of the same labels. Returns the shared labels.
+    pub(super) fn insert(
+        &mut self,
+        name: &str,
+        labels: Labels,
+        life: Arc<Life>,
+        offset: usize,
+    ) -> Labels {
+        let labels = self.labels.intern(labels);
+        let family = self.families.get_mut(name).expect("made by `family`");
+        let series = Series { life, offset: offset as u32, epoch: self.epoch };
+        match family.series.entry(labels.clone()) {
+            Entry::Vacant(entry) => drop(entry.insert(series)),
+            // A layout that is being built still needs a series of these labels.
+            Entry::Occupied(mut entry) => {
+                drop(entry.insert(Series { epoch: entry.get().epoch, ..series }))
+            }
+        }
         self.version += 1;
+        labels
+    }
+
+    /// Makes `held` the series of `labels`, unless it was adopted from that series. Returns the shared labels.
+    pub(super) fn insert_held(&mut self, labels: Labels, held: &HeldSlot) -> Labels {
+        let name = &held.definition().name;
+        match self.families.get(name).and_then(|family| family.series.get_key_value(&labels)) {
+            Some((labels, series)) if series.source().slot() == Some(held.slot()) => labels.clone(),
+            _ => self.insert(name, labels, held.life.clone(), 0),
+        }
     }
 }
 

@@ -2,10 +2,6 @@
 //!
 //! See the chapter on consistency in the crate's documentation for what a snapshot may and may not show.
 
-/// What refused handles recorded, as a counter on every page.
-#[doc(hidden)]
-pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
-
 pub(crate) mod columns;
 pub(crate) mod delta;
 mod filter;
@@ -25,9 +21,9 @@ pub use histogram::HistogramSnapshot;
 pub use series::{SeriesView, Value};
 pub use straggler::Straggler;
 
-use crate::aggregate::time::Moment;
-use crate::registry::Kind;
+use crate::moment::Moment;
 use crate::registry::layout::SeriesLayout;
+use crate::registry::{Kind, REJECTED_RECORDS};
 use crate::{Definition, Error};
 use std::ops::Add as _;
 use std::sync::Arc;

@@ -355,7 +355,7 @@ impl<M: Metric, const N: usize> Lookup<'_, M, N> {
         let Some(_busy) = Busy::begin() else {
             // As in `bind_for_record`.
             let access = enter_slow();
-            write(access, members.overflow().slot);
+            write(access, members.overflow().slot());
             return access.leave();
         };
         loop {

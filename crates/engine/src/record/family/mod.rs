@@ -47,7 +47,7 @@ impl HeldSlot {
     /// A handle that records in this slot; `None` if the slot is of another kind.
     #[doc(hidden)]
     pub fn into_handle<M: Metric>(self) -> Option<M> {
-        (self.definition.kind == M::KIND).then(|| M::handle(HandleSlot::bound(self)))
+        (self.definition().kind == M::KIND).then(|| M::handle(HandleSlot::bound(self)))
     }
 }
 

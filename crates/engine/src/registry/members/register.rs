@@ -4,8 +4,9 @@ use super::{Members, NONE, width};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::registry::definition::check_label_name;
 use crate::registry::durations::DurationScale;
+use crate::registry::layout::Labels;
 use crate::registry::{
-    Buckets, Definition, HeldSlot, Kind, Life, Precision, Registry, checked_labels, class_of,
+    Buckets, Definition, HeldSlot, Kind, Precision, Registry, checked_labels, class_of,
 };
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
@@ -83,10 +84,9 @@ impl Members {
         let mut state = registry.inner.lock();
         state.make_room(definition);
         state.check(definition)?;
-        let same_place =
-            |m: &&Arc<Members>| m.definition.name == definition.name && m.scope == registry.scope;
-        if let Some(found) = state.dynamic.iter().find(same_place) {
-            if found.keys.iter().map(String::as_str).eq(keys.iter().copied()) {
+        let family = state.families.get(&definition.name);
+        if let Some(found) = family.and_then(|family| family.dynamic.get(&registry.scope)) {
+            if *found.keys == *keys {
                 found.warn_of_other_options(options);
                 return Ok(found.clone());
             }
@@ -97,10 +97,14 @@ impl Members {
         let shared = DOMAIN.open_shared().ok_or(Error::OutOfAddressSpace)?;
         let len = width(definition.kind) * DurationScale::of(definition).width();
         let range = slots.allot(class_of(definition), len, shared)?;
-        let registered = state.family(definition)?.definition.clone();
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
-        let overflow = HeldSlot::new(range.slot, registered, Arc::new(Life(Some(range))));
-        let members = Arc::new(Members::new(registry, keys, options, overflow));
+        let scope = state.labels.intern(registry.scope.clone());
+        let family = state.family(definition)?;
+        let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
+        let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
+        let overflow = HeldSlot::owning(family.definition.clone(), range);
+        let members = Arc::new(Members::new(registry, scope.clone(), keys, options, overflow));
+        family.dynamic.insert(scope, members.clone());
         state.dynamic.push(members.clone());
         Ok(members)
     }
@@ -134,21 +138,28 @@ impl Members {
         };
         // Refused: all its records go to one place, shown beside the reason.
         let bound = registry.reject(definition, width(definition.kind), error);
-        let mut members = Members::new(registry, keys, options, bound);
+        let mut members =
+            Members::new(registry, registry.scope.clone(), owned(keys), options, bound);
         members.refused = true;
         Arc::new(members)
     }
 
     /// A family of the metric that `overflow` was allocated for.
-    fn new(registry: &Registry, keys: &[&str], options: Options, overflow: HeldSlot) -> Members {
-        let definition = overflow.definition.clone();
+    fn new(
+        registry: &Registry,
+        scope: Labels,
+        keys: Arc<[String]>,
+        options: Options,
+        overflow: HeldSlot,
+    ) -> Members {
+        let definition = overflow.definition().clone();
         let (id, first) = locks::numbers().take();
         Members {
             id,
             tenancy: Tenancy::new(first),
             definition: definition.clone(),
-            keys: keys.iter().map(|key| key.to_string()).collect(),
-            scope: registry.scope.clone(),
+            keys,
+            scope,
             shape: definition.precision.shape(),
             common: Common::of(definition.precision.shape()),
             scale: DurationScale::of(&definition),
@@ -164,4 +175,8 @@ impl Members {
             refused: false,
         }
     }
+}
+
+fn owned(keys: &[&str]) -> Arc<[String]> {
+    keys.iter().map(|key| key.to_string()).collect()
 }

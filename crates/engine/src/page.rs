@@ -1,0 +1,79 @@
+//! The values of series that were read from other programs. The registry's side is in [`crate::registry::outside`].
+
+use crate::registry::outside::{Foreign, Newcomer, Placed};
+use crate::{Error, HistogramSnapshot, Registry};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tachometer_kernel::sync::ArcSwap;
+
+/// The values of many series.
+#[derive(Default)]
+pub struct Page(ArcSwap<Values>);
+
+/// What a page has now. Never shorter than before.
+#[derive(Clone, Debug, Default)]
+pub struct Values {
+    #[doc(hidden)]
+    /// In the exported unit.
+    pub scalars: Vec<f64>,
+    #[doc(hidden)]
+    pub histograms: Vec<Versioned>,
+}
+
+/// A histogram, and a number that no other state of any histogram has.
+#[derive(Clone, Debug)]
+pub struct Versioned {
+    /// The values.
+    pub histogram: Arc<HistogramSnapshot>,
+    pub(crate) version: u64,
+}
+
+impl Versioned {
+    /// Gives `histogram` a new version.
+    pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
+        // The cutter counts turns from below, and never gets here.
+        static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
+        // Relaxed: only unique.
+        Versioned { histogram, version: VERSIONS.fetch_add(1, Ordering::Relaxed) }
+    }
+}
+
+crate::debug! { Page {} }
+
+impl Page {
+    /// The page that has the value of a series.
+    pub(crate) fn of(foreign: &Foreign) -> &Page {
+        foreign.page.downcast_ref().expect("registered by `Registry::exchange`")
+    }
+
+    #[doc(hidden)]
+    /// What it has now.
+    pub fn values(&self) -> Arc<Values> {
+        self.0.load_full()
+    }
+
+    #[doc(hidden)]
+    /// Exchanges all values.
+    pub fn set(&self, values: Values) {
+        self.0.store(Arc::new(values));
+    }
+}
+
+impl Registry {
+    #[doc(hidden)]
+    /// Takes the series of `gone` away, and then brings those of `come`, in the same order, whose values are on `page`
+    /// already. No snapshot sees a part of it.
+    ///
+    /// A family that is there already keeps its help and its bounds, if type, unit and precision are those of the newcomer.
+    /// One that has only come from outside is of gauges as soon as one of its numbers is: a counter here has no fractions.
+    ///
+    /// Waits for a snapshot that is being made, so a [`Sweep`](crate::inside::Sweep) must not call it.
+    pub fn exchange(
+        &self,
+        page: &Arc<Page>,
+        gone: Vec<Placed>,
+        come: Vec<Newcomer>,
+    ) -> Vec<Result<Placed, Error>> {
+        self.replace_foreign(&(page.clone() as _), gone, come)
+    }
+}

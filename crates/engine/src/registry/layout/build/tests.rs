@@ -1,0 +1,86 @@
+use super::*;
+use crate::registry::outside::{Newcomer, Place};
+use crate::registry::scan::CHUNK;
+use crate::{Definition, Registry, Unit};
+
+const SERIES: usize = 3 * CHUNK;
+
+fn counter(name: &str) -> Definition {
+    Definition::new(name, "Counted.", Kind::Counter, Unit::None)
+}
+
+fn id(id: usize) -> Vec<(String, String)> {
+    vec![("id".to_owned(), format!("{id:05}"))]
+}
+
+fn layout(registry: &Registry, last: Option<&Arc<Layout>>, constant: &Labels) -> Arc<Layout> {
+    Layout::of(&registry.inner, last, constant, &Layout::default(), Duration::ZERO)
+}
+
+#[test]
+fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout() {
+    for epoch in [0, u32::MAX] {
+        let registry = Registry::new();
+        registry.inner.lock().epoch = epoch;
+        for n in 0..SERIES {
+            registry.bind(&counter("a_total"), &[id(1_000 + n)]).unwrap();
+        }
+        let mut reader = Reader::new(&registry.inner, Duration::ZERO);
+        let (mut steps, mut copied) = (0, 0);
+        while reader.step() {
+            let now = reader.families[0].series.len();
+            assert!(now - copied <= CHUNK);
+            (steps, copied) = (steps + 1, now);
+            // One series before the cursor and one after it.
+            registry.bind(&counter("a_total"), &[id(steps), id(9_000 + steps)]).unwrap();
+        }
+        let first = Arc::new(reader.finish(&Labels::default(), &Layout::default()));
+        let labels: Vec<_> = first.series().map(|(_, series)| series.labels.to_vec()).collect();
+        assert_eq!(labels, (1_000..1_000 + SERIES).map(id).collect::<Vec<_>>());
+        let next = layout(&registry, Some(&first), &Labels::default());
+        assert_eq!(next.scalars, SERIES + 2 * steps);
+    }
+}
+
+#[test]
+fn a_family_that_is_replaced_during_a_build_is_left_out() {
+    let registry = Registry::new();
+    let newcomer =
+        |n| Newcomer { definition: counter("a_total"), labels: id(n), place: Place::Scalar(n) };
+    registry.exchange(&Arc::default(), Vec::new(), (0..SERIES).map(newcomer).collect());
+    let mut reader = Reader::new(&registry.inner, Duration::ZERO);
+    assert!(reader.step() && reader.step());
+    assert_eq!(reader.families[0].series.len(), CHUNK);
+    registry.gauge("a_total", "Another metric.").unwrap();
+    while reader.step() {}
+    let first = Arc::new(reader.finish(&Labels::default(), &Layout::default()));
+    assert!(first.families.is_empty());
+    let next = layout(&registry, Some(&first), &Labels::default());
+    assert_eq!(next.series().map(|(of, _)| of.kind).collect::<Vec<_>>(), [Kind::Gauge]);
+}
+
+#[test]
+fn a_series_that_a_family_adopts_during_a_build_stays_in_the_layout() {
+    let registry = Registry::new();
+    registry.bind(&counter("a_total"), &[id(0), id(1)]).unwrap();
+    let mut reader = Reader::new(&registry.inner, Duration::ZERO);
+    let family: crate::Family<crate::Counter, 1> =
+        registry.metric("a_total", "Counted.").family(["id"]).unwrap();
+    family.at(["00001"]).inc();
+    while reader.step() {}
+    assert_eq!(reader.finish(&Labels::default(), &Layout::default()).scalars, 2);
+}
+
+#[test]
+fn equal_label_sets_are_shared_with_and_without_constant_labels() {
+    let registry = Registry::new();
+    for name in ["a_total", "b_total"] {
+        registry.bind(&counter(name), &[id(7)]).unwrap();
+    }
+    for constant in [Labels::default(), [("host".to_owned(), "a".to_owned())].into()] {
+        let layout = layout(&registry, None, &constant);
+        let [a, b] = [0, 1].map(|family| &layout.families[family].series[0].labels);
+        assert_eq!(a.len(), 1 + constant.len());
+        assert!(Arc::ptr_eq(a, b));
+    }
+}

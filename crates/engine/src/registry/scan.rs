@@ -1,0 +1,114 @@
+//! Reads a registry's tables in chunks, so that a registration waits for at most one chunk.
+//!
+//! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which keeps `fork` out while the registry is locked.
+
+use super::layout::Labels;
+use super::{Definition, Inner, Series, Tables};
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+/// The most entries that are processed in one hold of the registry's lock.
+pub(super) const CHUNK: usize = 256;
+
+/// Returns the entries of `map` whose names come after `name`, or all of them.
+pub(super) fn after<'a, V>(
+    map: &'a BTreeMap<String, V>,
+    name: Option<&str>,
+) -> impl Iterator<Item = (&'a String, &'a V)> + use<'a, V> {
+    map.range::<str, _>((name.map_or(Unbounded, Excluded), Unbounded))
+}
+
+/// A position among the series of one family.
+#[derive(Debug)]
+pub(super) struct Cursor {
+    definition: Arc<Definition>,
+    last: Option<Labels>,
+}
+
+/// The result of [`Cursor::advance`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    More,
+    Done,
+    /// The family was removed or replaced, along with the series that were visited so far.
+    Gone,
+}
+
+impl Cursor {
+    /// A cursor before the first series of the family that has this very `definition`.
+    pub(super) fn new(definition: Arc<Definition>) -> Cursor {
+        Cursor { definition, last: None }
+    }
+
+    /// Calls `visit` for the next chunk of series, under the registry's lock.
+    pub(super) fn advance(
+        &mut self,
+        registry: &Inner,
+        mut visit: impl FnMut(&Labels, &mut Series),
+    ) -> Progress {
+        let mut tables = registry.lock();
+        let family = tables.families.get_mut(&self.definition.name);
+        let Some(family) = family.filter(|now| Arc::ptr_eq(&now.definition, &self.definition))
+        else {
+            return Progress::Gone;
+        };
+        let start = self.last.take().map_or(Unbounded, Excluded);
+        for (index, (labels, series)) in family.series.range_mut((start, Unbounded)).enumerate() {
+            visit(labels, series);
+            if index + 1 == CHUNK {
+                self.last = Some(labels.clone());
+                return Progress::More;
+            }
+        }
+        Progress::Done
+    }
+}
+
+/// Values in the order of their insertion, for [`Inner::for_each`].
+#[derive(Debug)]
+pub(super) struct List<T> {
+    entries: BTreeMap<u64, T>,
+    next: u64,
+}
+
+impl<T> Default for List<T> {
+    fn default() -> Self {
+        List { entries: BTreeMap::new(), next: 0 }
+    }
+}
+
+impl<T> List<T> {
+    pub(super) fn push(&mut self, value: T) {
+        self.entries.insert(self.next, value);
+        self.next += 1;
+    }
+}
+
+impl Inner {
+    /// Calls `visit`, outside the lock, with a copy of each entry that `list` has now. Removes those for which `copy` returns `None`.
+    pub(super) fn for_each<T, C>(
+        &self,
+        list: fn(&mut Tables) -> &mut List<T>,
+        copy: impl Fn(&T) -> Option<C>,
+        mut visit: impl FnMut(C),
+    ) {
+        let (mut start, end) = (0, list(&mut self.lock()).next);
+        let (mut copies, mut dead) = (Vec::new(), Vec::new());
+        while start < end {
+            let mut tables = self.lock();
+            let entries = &mut list(&mut tables).entries;
+            let mut rest = entries.range(start..end);
+            for (key, entry) in rest.by_ref().take(CHUNK) {
+                match copy(entry) {
+                    Some(copy) => copies.push(copy),
+                    None => dead.push(*key),
+                }
+            }
+            start = rest.next().map_or(end, |(key, _)| *key);
+            dead.drain(..).for_each(|key| drop(entries.remove(&key)));
+            drop(tables);
+            copies.drain(..).for_each(&mut visit);
+        }
+    }
+}
