@@ -82,7 +82,6 @@ pub mod inside {
     pub use crate::tell::escape::{escape, escape_lines, needs_escape};
     pub use crate::tell::{Level, Trouble, tell};
     pub use crate::thread::OwnThread;
-    pub use tachometer_kernel::cut::sums::Extremes;
+    pub use tachometer_kernel::histogram::{Cells, Extremes, Shape};
     pub use tachometer_kernel::shard::find::Common;
-    pub use tachometer_kernel::shard::layout::Shape;
 }

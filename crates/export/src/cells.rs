@@ -1,6 +1,7 @@
 //! Computes the difference of two histograms, cell by cell.
 
 use std::ops::Range;
+use tachometer_engine::inside::Cells;
 use tachometer_engine::{HistogramSnapshot, Precision};
 
 /// The counts that were recorded between two states of a histogram. Keep one: its memory is used again.
@@ -27,41 +28,57 @@ impl Difference {
         let mut was = before.cells().octaves().peekable();
         for (octave, cells) in now.cells().octaves() {
             let from = self.cells.len();
-            self.cells.extend_from_slice(cells);
-            if let Some((_, was)) = was.next_if(|was| was.0 == octave)
-                && !subtract(&mut self.cells[from..], was)
-            {
+            cells.append_to(&mut self.cells);
+            self.octaves.push((octave, from..self.cells.len()));
+            let cells = &mut self.cells[from..];
+            let rose = match was.next_if(|was| was.0 == octave) {
+                Some((_, Cells::U8(was))) => subtract(cells, was),
+                Some((_, Cells::U16(was))) => subtract(cells, was),
+                Some((_, Cells::U32(was))) => subtract(cells, was),
+                Some((_, Cells::U64(was))) => subtract(cells, was),
+                None => true,
+            };
+            if !rose {
                 return false;
             }
-            self.octaves.push((octave, from..self.cells.len()));
         }
         // One more octave before than now means a reset.
         was.next().is_none()
     }
 
-    /// As [`HistogramSnapshot::octaves`].
+    /// Sets the difference to all counts of `now`.
+    pub(super) fn fill_whole(&mut self, now: &HistogramSnapshot) {
+        self.clear();
+        for (octave, cells) in now.cells().octaves() {
+            let from = self.cells.len();
+            cells.append_to(&mut self.cells);
+            self.octaves.push((octave, from..self.cells.len()));
+        }
+    }
+
+    /// The octaves in ascending order, each with the counts of all its buckets.
     pub(super) fn octaves(&self) -> impl DoubleEndedIterator<Item = (usize, &[u64])> + Clone {
         self.octaves.iter().map(|(octave, cells)| (*octave, &self.cells[cells.clone()]))
     }
 }
 
 /// Subtracts `was` from `cells`. Returns `false` if a cell would be negative.
-fn subtract(cells: &mut [u64], was: &[u64]) -> bool {
+fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], was: &[C]) -> bool {
+    let was = was.iter().map(|&count| count.into());
     // A cell that wrapped around has the highest bit set, or the subtracted one has: so one test at the end covers all cells,
     // and the loop is vectorized.
     let mut highest = 0;
-    for (cell, was) in cells.iter_mut().zip(was) {
-        *cell = cell.wrapping_sub(*was);
+    for (cell, was) in cells.iter_mut().zip(was.clone()) {
+        *cell = cell.wrapping_sub(was);
         highest |= *cell | was;
     }
     // A count can really be as large: adding `was` again tells.
-    highest >> 63 == 0 || cells.iter().zip(was).all(|(cell, was)| cell.checked_add(*was).is_some())
+    highest >> 63 == 0 || cells.iter().zip(was).all(|(cell, was)| cell.checked_add(was).is_some())
 }
 
 /// The index of an octave's first cell among those of all octaves.
 pub(super) fn first_ordinal(precision: Precision, octave: usize) -> usize {
-    let shape = precision.shape();
-    if octave == 0 { 0 } else { shape.buckets(0) + (octave - 1) * shape.buckets(1) }
+    precision.shape().first_ordinal(octave)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 
 use super::cells::first_ordinal;
 use once_cell::race::OnceBox;
+use tachometer_engine::inside::Cells;
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The schema for a precision: 8, 64 or 256 buckets an octave, where HDR has 16, 128 or 1024.
@@ -103,31 +104,47 @@ impl<T: Sum> Cumulative<T> {
         self.sums[0] = T::default();
         let mut all = T::default();
         for (octave, cells) in histogram.cells().octaves() {
-            if octave == 0 {
-                self.zeros = cells[0];
-                all = self.fill_small(&table.indexes, cells);
-                continue;
-            }
             let ordinal = first_ordinal(histogram.precision(), octave);
-            for (part, at) in cells.chunks(PART).zip((ordinal..).step_by(PART)) {
-                let (from, to) = (table.indexes[at], table.indexes[at + part.len() - 1]);
-                let buckets = (to - from) as usize;
-                let from = self.bucket(from, all);
-                self.buckets = from + buckets;
-                // Indexes of eight bits need no bounds checks here.
-                self.reserve(from + 256);
-                let Some(sums) = self.sums[from..].first_chunk_mut::<256>() else { return };
-                let places = &table.places[at..at + part.len()];
-                // In unrolled steps of 16; every part is a multiple of that.
-                let all_places = places.as_chunks::<16>().0;
-                for (counts, places) in part.as_chunks::<16>().0.iter().zip(all_places) {
-                    for (count, place) in counts.iter().zip(places) {
-                        all = all.plus(*count);
-                        sums[usize::from(*place)] = all;
-                    }
+            all = match cells {
+                Cells::U8(cells) => self.fill_octave(table, ordinal, cells, all),
+                Cells::U16(cells) => self.fill_octave(table, ordinal, cells, all),
+                Cells::U32(cells) => self.fill_octave(table, ordinal, cells, all),
+                Cells::U64(cells) => self.fill_octave(table, ordinal, cells, all),
+            };
+        }
+    }
+
+    /// Adds the octave whose first cell has `ordinal`. `all` is the sum of the counts before it; returns the sum after it.
+    fn fill_octave<C: Copy + Into<u64>>(
+        &mut self,
+        table: &Table,
+        ordinal: usize,
+        cells: &[C],
+        mut all: T,
+    ) -> T {
+        if ordinal == 0 {
+            self.zeros = cells[0].into();
+            return self.fill_small(&table.indexes, cells);
+        }
+        for (part, at) in cells.chunks(PART).zip((ordinal..).step_by(PART)) {
+            let (from, to) = (table.indexes[at], table.indexes[at + part.len() - 1]);
+            let buckets = (to - from) as usize;
+            let from = self.bucket(from, all);
+            self.buckets = from + buckets;
+            // Indexes of eight bits need no bounds checks here.
+            self.reserve(from + 256);
+            let Some(sums) = self.sums[from..].first_chunk_mut::<256>() else { return all };
+            let places = &table.places[at..at + part.len()];
+            // In unrolled steps of 16; every part is a multiple of that.
+            let all_places = places.as_chunks::<16>().0;
+            for (counts, places) in part.as_chunks::<16>().0.iter().zip(all_places) {
+                for (&count, place) in counts.iter().zip(places) {
+                    all = all.plus(count.into());
+                    sums[usize::from(*place)] = all;
                 }
             }
         }
+        all
     }
 
     /// The place of the bucket with an index. Buckets between it and the last one get the sum `all`.
@@ -144,13 +161,14 @@ impl<T: Sum> Cumulative<T> {
     }
 
     /// Adds the octave of the smallest values, which have gaps between their buckets. Returns their sum.
-    fn fill_small(&mut self, indexes: &[i16], cells: &[u64]) -> T {
+    fn fill_small<C: Copy + Into<u64>>(&mut self, indexes: &[i16], cells: &[C]) -> T {
         let mut all = T::default();
-        let counted = cells.iter().zip(indexes).skip(1).filter(|(count, _)| **count > 0);
+        let counts = cells.iter().map(|&count| count.into());
+        let counted = counts.zip(indexes).skip(1).filter(|(count, _)| *count > 0);
         for (count, &index) in counted {
             let at = self.bucket(index, all);
             self.reserve(at + 1);
-            all = all.plus(*count);
+            all = all.plus(count);
             self.sums[at] = all;
             self.buckets = at;
         }

@@ -5,7 +5,7 @@ use super::gain::Gains;
 use crate::Exemplar;
 use crate::registry::layout::Layout;
 use std::sync::Arc;
-use tachometer_kernel::cut::sums::Extremes;
+use tachometer_kernel::histogram::Extremes;
 
 /// The columns of a snapshot. `SeriesLayout::value` is the index among the scalars, or among the histograms.
 #[derive(Debug, Default)]

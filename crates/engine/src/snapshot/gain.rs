@@ -1,8 +1,6 @@
 //! What histograms gained between two snapshots.
 
 use super::HistogramSnapshot;
-use super::histogram::GROUP;
-use std::hint::black_box;
 use std::sync::Arc;
 
 /// What a histogram gained between two moments.
@@ -58,42 +56,23 @@ fn gained(
     if later.precision() != earlier.precision() || later.count() < earlier.count() {
         return None;
     }
-    let per_octave = later.precision().shape().buckets(1) as u32;
-    let mut before = earlier.counted_octaves().peekable();
-    let (mut some, mut fell) = (Compared::default(), false);
-    for now in later.counted_octaves() {
-        let octave = now.octave;
-        // What the earlier one has in an octave that the later one lacks was lost.
-        fell |= before.next_if(|then| then.octave < octave).is_some();
-        let then = before.next_if(|then| then.octave == octave);
-        if fell {
-            break;
-        }
-        let first = if octave == 0 { 0 } else { per_octave * (octave as u32 + 1) };
-        match then {
-            // Counts only rise: with as many values of the same sum, the octave is what it was.
-            Some(then) if then.counted == now.counted => {}
-            Some(then) => {
-                // Not all histograms have groups.
-                let known = !now.groups.is_empty() && now.groups.len() == then.groups.len();
-                let pairs = now.cells.chunks(GROUP).zip(then.cells.chunks(GROUP));
-                for (group, (cells, before)) in pairs.enumerate() {
-                    // As above: a group with as many values is what it was.
-                    if known && now.groups[group] == then.groups[group] {
-                        continue;
-                    }
-                    fell |= some.is_full() && some.compare(buckets);
-                    some.push(first + (group * GROUP) as u32, [cells, before]);
-                }
-            }
-            None => {
-                fell |= some.compare(buckets);
-                let cells = (first..).zip(now.cells).filter(|(_, now)| **now > 0);
-                buckets.extend(cells.map(|(at, now)| (at, *now)));
-            }
+    let shape = later.counts().shape();
+    let mut before = earlier.counts().octaves().peekable();
+    let mut fell = false;
+    for now in later.counts().octaves() {
+        let first = shape.first_ordinal(now.index);
+        let mut push = |index: usize, count| buckets.push(((first + index) as u32, count));
+        match before.next_if(|then| then.index == now.index) {
+            // Counts only rise, so an octave with the same totals has not changed.
+            Some(then) if (then.count, then.sum) == (now.count, now.sum) => {}
+            Some(then) => now.cells.for_each_change(then.cells, |index, now, then| {
+                fell |= now < then;
+                push(index, now.wrapping_sub(then));
+            }),
+            None => now.cells.non_empty().for_each(|(index, count)| push(index, count)),
         }
     }
-    fell |= some.compare(buckets);
+    // An octave that only the earlier histogram has is left over.
     let lost = fell || before.next().is_some();
     (!lost).then(|| later.sum().wrapping_sub(earlier.sum()))
 }
@@ -154,46 +133,6 @@ impl Gains {
     /// Whether nothing is told.
     pub fn is_empty(&self) -> bool {
         self.each.is_empty()
-    }
-}
-
-/// Buckets that may have changed, and what they were.
-#[derive(Default)]
-struct Compared<'a> {
-    /// The first bucket's ordinal, what they have and what they had.
-    groups: [(u32, [&'a [u64]; 2]); 32],
-    many: usize,
-}
-
-impl<'a> Compared<'a> {
-    fn is_full(&self) -> bool {
-        self.many == self.groups.len()
-    }
-
-    fn push(&mut self, first: u32, cells: [&'a [u64]; 2]) {
-        self.groups[self.many] = (first, cells);
-        self.many += 1;
-    }
-
-    /// Adds what each bucket has more; whether one has less.
-    fn compare(&mut self, more: &mut Vec<(u32, u64)>) -> bool {
-        let groups = &self.groups[..std::mem::take(&mut self.many)];
-        // All of it is looked at before any is compared: so the processor waits for its memory once, and not anew each time
-        // that a comparison does not turn out as it guessed.
-        let ends = |cells: &[u64]| cells.first().zip(cells.last()).map_or(0, |(a, b)| a ^ b);
-        black_box(
-            groups.iter().flat_map(|group| group.1).fold(0, |bits, cells| bits ^ ends(cells)),
-        );
-        let mut fell = false;
-        for (first, [now, before]) in groups {
-            for (at, (now, before)) in (*first..).zip(now.iter().zip(*before)) {
-                fell |= now < before;
-                if now > before {
-                    more.push((at, now - before));
-                }
-            }
-        }
-        fell
     }
 }
 

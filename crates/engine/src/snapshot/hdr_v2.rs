@@ -74,8 +74,7 @@ impl HdrV2 {
 fn payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.clear();
     // Two bytes are enough for most counts: so it does not grow whenever one of them does.
-    let cells: usize = histogram.cells().octaves().map(|(_, cells)| cells.len()).sum();
-    out.reserve(HEADER + 2 * cells);
+    out.reserve(HEADER + 2 * histogram.cells().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
     // The length, which is not known yet, and an offset that is always zero.
     out.extend_from_slice(&[0; 8]);

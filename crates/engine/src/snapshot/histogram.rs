@@ -4,7 +4,6 @@ mod combine;
 #[doc(hidden)]
 pub mod parts;
 mod scale;
-mod totals;
 
 use crate::Error;
 use crate::registry::durations::DurationScale;
@@ -12,9 +11,8 @@ use crate::registry::{Definition, Precision, Unit};
 use parts::HistogramCells;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::sums::{Extremes, HeadSums, octaves};
-use tachometer_kernel::shard::layout::Shape;
-use totals::{total, whole_sum};
+use tachometer_kernel::cut::sums::HeadSums;
+use tachometer_kernel::histogram::{Counts, Extremes, Shape, octaves};
 
 /// A distribution at one moment: cumulative since its series began.
 ///
@@ -27,65 +25,42 @@ pub struct HistogramSnapshot {
     unit: Unit,
     /// What [`Unit::Billionths`] are parts of, if the metric's name ends in a unit of time. Formats do not carry it.
     scale: DurationScale,
-    /// By ascending octave; only octaves with a count.
-    blocks: Vec<Block>,
-    /// The blocks' buckets, one after the other.
-    cells: Vec<u64>,
-    /// The sums of [`GROUP`] cells each, or none: so that history looks at those alone that changed.
-    groups: Vec<u64>,
-    count: u64,
-    sum: u128,
-    extremes: Extremes,
+    counts: Arc<Counts>,
 }
-
-/// Buckets that are summed together: as many as a cache line has.
-pub(crate) const GROUP: usize = 8;
 
 impl PartialEq for HistogramSnapshot {
     fn eq(&self, other: &Self) -> bool {
-        // Groups follow from the cells, and not all have them.
-        let totals = |of: &Self| (of.precision, of.unit, of.count, of.sum, of.extremes);
-        totals(self) == totals(other) && self.blocks == other.blocks && self.cells == other.cells
+        (self.precision, self.unit) == (other.precision, other.unit) && self.counts == other.counts
     }
 }
 
 impl Eq for HistogramSnapshot {}
 
-/// One octave's buckets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Block {
-    octave: u8,
-    /// Index of the first bucket.
-    at: u32,
-    count: u64,
-    sum: u128,
-}
-
-/// An octave of a histogram.
-pub(crate) struct Octave<'a> {
-    pub(crate) octave: usize,
-    /// The number of values and their sum.
-    pub(crate) counted: (u64, u128),
-    /// The counts of all of its buckets.
-    pub(crate) cells: &'a [u64],
-    /// The sums of [`GROUP`] of these each; nothing, if they are not known.
-    pub(crate) groups: &'a [u64],
-}
-
 impl HistogramSnapshot {
     /// A histogram without values.
     pub fn empty(precision: Precision, unit: Unit) -> Self {
-        HistogramSnapshot {
-            precision,
-            unit,
-            scale: DurationScale::NANOSECONDS,
-            blocks: Vec::new(),
-            cells: Vec::new(),
-            groups: Vec::new(),
-            count: 0,
-            sum: 0,
-            extremes: Extremes::default(),
-        }
+        Self::new(precision, unit, Counts::new(precision.shape()))
+    }
+
+    fn new(precision: Precision, unit: Unit, counts: Counts) -> Self {
+        let scale = DurationScale::NANOSECONDS;
+        HistogramSnapshot { precision, unit, scale, counts: Arc::new(counts) }
+    }
+
+    /// A histogram of the metric `definition` that shares `counts`.
+    pub(crate) fn from_counts(definition: &Definition, counts: Arc<Counts>) -> Self {
+        let Definition { precision, unit, .. } = *definition;
+        debug_assert_eq!(counts.shape(), precision.shape());
+        let scale = match unit {
+            Unit::Billionths => DurationScale::of(definition),
+            _ => DurationScale::NANOSECONDS,
+        };
+        HistogramSnapshot { precision, unit, scale, counts }
+    }
+
+    /// The buckets and totals.
+    pub(crate) fn counts(&self) -> &Arc<Counts> {
+        &self.counts
     }
 
     /// Takes the unit of time that [`Unit::Billionths`] are parts of from the metric's `name`.
@@ -105,126 +80,38 @@ impl HistogramSnapshot {
 
     /// An empty histogram of the metric `definition`.
     pub(crate) fn empty_of(definition: &Definition) -> Self {
-        let mut empty = Self::empty(definition.precision, definition.unit);
-        if definition.unit == Unit::Billionths {
-            empty.scale = DurationScale::of(definition);
-        }
-        empty
+        Self::from_counts(definition, Arc::new(Counts::new(definition.precision.shape())))
     }
 
     /// The histogram whose cells, by bank, are `banks`, and whose extremes are `seen`; `last` itself if nothing was added
-    /// to it. `still` tells whether the cells stood still when they were read. Reuses the memory of `spare`, if that has no readers.
+    /// to it. `still` tells whether the cells stood still when they were read.
     pub(crate) fn advance(
         last: &Arc<HistogramSnapshot>,
         banks: [&HeadSums; 2],
         (seen, still): (Extremes, bool),
-        spare: Option<Arc<HistogramSnapshot>>,
+        _spare: Option<Arc<HistogramSnapshot>>,
     ) -> Arc<HistogramSnapshot> {
-        let spare = spare.and_then(|mut spare| Arc::get_mut(&mut spare).is_some().then_some(spare));
-        let empty = || Arc::new(HistogramSnapshot::empty(last.precision, last.unit));
-        let mut all = spare.unwrap_or_else(empty);
-        let next = Arc::make_mut(&mut all);
-        next.clear(last);
         let shape = last.precision.shape();
+        let mut counts = Counts::clone(&last.counts);
         for octave in octaves(banks[0].mask | banks[1].mask) {
-            let banks = banks.map(|bank| bank.block(shape, octave));
-            next.push_octave(last, shape, octave, banks, still);
+            let mut cells = vec![0u64; shape.cells(octave)];
+            for block in banks.iter().filter_map(|bank| bank.block(shape, octave)) {
+                cells.iter_mut().zip(block).for_each(|(cell, n)| *cell = cell.wrapping_add(*n));
+            }
+            let (buckets, sum) = cells.split_at_mut(shape.buckets(octave));
+            // Only the increase is added, which keeps the sum exact beyond 64 bits.
+            if let Some(before) = last.counts.octaves().find(|before| before.index == octave) {
+                for (index, n) in before.cells.non_empty() {
+                    buckets[index] = buckets[index].saturating_sub(n);
+                }
+                sum[0] = sum[0].wrapping_sub(before.sum as u64);
+            }
+            counts.add_block(shape.low(octave), buckets, sum[0], seen, still);
         }
-        next.fit_counts();
-        next.extremes = seen;
-        if !still {
-            next.fit_extremes();
-        }
-        // Counts only rise: where the totals differ, so do the cells, and they need not be compared.
-        let same = next.count == last.count && next.extremes == last.extremes;
-        if same && next.cells == last.cells {
+        if counts == *last.counts {
             return last.clone();
         }
-        all
-    }
-
-    /// Becomes one without values, with room for as many as `like` has.
-    fn clear(&mut self, like: &HistogramSnapshot) {
-        let HistogramSnapshot { blocks, cells, .. } = self;
-        blocks.clear();
-        blocks.reserve_exact(like.blocks.len());
-        cells.clear();
-        cells.reserve_exact(like.cells.len());
-        self.groups.clear();
-        self.groups.reserve_exact(like.cells.len() / GROUP);
-        (self.precision, self.unit, self.scale) = (like.precision, like.unit, like.scale);
-        (self.count, self.sum) = (0, 0);
-    }
-
-    fn push_octave(
-        &mut self,
-        last: &HistogramSnapshot,
-        shape: Shape,
-        octave: usize,
-        banks: [Option<&[u64]>; 2],
-        still: bool,
-    ) {
-        let (at, buckets) = (self.cells.len(), shape.buckets(octave));
-        // A series that went has left the octave behind: it takes no room here.
-        if banks.iter().flatten().all(|bank| bank[..buckets].iter().all(|count| *count == 0)) {
-            return;
-        }
-        match banks {
-            [Some(a), Some(b)] => self
-                .cells
-                .extend(a[..buckets].iter().zip(&b[..buckets]).map(|(a, b)| a.wrapping_add(*b))),
-            [Some(one), None] | [None, Some(one)] => self.cells.extend_from_slice(&one[..buckets]),
-            [None, None] => return,
-        }
-        let count = total(&self.cells[at..]);
-        if count == 0 {
-            self.cells.truncate(at);
-            return;
-        }
-        self.groups
-            .extend(self.cells[at..].as_chunks::<GROUP>().0.iter().map(|group| total(group)));
-        let low_bits = banks.iter().flatten().fold(0u64, |sum, b| sum.wrapping_add(b[buckets]));
-        let block = Block { octave: octave as u8, at: at as u32, count, sum: 0 };
-        let sum =
-            whole_sum(last.octave(octave), low_bits, (block, &self.cells[at..]), shape, still);
-        self.blocks.push(Block { sum, ..block });
-        self.count = self.count.saturating_add(count);
-        self.sum = self.sum.saturating_add(sum);
-    }
-
-    /// Limits counts that add up to more than 64 bits, so that sums of counts never overflow. Only a wrong weight gets there,
-    /// and it must end neither the aggregator nor a page.
-    fn fit_counts(&mut self) {
-        if self.count < u64::MAX {
-            return;
-        }
-        let most = u64::MAX / self.cells.len().max(1) as u64;
-        self.cells.iter_mut().for_each(|count| *count = (*count).min(most));
-        self.groups.clear();
-        for at in 0..self.blocks.len() {
-            self.blocks[at].count = self.buckets_of(self.blocks[at]).iter().sum();
-        }
-        self.count = self.blocks.iter().map(|block| block.count).sum();
-    }
-
-    /// Of cells that moved, a value may have been read before it was seen to be the smallest or largest: then its bucket says
-    /// what that is.
-    fn fit_extremes(&mut self) {
-        let ends = self.buckets().next().zip(self.buckets().last());
-        let Some(((lowest, below, _), (above, _, _))) = ends else { return };
-        if !self.extremes.not_min > below || self.extremes.max < above {
-            self.extremes.widen(Extremes { max: above, not_min: !lowest });
-        }
-    }
-
-    fn octave(&self, octave: usize) -> Option<(Block, &[u64])> {
-        let block = *self.blocks.iter().find(|block| usize::from(block.octave) == octave)?;
-        Some((block, self.buckets_of(block)))
-    }
-
-    fn buckets_of(&self, block: Block) -> &[u64] {
-        let buckets = self.precision.shape().buckets(block.octave.into());
-        &self.cells[block.at as usize..block.at as usize + buckets]
+        Arc::new(HistogramSnapshot { counts: Arc::new(counts), ..**last })
     }
 
     /// How finely values are told apart.
@@ -243,12 +130,12 @@ impl HistogramSnapshot {
 
     /// How many values were recorded.
     pub fn count(&self) -> u64 {
-        self.count
+        self.counts.count()
     }
 
     /// Whether nothing was recorded: then there is no minimum, maximum, mean or quantile.
     pub fn is_empty(&self) -> bool {
-        self.count == 0
+        self.count() == 0
     }
 
     /// The exact sum of all values, in the recorded unit.
@@ -256,27 +143,27 @@ impl HistogramSnapshot {
     /// Exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the histogram's precision are recorded in
     /// one generation: 500 million spans of an hour in nanoseconds, say. Beyond that it is a lower bound.
     pub fn sum(&self) -> u128 {
-        self.sum
+        self.counts.sum()
     }
 
     /// The sum in the exported unit: seconds for nanoseconds.
     pub fn sum_exported(&self) -> f64 {
-        self.sum as f64 / self.unit.divisor() as f64
+        self.sum() as f64 / self.unit.divisor() as f64
     }
 
     /// The mean value, in the recorded unit.
     pub fn mean(&self) -> Option<f64> {
-        (!self.is_empty()).then(|| self.sum as f64 / self.count as f64)
+        (!self.is_empty()).then(|| self.sum() as f64 / self.count() as f64)
     }
 
     /// The exact smallest value.
     pub fn min(&self) -> Option<u64> {
-        (!self.is_empty()).then_some(!self.extremes.not_min)
+        (!self.is_empty()).then_some(!self.counts.extremes().not_min)
     }
 
     /// The exact largest value.
     pub fn max(&self) -> Option<u64> {
-        (!self.is_empty()).then_some(self.extremes.max)
+        (!self.is_empty()).then_some(self.counts.extremes().max)
     }
 
     /// The value below or at which the fraction `q` (0 to 1) of all values lies: the upper end of its bucket, or the
@@ -290,22 +177,8 @@ impl HistogramSnapshot {
         if q <= 0.0 {
             return self.min();
         }
-        let rank = ((q.clamp(0.0, 1.0) * self.count as f64).ceil() as u64).clamp(1, self.count);
-        let mut below = 0;
-        for &block in &self.blocks {
-            if below + block.count < rank {
-                below += block.count;
-                continue;
-            }
-            for (index, count) in self.buckets_of(block).iter().enumerate() {
-                below += count;
-                if below >= rank {
-                    let (_, high) = self.bounds_of(block, index);
-                    return Some(high.clamp(!self.extremes.not_min, self.extremes.max));
-                }
-            }
-        }
-        self.max()
+        let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
+        Some(self.counts.bound_at_rank(rank)?.max(self.min()?).min(self.max()?))
     }
 
     /// A quantile of a histogram of nanoseconds or of [durations](crate::Histogram::record_duration), as a duration.
@@ -315,62 +188,18 @@ impl HistogramSnapshot {
 
     /// The buckets that have counts, ascending: smallest value, largest value, count.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
-        self.blocks.iter().flat_map(move |&block| {
-            self.buckets_of(block).iter().enumerate().filter(|(_, count)| **count > 0).map(
-                move |(index, &count)| {
-                    let (low, high) = self.bounds_of(block, index);
-                    (low, high, count)
-                },
-            )
-        })
+        self.counts.buckets()
     }
 
     #[doc(hidden)]
     #[inline]
     pub fn cells(&self) -> HistogramCells<'_> {
-        HistogramCells(self)
-    }
-
-    /// As [`HistogramCells::octaves`], with what is known of each as a whole.
-    pub(crate) fn counted_octaves(&self) -> impl Iterator<Item = Octave<'_>> {
-        self.blocks.iter().map(|&block| {
-            let (cells, at) = (self.buckets_of(block), block.at as usize / GROUP);
-            Octave {
-                octave: block.octave.into(),
-                counted: (block.count, block.sum),
-                cells,
-                groups: self.groups.get(at..at + cells.len() / GROUP).unwrap_or_default(),
-            }
-        })
-    }
-
-    fn bounds_of(&self, block: Block, index: usize) -> (u64, u64) {
-        bucket_bounds(self.precision.shape(), block.octave.into(), index)
+        HistogramCells(&self.counts)
     }
 
     /// For each bound (ascending, in the recorded unit) the number of values in the buckets up to the one that holds it.
     pub(crate) fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
-        let shape = self.precision.shape();
-        let mut blocks = self.blocks.iter();
-        let mut block = blocks.next();
-        // Counted so far: whole octaves, and of the current one the first `upto` buckets.
-        let (mut below, mut partial, mut upto) = (0, 0, 0);
-        let count = |&bound: &u64| {
-            let octave = shape.octave(bound);
-            while let Some(done) = block.filter(|b| u32::from(b.octave) < octave) {
-                below += done.count;
-                (partial, upto) = (0, 0);
-                block = blocks.next();
-            }
-            if let Some(&here) = block.filter(|b| u32::from(b.octave) == octave) {
-                let first = if octave == 0 { 0 } else { 1 << shape.half_bits() };
-                let end = (bound >> octave) as usize - first + 1;
-                partial += self.buckets_of(here)[upto..end].iter().sum::<u64>();
-                upto = end;
-            }
-            below + partial
-        };
-        bounds.iter().map(count).collect()
+        self.counts.cumulative(bounds).collect()
     }
 
     /// The same counts in an `hdrhistogram::Histogram` over the whole 64-bit range. It keeps no exact sum, and its
@@ -405,34 +234,13 @@ impl HistogramSnapshot {
                 });
             }
         };
-        let mut out = HistogramSnapshot::empty(precision, unit);
-        for value in hdr.iter_recorded() {
-            let at = hdr.lowest_equivalent(value.value_iterated_to());
-            out.add(at, value.count_at_value(), u128::from(hdr.median_equivalent(at)));
+        let mut counts = Counts::new(precision.shape());
+        for bucket in hdr.iter_recorded() {
+            let (value, count) = (bucket.value_iterated_to(), bucket.count_at_value());
+            let middle = hdr.median_equivalent(value);
+            counts.add_bucket(value, count, u128::from(middle) * u128::from(count));
         }
-        Ok(out)
-    }
-
-    /// Adds `count` to the bucket of `value`, each counting as `each` in the sum. Values come in ascending order.
-    fn add(&mut self, value: u64, count: u64, each: u128) {
-        let shape = self.precision.shape();
-        let octave = shape.octave(value) as usize;
-        if self.blocks.last().is_none_or(|block| usize::from(block.octave) != octave) {
-            let at = self.cells.len();
-            self.cells.resize(at + shape.buckets(octave), 0);
-            self.blocks.push(Block { octave: octave as u8, at: at as u32, count: 0, sum: 0 });
-        }
-        let block = self.blocks.last_mut().expect("pushed above");
-        let first = if octave == 0 { 0 } else { 1 << shape.half_bits() };
-        let index = (value >> octave) as usize - first;
-        let sum = each * u128::from(count);
-        self.cells[block.at as usize + index] += count;
-        block.count = block.count.saturating_add(count);
-        block.sum = block.sum.saturating_add(sum);
-        self.count = self.count.saturating_add(count);
-        self.sum = self.sum.saturating_add(sum);
-        let (low, high) = bucket_bounds(shape, octave, index);
-        self.extremes.widen(Extremes { max: high, not_min: !low });
+        Ok(HistogramSnapshot::new(precision, unit, counts))
     }
 }
 
@@ -442,7 +250,7 @@ pub fn recorded_bounds(of: &Definition) -> Box<[u64]> {
 }
 
 /// Smallest and largest value of bucket `index` of an octave's block.
+#[inline]
 pub fn bucket_bounds(shape: Shape, octave: usize, index: usize) -> (u64, u64) {
-    let low = shape.low(octave) + ((index as u64) << octave);
-    (low, low + ((1u64 << octave) - 1))
+    shape.bounds(octave, index)
 }

@@ -5,7 +5,7 @@ use crate::snapshot::HistogramSnapshot;
 use crate::{Definition, Exemplar};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::sums::Extremes;
+use tachometer_kernel::histogram::Extremes;
 
 /// One series of a snapshot: its definition, labels and value.
 #[derive(Clone, Copy, Debug)]

@@ -92,10 +92,9 @@ impl JsonSnapshot {
         let series = columns.layout.families.iter().flat_map(|family| {
             family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
         });
-        // A bucket takes 8 bytes in memory and at most 9 decompressed; 64 cover the header of an octave or of the form.
-        let histograms = columns.histograms.iter().map(|histogram| {
-            64 + histogram.cells().octaves().map(|(_, cells)| 64 + 9 * cells.len()).sum::<usize>()
-        });
+        // A bucket counts as 8 bytes in memory and takes at most 9 decompressed. The headers in memory are the larger ones.
+        let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
+        let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
         series.chain(histograms).sum()
     }
 
@@ -245,11 +244,9 @@ fn histogram(
     if counted == 0 && total != 0 {
         return Err(sum.error("nothing was recorded"));
     }
-    let grown =
+    let histogram =
         HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes });
-    // A clone has no spare capacity.
-    let histogram = grown.clone();
-    // Runs of empty buckets take no memory, but time to decompress.
-    take(allowance, histogram.cells().heap().max(inflated_bytes), node)?;
+    // Buckets count at full width, which merging can give them. Runs of empty buckets take no memory, but time to decompress.
+    take(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
     Ok(histogram)
 }

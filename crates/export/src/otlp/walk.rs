@@ -184,7 +184,8 @@ impl<F: Format> Walk<'_, F> {
                 (start, now.count() - before.count(), now.sum() - before.sum(), extremes)
             }
             None => {
-                buckets.fill(shape, now.cells().octaves(), limit);
+                difference.fill_whole(now);
+                buckets.fill(shape, difference.octaves(), limit);
                 (point.created, now.count(), now.sum(), now.min().zip(now.max()))
             }
         };

@@ -177,10 +177,10 @@ impl StatsdEncoder {
                 let rescaled = then.and_then(|then| then.to_billionths(now.unit()));
                 let then = rescaled.as_ref().or(then.map(Arc::as_ref));
                 // A histogram whose counts fell was reset: it counts as a whole.
-                match then.filter(|then| difference.fill(now, then)) {
-                    Some(_) => self.histogram(now, difference.octaves(), line),
-                    None => self.histogram(now, now.cells().octaves(), line),
+                if !then.is_some_and(|then| difference.fill(now, then)) {
+                    difference.fill_whole(now);
                 }
+                self.histogram(now, difference.octaves(), line);
             }
             Kind::Counter => {
                 let now = snapshot.columns().scalars[row.at];

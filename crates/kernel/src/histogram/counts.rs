@@ -101,6 +101,11 @@ impl Counts {
         self.entries.capacity() * size_of::<Entry>() + self.cells.heap()
     }
 
+    /// What [`Counts::heap`] would be with 64 bits for every bucket.
+    pub fn widest_heap(&self) -> usize {
+        self.entries.capacity() * size_of::<Entry>() + self.cells.len() * size_of::<u64>()
+    }
+
     /// The octaves that have values, ascending.
     #[inline]
     pub fn octaves(&self) -> impl DoubleEndedIterator<Item = Octave<'_>> + Clone {

@@ -61,7 +61,7 @@ proptest! {
         let rose = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
         // An octave that fell in one bucket as much as it rose in another, in number and sum, is none of an engine's.
         let totals = |of: &HistogramSnapshot| -> std::collections::HashMap<usize, (u64, u128)> {
-            of.counted_octaves().map(|of| (of.octave, of.counted)).collect()
+            of.counts().octaves().map(|of| (of.index, (of.count, of.sum))).collect()
         };
         let (earlier, later) = (totals(&before), totals(&after));
         prop_assume!(rose || earlier.iter().all(|(octave, counted)| later.get(octave) != Some(counted)));

@@ -1,9 +1,8 @@
 //! Adding and subtracting histograms, and when two of them can be combined.
 
-use super::totals::total;
-use super::{Block, HistogramSnapshot};
+use super::HistogramSnapshot;
 use crate::{Error, Unit};
-use tachometer_kernel::cut::sums::{Extremes, octaves};
+use std::sync::Arc;
 
 impl HistogramSnapshot {
     /// Adds another histogram's values.
@@ -26,8 +25,11 @@ impl HistogramSnapshot {
         if self.is_blank() {
             self.unit = other.unit;
         }
-        *self = self.combine(other, u64::saturating_add, u128::saturating_add);
-        self.extremes.widen(other.extremes);
+        if self.is_empty() {
+            (self.scale, self.counts) = (other.scale, other.counts.clone());
+        } else if !other.is_empty() {
+            Arc::make_mut(&mut self.counts).merge(&other.counts);
+        }
         Ok(())
     }
 
@@ -40,29 +42,21 @@ impl HistogramSnapshot {
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
         // The series may have had its first duration in between.
         let converted = earlier.to_billionths(self.unit);
-        let converted = converted.filter(|it| it.precision == self.precision && self.contains(it));
-        let earlier = converted.as_ref().unwrap_or(earlier);
-        self.check_compatible(earlier)?;
-        if !self.contains(earlier) {
-            return Ok(self.clone());
-        }
-        let mut since = self.combine(earlier, |a, b| a - b, |a, b| a.saturating_sub(b));
-        since.extremes = Extremes::default();
-        let ends = since.buckets().next().zip(since.buckets().last());
-        if let Some(((low, _, _), (_, high, _))) = ends {
-            // The exact extremes of all time bound those of any part of it.
-            let min = low.max(!self.extremes.not_min);
-            since.extremes = Extremes { max: high.min(self.extremes.max), not_min: !min };
-        }
-        Ok(since)
-    }
-
-    /// Whether no bucket has fewer values than that of `other`, which has the same precision.
-    fn contains(&self, other: &HistogramSnapshot) -> bool {
-        other.blocks.iter().all(|&block| {
-            let (own, theirs) = (self.octave(block.octave.into()), other.buckets_of(block));
-            own.is_some_and(|(_, own)| own.iter().zip(theirs).all(|(own, theirs)| own >= theirs))
-        })
+        let converted = converted.filter(|it| it.precision == self.precision);
+        let converted = converted.and_then(|it| Some((self.counts.since(&it.counts)?, it)));
+        let (added, earlier) = match converted {
+            Some((added, ref converted)) => {
+                self.check_compatible(converted)?;
+                (Some(added), converted)
+            }
+            None => {
+                self.check_compatible(earlier)?;
+                (self.counts.since(&earlier.counts), earlier)
+            }
+        };
+        let Some(added) = added else { return Ok(self.clone()) };
+        let scale = if self.is_empty() { earlier.scale } else { self.scale };
+        Ok(HistogramSnapshot { scale, counts: Arc::new(added), ..*self })
     }
 
     /// Whether it has neither values nor a unit.
@@ -83,40 +77,6 @@ impl HistogramSnapshot {
             return Err(Error::UnitMismatch { left: self.unit, right: other.unit });
         }
         Ok(())
-    }
-
-    fn combine(
-        &self,
-        other: &HistogramSnapshot,
-        count: impl Fn(u64, u64) -> u64,
-        sum: impl Fn(u128, u128) -> u128,
-    ) -> HistogramSnapshot {
-        let shape = self.precision.shape();
-        let mask = |h: &Self| h.blocks.iter().fold(0u64, |mask, block| mask | 1 << block.octave);
-        let mut out = HistogramSnapshot::empty(self.precision, self.unit);
-        out.extremes = self.extremes;
-        out.scale = if self.is_empty() { other.scale } else { self.scale };
-        let zero = vec![0; shape.buckets(0)];
-        for octave in octaves(mask(self) | mask(other)) {
-            let (mine, theirs) = (self.octave(octave), other.octave(octave));
-            let buckets =
-                |found: Option<(Block, _)>| found.map_or(&zero[..], |(_, buckets)| buckets);
-            let at = out.cells.len();
-            let pairs = buckets(mine).iter().zip(buckets(theirs)).take(shape.buckets(octave));
-            out.cells.extend(pairs.map(|(a, b)| count(*a, *b)));
-            let total = total(&out.cells[at..]);
-            if total == 0 {
-                out.cells.truncate(at);
-                continue;
-            }
-            let sums = [mine, theirs].map(|found| found.map_or(0, |(block, _)| block.sum));
-            let sum = sum(sums[0], sums[1]);
-            out.blocks.push(Block { octave: octave as u8, at: at as u32, count: total, sum });
-            out.count = out.count.saturating_add(total);
-            out.sum = out.sum.saturating_add(sum);
-        }
-        out.fit_counts();
-        out
     }
 }
 

@@ -1,8 +1,8 @@
 //! A histogram taken apart and put together again, for formats that carry it whole.
 
-use super::{Block, HistogramSnapshot};
+use super::HistogramSnapshot;
 use crate::registry::{Precision, Unit};
-use tachometer_kernel::cut::sums::Extremes;
+use tachometer_kernel::histogram::{Cells, Counts, Extremes};
 
 /// What a histogram consists of beside its buckets. It fits them: minimum and maximum are there if there are values, and the
 /// one is not above the other.
@@ -30,45 +30,50 @@ pub enum Sums<'a> {
 
 /// The cells of a histogram, for encoders and the history.
 #[derive(Clone, Copy, Debug)]
-pub struct HistogramCells<'a>(pub(super) &'a HistogramSnapshot);
+pub struct HistogramCells<'a>(pub(super) &'a Counts);
+
+/// The size of the allocation behind an `Arc<Counts>`.
+const SHARED_COUNTS: usize = 2 * size_of::<usize>() + size_of::<Counts>();
 
 impl<'a> HistogramCells<'a> {
     /// The octaves that have counts, ascending: the octave, and the counts of all of its buckets.
-    pub fn octaves(self) -> impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone {
-        self.0.blocks.iter().map(move |&block| (block.octave.into(), self.0.buckets_of(block)))
+    #[inline]
+    pub fn octaves(self) -> impl Iterator<Item = (usize, Cells<'a>)> {
+        self.0.octaves().map(|octave| (octave.index, octave.cells))
+    }
+
+    /// The number of buckets in those octaves, including empty ones.
+    pub fn stored_buckets(self) -> usize {
+        self.0.octaves().map(|octave| octave.cells.len()).sum()
     }
 
     /// The exact sum of each octave that has values, ascending.
     pub fn octave_sums(self) -> impl Iterator<Item = u128> + 'a {
-        self.0.blocks.iter().map(|block| block.sum)
+        self.0.octaves().map(|octave| octave.sum)
     }
 
     /// The buckets that have counts, by ordinal: 0 is that of the value zero, and each octave's follow the last's.
+    #[inline]
     pub fn ordinals(self) -> impl Iterator<Item = (usize, u64)> + 'a {
-        let shape = self.0.precision.shape();
-        self.0.blocks.iter().flat_map(move |&block| {
-            let first = match block.octave {
-                0 => 0,
-                later => shape.buckets(0) + (usize::from(later) - 1) * shape.buckets(1),
-            };
-            let cells = self.0.buckets_of(block).iter().enumerate();
-            cells.filter(|(_, count)| **count > 0).map(move |(at, &count)| (first + at, count))
+        self.0.octaves().flat_map(move |octave| {
+            let first = self.0.shape().first_ordinal(octave.index);
+            octave.cells.non_empty().map(move |(index, count)| (first + index, count))
         })
     }
 
-    /// Reads what tells of octaves and groups whether they changed, to have it in the processor's cache. The result means
-    /// nothing.
+    /// Loads the totals of the octaves into the CPU cache. The result means nothing.
     pub fn touch(self) -> u64 {
-        let blocks = self.0.blocks.iter().map(|block| block.count);
-        let groups = self.0.groups.iter().step_by(8).copied();
-        blocks.chain(groups).fold(0, |bits, number| bits ^ number)
+        self.0.octaves().fold(0, |bits, octave| bits ^ octave.count)
     }
 
-    /// Bytes that the histogram takes beside itself.
+    /// The bytes in the histogram's three allocations, which its clones share.
     pub fn heap(self) -> usize {
-        let HistogramSnapshot { blocks, cells, groups, .. } = self.0;
-        size_of::<Block>() * blocks.capacity()
-            + size_of::<u64>() * (cells.capacity() + groups.capacity())
+        SHARED_COUNTS + self.0.heap()
+    }
+
+    /// What [`HistogramCells::heap`] would be with 64 bits for every bucket.
+    pub fn widest_heap(self) -> usize {
+        SHARED_COUNTS + self.0.widest_heap()
     }
 }
 
@@ -77,7 +82,7 @@ impl HistogramSnapshot {
     /// How many ordinals a precision has.
     pub fn most_ordinals(precision: Precision) -> usize {
         let shape = precision.shape();
-        shape.buckets(0) + (shape.octaves() - 1) * shape.buckets(1)
+        shape.first_ordinal(shape.octaves())
     }
 
     #[doc(hidden)]
@@ -92,52 +97,49 @@ impl HistogramSnapshot {
     /// The histogram that has these parts.
     pub fn from_parts(parts: Parts<'_>) -> HistogramSnapshot {
         let Parts { precision, unit, buckets, sums, extremes } = parts;
-        let mut out = HistogramSnapshot::empty(precision, unit);
+        let mut counts = Counts::new(precision.shape());
         for &(ordinal, count) in buckets {
             let (low, high) = ends(precision, ordinal);
-            out.add(low, count, u128::from(low + (high - low).div_ceil(2)));
+            let middle = low + (high - low).div_ceil(2);
+            counts.add_bucket(low, count, u128::from(middle) * u128::from(count));
         }
         match sums {
-            Sums::Octaves(sums) => {
-                debug_assert_eq!(sums.len(), out.blocks.len(), "a sum for each octave");
-                out.blocks.iter_mut().zip(sums).for_each(|(block, &sum)| block.sum = sum);
-                out.sum = sums.iter().sum();
-            }
-            Sums::Total(total) => out.spread(total),
+            Sums::Octaves(sums) => counts.set_sums(sums),
+            Sums::Total(total) => counts.set_sums(&spread(&counts, total)),
             Sums::Middles => {}
         }
         if let Some((min, max)) = extremes {
-            out.extremes = Extremes { max, not_min: !min };
+            counts.set_extremes(Extremes::new(min, max));
         }
-        out
+        HistogramSnapshot::new(precision, unit, counts)
     }
+}
 
-    /// Gives the octaves sums that add up to `total`, each as near as may be to what its buckets allow.
-    fn spread(&mut self, total: u128) {
-        let shape = self.precision.shape();
-        let mut rest = total;
-        for block in &mut self.blocks {
-            block.sum =
-                (u128::from(shape.low(block.octave.into())) * u128::from(block.count)).min(rest);
-            rest -= block.sum;
-        }
-        let last = self.blocks.len().saturating_sub(1);
-        for (at, block) in self.blocks.iter_mut().enumerate() {
-            let low = u128::from(shape.low(block.octave.into()));
-            let highest = (2 * low).max(u128::from(shape.linear_max()) + 1) - 1;
-            let room = (highest * u128::from(block.count)).saturating_sub(block.sum);
-            let more = if at == last { rest } else { room.min(rest) };
-            block.sum += more;
-            rest -= more;
-        }
-        self.sum = self.blocks.iter().map(|block: &Block| block.sum).sum();
+/// Splits `total` into a sum for each octave, as near as possible to what its count allows.
+fn spread(counts: &Counts, total: u128) -> Vec<u128> {
+    let shape = counts.shape();
+    let mut rest = total;
+    let mut take = |wanted: u128| {
+        let taken = wanted.min(rest);
+        rest -= taken;
+        taken
+    };
+    let least = counts.octaves().map(|it| u128::from(shape.low(it.index)) * u128::from(it.count));
+    let mut sums: Vec<_> = least.map(&mut take).collect();
+    for (sum, octave) in sums.iter_mut().zip(counts.octaves()) {
+        let (_, highest) = shape.bounds(octave.index, octave.cells.len() - 1);
+        *sum += take(u128::from(highest) * u128::from(octave.count) - *sum);
     }
+    if let Some(last) = sums.last_mut() {
+        *last += rest;
+    }
+    sums
 }
 
 /// Smallest and largest value of a bucket.
 pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
     let (octave, index) = place(precision, ordinal);
-    super::bucket_bounds(precision.shape(), octave, index)
+    precision.shape().bounds(octave, index)
 }
 
 /// The octave of a bucket, and its place in it.

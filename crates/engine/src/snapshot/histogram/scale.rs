@@ -3,7 +3,7 @@
 use super::HistogramSnapshot;
 use crate::Unit;
 use crate::registry::durations::saturate;
-use tachometer_kernel::cut::sums::Extremes;
+use tachometer_kernel::histogram::{Counts, Extremes};
 
 impl HistogramSnapshot {
     /// This histogram in `unit`; `None` unless it has whole units and `unit` has billionths of them.
@@ -20,29 +20,26 @@ impl HistogramSnapshot {
         }
         let factor = u128::from(unit.divisor());
         let scale = |value: u64| saturate(u128::from(value) * factor);
-        let mut out = HistogramSnapshot::empty(self.precision, unit);
-        let mut buckets = self.buckets();
-        for block in &self.blocks {
-            let used = self.buckets_of(*block).iter().filter(|count| **count > 0).count();
-            let buckets: Vec<_> = buckets.by_ref().take(used).collect();
-            let total = |value: u64, count: u64| u128::from(value) * u128::from(count);
-            let least: u128 = buckets.iter().map(|&(low, _, count)| total(low, count)).sum();
+        let total = |value: u64, count: u64| u128::from(value) * u128::from(count);
+        let shape = self.counts.shape();
+        let mut counts = Counts::new(shape);
+        for octave in self.counts.octaves() {
+            let buckets = || {
+                octave.cells.non_empty().map(|(index, n)| (shape.bounds(octave.index, index), n))
+            };
+            let least: u128 = buckets().map(|((low, _), count)| total(low, count)).sum();
             // The part of the octave's sum that is above the lower ends of its buckets.
-            let mut rest = block.sum.saturating_sub(least);
-            for (low, high, count) in buckets {
+            let mut rest = octave.sum.saturating_sub(least);
+            for ((low, high), count) in buckets() {
                 let above = rest.min(total(high - low, count));
                 rest -= above;
-                out.add(scale(low + (high - low) / 2), count, 0);
                 let sum = (total(low, count) + above).saturating_mul(factor);
-                out.sum = out.sum.saturating_add(sum);
-                if let Some(last) = out.blocks.last_mut() {
-                    last.sum = last.sum.saturating_add(sum);
-                }
+                counts.add_bucket(scale(low + (high - low) / 2), count, sum);
             }
         }
         if let Some((min, max)) = self.min().zip(self.max()) {
-            out.extremes = Extremes { max: scale(max), not_min: !scale(min) };
+            counts.set_extremes(Extremes::new(scale(min), scale(max)));
         }
-        Some(out)
+        Some(HistogramSnapshot::new(self.precision, unit, counts))
     }
 }
