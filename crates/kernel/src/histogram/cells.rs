@@ -34,9 +34,6 @@ impl Cell for u16 {}
 impl Cell for u32 {}
 impl Cell for u64 {}
 
-/// Cells that are compared at once. Every octave has a multiple of this many.
-const CHUNK: usize = if cfg!(tachometer_loom) { 2 } else { 16 };
-
 /// The counts of the buckets of one octave.
 #[derive(Clone, Copy, Debug)]
 pub enum Cells<'a> {
@@ -99,20 +96,26 @@ fn for_each_change<A: Cell, B: Cell>(
     before: &[B],
     mut changed: impl FnMut(usize, u64, u64),
 ) {
-    let chunks = now.as_chunks::<CHUNK>().0.iter().zip(before.as_chunks::<CHUNK>().0);
-    for (chunk, (now, before)) in chunks.enumerate() {
-        // One byte per cell compiles to a vector comparison, so unchanged cells cost no branch.
-        let mut differs = [0; 16];
-        for (differs, (now, before)) in differs.iter_mut().zip(now.iter().zip(before)) {
+    for (chunk, (now, before)) in now.chunks(64).zip(before.chunks(64)).enumerate() {
+        // Comparing into bytes vectorizes, and packing them into bits leaves no branch for an unchanged cell.
+        let mut bytes = [0; 64];
+        for (differs, (now, before)) in bytes.iter_mut().zip(now.iter().zip(before)) {
             *differs = u8::from(now.get() != before.get());
         }
-        let mut differs = u128::from_le_bytes(differs);
+        let words = bytes.as_chunks().0.iter().rev();
+        let mut differs = words.fold(0, |bits, &word| (bits << 8) + pack(word));
         while differs != 0 {
-            let index = differs.trailing_zeros() as usize / 8;
-            changed(chunk * CHUNK + index, now[index].get(), before[index].get());
+            let index = differs.trailing_zeros() as usize;
+            changed(chunk * 64 + index, now[index].get(), before[index].get());
             differs &= differs - 1;
         }
     }
+}
+
+/// Packs eight bytes that are 0 or 1 into eight bits, the first one lowest.
+#[inline]
+fn pack(bytes: [u8; 8]) -> u64 {
+    u64::from_le_bytes(bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56
 }
 
 /// The counts of all buckets of a histogram. It has no spare capacity.

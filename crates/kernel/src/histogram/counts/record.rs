@@ -7,7 +7,9 @@ use crate::histogram::{Cells, Extremes, Shape};
 impl Counts {
     /// Records each value once.
     pub fn record_all(&mut self, mut values: &[u64]) {
-        if self.count.saturating_add(values.len() as u64) == u64::MAX {
+        let len = values.len() as u64;
+        let most = u128::from(len) * u128::from(u64::MAX);
+        if self.count.saturating_add(len) == u64::MAX || self.sum.checked_add(most).is_none() {
             return values.iter().for_each(|&value| self.record_n(value, 1));
         }
         loop {
@@ -16,7 +18,7 @@ impl Counts {
                 record_in_place(*shape, entries, cells, extremes, values)
             });
             self.count += recorded as u64;
-            self.sum = self.entries.iter().map(|entry| entry.sum).fold(0, u128::saturating_add);
+            self.sum = self.entries.iter().map(|entry| entry.sum).sum();
             let Some((&value, rest)) = values[recorded..].split_first() else { return };
             self.record_n(value, 1);
             values = rest;
@@ -89,6 +91,8 @@ impl Counts {
 }
 
 /// Records values until one needs a new octave or wider cells. Returns how many were recorded.
+///
+/// The caller has checked that the totals cannot overflow.
 fn record_in_place<T: Cell>(
     shape: Shape,
     entries: &mut [Entry],
@@ -113,7 +117,7 @@ fn record_in_place<T: Cell>(
             return true;
         }
         entry.count += 1;
-        entry.sum = entry.sum.saturating_add(value.into());
+        entry.sum += u128::from(value);
         (min, max) = (min.min(value), max.max(value));
         false
     });
