@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
+use tachometer::limits::MIN_BUDGET_PROCESSOR;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Budget, Counter, Engine, Family, Histogram, History, Listener, Registry};
@@ -16,6 +17,10 @@ use test_support::own_process;
 /// Enough for what is recorded here, and not for all who ask; and a sixth of it, for which the history has to shrink.
 const MEMORY: usize = 6 << 20;
 const LITTLE: usize = 1 << 20;
+
+/// A query with 99,000 points, which need more memory than `MEMORY` leaves for HTTP queries. It
+/// reads no series, because a history that reaches its limit may drop all of its rows.
+const LARGE_QUERY: &str = "/api/v1/query?query=vector(time())[99s:1ms]";
 
 fn stats(of: SocketAddr) -> Value {
     serde_json::from_str(&get(of, "/stats").body).unwrap()
@@ -54,9 +59,8 @@ fn the_engine_keeps_within_its_budgets_and_comes_back() {
         let rules = rules.collect::<Vec<_>>().join(", ");
         let file = RuleFile::parse("r.yml", &format!("groups: [{{name: g, rules: [{rules}]}}]"));
         let rules = RuleManager::builder().file(file.unwrap()).start(&engine, &history).unwrap();
-        let settings = Settings { time_limit: Duration::from_secs(2), ..Settings::default() };
-        let listener = Listener::builder().query(Arc::new(history.clone()), settings).rules(&rules);
-        let listener = listener.bind(&engine, "127.0.0.1:0").unwrap();
+        let listener = Listener::builder().query(Arc::new(history.clone()), Settings::default());
+        let listener = listener.rules(&rules).bind(&engine, "127.0.0.1:0").unwrap();
         let at = listener.local_addr();
         let done = Arc::new(AtomicBool::new(false));
         let host = thread::spawn({
@@ -84,8 +88,7 @@ fn the_engine_keeps_within_its_budgets_and_comes_back() {
             MEMORY,
         );
         for _ in 0..20 {
-            // All buckets of all histograms, as text, at many times: a few of them would fit.
-            let answer = get(at, "/api/v1/query?query=rate(sizes[5s])[10s:50ms]");
+            let answer = get(at, LARGE_QUERY);
             assert_eq!(answer.status, 503, "{} bytes", answer.body.len());
             assert!(answer.body.contains("the budget's memory"), "{}", answer.body);
             assert_eq!(get(at, "/metrics?refresh=0").status, 200, "a part is left for pages");
@@ -96,13 +99,17 @@ fn the_engine_keeps_within_its_budgets_and_comes_back() {
         let is_less = |stats: &Value| bytes(stats) <= Some(LITTLE as u64 / 2);
         assert!(bytes(&wait(at, "a shorter history", is_less)) > Some(0));
 
-        // The engine takes many times that here.
-        Budget::new().processor(0.01).apply().unwrap();
+        // Rules are not throttled until their cost is known.
+        wait(at, "the cost of rules", |stats| {
+            stats["processor"]["rules"]["now"].as_f64() > Some(0.0)
+        });
+        // Snapshots alone exceed the smallest budget, even on a fast machine.
+        Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
         let less = |stats: &Value| stats["processor"]["rows_every_seconds"].as_f64() > Some(1.0);
         let now = wait(at, "fewer rows", less);
         assert_eq!(now["processor"]["rules_every_seconds"], 15.0, "rules give way before: {now}");
         wait_for("a query that waits", || {
-            let answer = get(at, "/api/v1/query?query=rate(sizes[5s])[10s:100ms]");
+            let answer = get(at, &format!("{LARGE_QUERY}&timeout=2s"));
             let waited = answer.status == 503 && answer.body.contains("the budget's processor");
             assert!(waited || answer.status == 200, "{}", answer.body);
             waited.then_some(())
