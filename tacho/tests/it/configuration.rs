@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
-use test_support::loopback::wait;
+use test_support::loopback::{free_address, wait};
 
 /// Part of every secret here.
 const SECRET: &str = "hunter2";
@@ -209,7 +209,7 @@ fn a_flag_says_where_and_the_file_says_how() {
     let file = folder.path().join("tacho.toml");
     let text = format!("[listener]\nenabled = false\nbearer_tokens = [\"{SECRET}\"]\n");
     std::fs::write(&file, text).expect("the file is written");
-    let free = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("its address");
+    let free = free_address();
     let line = format!("raft --clients 4 --log memory --for 90s --listen {free} --config");
     let mut command = tacho(&line, &file);
     let command = command.stdout(Stdio::null()).stderr(Stdio::null());

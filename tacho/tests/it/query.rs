@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tachometer::query::Settings;
 use tachometer::{Engine, History, Listener, ListenerBuilder, ManualClock, Registry, Unit};
+use test_support::loopback::free_address;
 
 const BEGAN: u64 = 1_700_000_000;
 const NOW: u64 = BEGAN + 300;
@@ -199,7 +200,7 @@ fn what_goes_wrong_is_said_with_what_to_do() {
     let (code, _, err) =
         run(tacho(&["up", "--url", &format!("http://{address}"), "--timeout", "300ms"]));
     assert!(code == 1 && err.contains("300ms") && err.contains("--timeout"), "{err}");
-    drop(taken);
+    let address = free_address();
     let (code, _, err) = run(tacho(&["up", "--url", &format!("http://{address}")]));
     assert!(code == 1 && err.contains(&address.to_string()) && err.contains("--url"), "{err}");
 

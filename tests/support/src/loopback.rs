@@ -1,6 +1,6 @@
 //! Free loopback addresses, and waiting for conditions.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 /// How long a test waits for a condition before it fails. This only ends a hung test; it measures nothing.
@@ -38,20 +38,55 @@ pub fn hang() {
 /// A timeout that no test reaches: a test that sets it hangs if the code under test waits for it.
 pub const NEVER: Duration = Duration::from_secs(3_600);
 
-/// An address on which nobody listens, which was free a moment ago.
+/// Returns an address that refuses connections until the test starts a server there.
+///
+/// On Linux the port is reserved until the process exits, so a server can stop and restart there
+/// without another test taking the port. The server must set `SO_REUSEADDR`, as the standard
+/// library does.
+#[cfg(target_os = "linux")]
 pub fn free_address() -> SocketAddr {
-    free_addresses(1)[0]
+    let check = |result: libc::c_int| {
+        assert!(result >= 0, "cannot reserve a port: {}", std::io::Error::last_os_error());
+        result
+    };
+    // The socket is never closed. The kernel does not assign its port, although it never listens.
+    let kind = libc::SOCK_STREAM | libc::SOCK_CLOEXEC;
+    // SAFETY: takes no pointers.
+    let socket = check(unsafe { libc::socket(libc::AF_INET, kind, 0) });
+    let (level, name, on) = (libc::SOL_SOCKET, libc::SO_REUSEADDR, 1 as libc::c_int);
+    let length = size_of_val(&on) as libc::socklen_t;
+    // SAFETY: reads `length` bytes of `on`.
+    check(unsafe { libc::setsockopt(socket, level, name, (&raw const on).cast(), length) });
+    let mut address = libc::sockaddr_in {
+        sin_family: libc::AF_INET as libc::sa_family_t,
+        sin_port: 0,
+        sin_addr: libc::in_addr { s_addr: libc::INADDR_LOOPBACK.to_be() },
+        sin_zero: [0; 8],
+    };
+    let mut length = size_of_val(&address) as libc::socklen_t;
+    // SAFETY: reads `length` bytes of `address`.
+    check(unsafe { libc::bind(socket, (&raw const address).cast(), length) });
+    // SAFETY: writes at most `length` bytes of `address`.
+    check(unsafe { libc::getsockname(socket, (&raw mut address).cast(), &mut length) });
+    SocketAddr::from(([127, 0, 0, 1], u16::from_be(address.sin_port)))
 }
 
-/// An address on which nobody listens, nor will: tests' own servers are at 127.0.0.1, where a port that was free may be taken by
-/// the next of them.
+/// Returns an address that was free a moment ago.
+#[cfg(not(target_os = "linux"))]
+pub fn free_address() -> SocketAddr {
+    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+}
+
+/// An address on which nobody listens, nor will: tests' own servers are at 127.0.0.1.
 pub fn nobody() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 2], free_address().port()))
 }
 
-/// As [`free_address`], several, no two alike.
+/// Returns `count` distinct addresses from [`free_address`].
 pub fn free_addresses(count: usize) -> Vec<SocketAddr> {
-    let bind = |_| TcpListener::bind("127.0.0.1:0").unwrap();
-    let held: Vec<_> = (0..count).map(bind).collect();
-    held.iter().map(|listener| listener.local_addr().unwrap()).collect()
+    let mut addresses = std::collections::BTreeSet::new();
+    while addresses.len() < count {
+        addresses.insert(free_address());
+    }
+    addresses.into_iter().collect()
 }

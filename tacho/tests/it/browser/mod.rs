@@ -14,6 +14,7 @@ use std::time::Duration;
 use crate::common::running::{Cluster, rules};
 use driver::{Browser, DOWN, ENTER, TAB};
 use serde_json::json;
+use test_support::loopback::free_address;
 
 const TIMELINE: &str = "[data-metric=raft_node_state]";
 const LATENCY: &str = "[data-metric=raft_commit_latency_seconds]";
@@ -275,8 +276,9 @@ fn set_theme(browser: &Browser, theme: &str) {
 #[ignore = "needs Chromium"]
 fn the_page_shows_a_cluster_and_says_when_it_is_gone() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = Cluster::start("127.0.0.1:0", "9s", &rules(folder.path()));
-    let (page, address) = (cluster.page(), cluster.address.to_string());
+    let address = free_address().to_string();
+    let cluster = Cluster::start(&address, "9s", &rules(folder.path()));
+    let page = cluster.page();
     let browser = Browser::start(1440, 1200);
     browser.go(&page);
     set_theme(&browser, "light");

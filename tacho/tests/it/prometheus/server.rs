@@ -2,11 +2,12 @@
 //! (windows, `for`, `keep_firing_for`) are a sixth of what they are. Bounds stay as they are.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
+use test_support::loopback::free_address;
 
 /// So many times as fast as time. Faster, and a window would have no view that fails, which takes two seconds.
 const HURRY: u32 = 6;
@@ -42,9 +43,7 @@ impl Prometheus {
             let rules = fs::read_to_string(&path).expect("text");
             fs::write(&path, hurried(&rules)).expect("it is written");
         }
-        // Free now; nobody else here takes ports by the thousand.
-        let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr());
-        let address = port.expect("a port");
+        let address = free_address();
         let child = start(out, address);
         Prometheus { address, child, _folder: folder }
     }

@@ -7,6 +7,7 @@ mod terminal;
 
 use crate::common::running::{Cluster, rules};
 use terminal::{ENTER, RIGHT, Terminal, row_with, rows};
+use test_support::loopback::free_address;
 use vt100::Screen;
 
 /// How far apart leaders are killed.
@@ -52,8 +53,8 @@ fn take_picture(terminal: &mut Terminal) {
 #[test]
 fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = Cluster::start("127.0.0.1:0", KILLS, &rules(folder.path()));
-    let address = cluster.address.to_string();
+    let address = free_address().to_string();
+    let cluster = Cluster::start(&address, KILLS, &rules(folder.path()));
     let url = format!("http://{address}");
     let mut terminal = top(&url);
 
@@ -137,9 +138,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
 
 #[test]
 fn nobody_at_the_address_is_told_in_words() {
-    let nobody = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}", nobody.local_addr().expect("its address"));
-    drop(nobody);
+    let url = format!("http://{}", free_address());
     let mut terminal = top(&url);
     assert_eq!(terminal.wait_for_end().code(), Some(1));
     let text = terminal.wait_for_row(&["nobody answers at"]);
