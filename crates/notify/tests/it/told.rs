@@ -101,7 +101,8 @@ fn of_what_a_rule_leaves_behind_nobody_says_that_it_resolved() {
     node.rules = rules(&RULES.replace("groups:\n", more), RuleSettings::default());
     node.rules.restore(state, node.now_ms);
     node.step(&notifier, &["a"]);
-    assert_eq!(notifier.status()[0].waiting + notifier.status()[0].sent as usize, 1);
+    let status = notifier.status().remove(0);
+    assert_eq!(status.waiting + status.sent as usize, 1);
     // Loaded anew, without it.
     node.rules = rules(more, RuleSettings::default());
     node.step(&notifier, &["a"]);

@@ -1,6 +1,6 @@
 //! What servers answer, or do not: what is sent again, what is dropped, and that no target holds another up.
 
-use crate::node::{Huge, Node, OK, SOON, eager, quick, start};
+use crate::node::{Huge, Node, OK, SOON, TIMEOUT, eager, quick, start};
 use std::time::Duration;
 use tachometer::{Pusher, Target};
 use test_support::loopback::NEVER;
@@ -100,7 +100,7 @@ fn a_status_stands_though_the_rest_of_the_answer_does_not_come() {
             hang();
         }
     });
-    let pusher = start(&node, eager(server.url()).time_limit(Duration::from_millis(300)));
+    let pusher = start(&node, eager(server.url()).time_limit(TIMEOUT));
     (1..=3).for_each(|_| node.step(&pusher));
     wait_until("the answers", || pusher.status()[0].sent == 3);
     assert_eq!(server.values("n_total"), [1, 2, 3]);

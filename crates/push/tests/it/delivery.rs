@@ -1,6 +1,6 @@
 //! What arrives: each snapshot once and in order, the last one too, at wherever the host is by then.
 
-use crate::node::{Node, SOON, eager, start};
+use crate::node::{Node, SOON, TIMEOUT, eager, start};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -109,13 +109,13 @@ fn a_flush_to_a_silent_target_ends_in_time_and_says_what_is_left() {
     let pusher = Pusher::builder(&node.engine)
         .target("silent", eager(silent.url()).every(NEVER).time_limit(NEVER))
         .target("good", eager(good.url()).every(Duration::from_secs(3600)))
-        .flush_within(Duration::from_millis(300))
+        .flush_within(TIMEOUT)
         .start()
         .unwrap();
     node.count.inc();
     let began = Instant::now();
     let flush = pusher.stop();
-    assert!(began.elapsed() >= Duration::from_millis(300));
+    assert!(began.elapsed() >= TIMEOUT);
     assert!(!flush.is_complete());
     assert_eq!((flush.targets[0].waiting, flush.targets[1].waiting), (1, 0));
     assert_eq!(good.values("n_total"), [1]);
@@ -157,7 +157,7 @@ fn of_two_addresses_the_silent_one_is_tried_once() {
     let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
     let good = Fake::good("127.0.0.1:0");
     let both = vec![silent.address, good.address];
-    let target = eager("http://store.example/push").time_limit(Duration::from_millis(300));
+    let target = eager("http://store.example/push").time_limit(TIMEOUT);
     let pusher = Pusher::builder(&node.engine).target("t", target);
     let pusher = pusher.resolver(move |_, _| Ok(both.clone())).start().unwrap();
     for sent in 1..=5 {

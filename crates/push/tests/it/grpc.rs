@@ -25,6 +25,7 @@ use test_support::push::authority;
 use test_support::push::authority::{Authority, NOW};
 use test_support::push::fake;
 use test_support::push::fake::{Fake, wait_until};
+use test_support::push::steps::accepted;
 use test_support::servers;
 
 /// What the counter of the test has in a request.
@@ -408,11 +409,10 @@ fn a_collector_that_is_away_for_a_while_has_everything_once() {
     };
     let push = |snapshots: usize| {
         for _ in 0..snapshots {
-            let seen = || pusher.status()[0].waiting as u64 + pusher.status()[0].sent;
-            let before = seen();
+            let before = accepted(&pusher);
             work();
             engine.refresh();
-            wait_until("a payload", || seen() > before);
+            wait_until("a payload", || accepted(&pusher) > before);
         }
     };
     let mut collector = start();

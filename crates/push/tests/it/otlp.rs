@@ -178,7 +178,7 @@ fn a_large_snapshot_is_several_requests_and_one_that_is_refused_costs_no_delta()
             _ => say(stream, OK),
         });
         let target = Target::otlp(url(server.address)).temporality(Temporality::Delta).json(json);
-        let pusher = steps.push(target.every(Duration::from_millis(10)));
+        let pusher = steps.push(target.every(Duration::from_millis(10)).time_limit(fake::PATIENCE));
         count();
         steps.step(&pusher);
         delivered(&pusher);

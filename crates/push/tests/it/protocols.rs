@@ -1,10 +1,9 @@
 //! Other ways to send than a page by HTTP: lines, datagrams, and protocols of the host's own.
 
-use crate::node::{Node, OK, quick, start};
+use crate::node::{Node, OK, TIMEOUT, quick, start};
 use std::net::UdpSocket;
 use std::sync::Arc;
 use std::sync::Barrier;
-use std::time::Duration;
 use tachometer::push::{Page, Part, Payload, Protocol};
 use tachometer::{Registry, Snapshot, Target, TextEncoder};
 use test_support::loopback::hang;
@@ -39,7 +38,7 @@ fn lines_to_a_peer_that_goes_away_or_keeps_silent_are_sent_again() {
         },
     );
     let target = quick(Target::lines(server.address.to_string(), TextEncoder::new()));
-    let pusher = start(&node, target.time_limit(Duration::from_millis(300)));
+    let pusher = start(&node, target.time_limit(TIMEOUT));
     node.step(&pusher);
     wait_until("the confirmation", || pusher.status()[0].sent == 1);
     assert_eq!(server.values("n_total"), [1, 1]);

@@ -15,6 +15,7 @@ use test_support::push::authority::{Authority, Identity, LONG_AGO, NOW};
 use test_support::push::fake;
 use test_support::push::fake::{Fake, free_address, wait_until};
 use test_support::push::real::Real;
+use test_support::push::steps::accepted;
 
 /// What the first attempt at `target` failed with.
 fn error_of(node: &Node, target: Target, reason: &str) -> String {
@@ -64,11 +65,10 @@ fn victoria_metrics_takes_it_over_tls() {
     };
     let push = |payloads: u64| {
         for _ in 0..payloads {
-            let seen = || pusher.status()[0].waiting as u64 + pusher.status()[0].sent;
-            let before = seen();
+            let before = accepted(&pusher);
             work();
             engine.refresh();
-            wait_until("a payload", || seen() > before);
+            wait_until("a payload", || accepted(&pusher) > before);
         }
     };
     push(10);

@@ -180,10 +180,15 @@ fn when_the_engine_is_gone_nothing_resolves() {
     let has_fired = |rule: &str| ends.0.lock().unwrap().contains(&(rule.to_owned(), Firing));
     wait_until("the alert", || has_fired("High"));
     engine.stop();
-    wait_until("the one that says that data are missing", || has_fired("Gone"));
     let both = |rules: &Rules| rules.count(Firing) == 2;
     let evaluations = || manager.read(|rules| rules.status().next().unwrap().2[0].evaluations);
-    let before = evaluations();
-    wait_until("more evaluations", || evaluations() > before + 3);
+    let evaluate_more = || {
+        let before = evaluations();
+        wait_until("more evaluations", || evaluations() > before + 3);
+    };
+    // `Gone` may also have fired while the engine was late. The last snapshot resolves that.
+    evaluate_more();
+    wait_until("the one that says that data are missing", || manager.read(both));
+    evaluate_more();
     assert!(manager.read(both), "{:?}", ends.0.lock().unwrap());
 }

@@ -183,12 +183,8 @@ fn a_unix_socket_serves_and_goes_with_the_listener() {
 #[test]
 fn limits_are_those_that_were_set() {
     let engine = engine();
-    let builder = Listener::builder()
-        .connections(3)
-        .header_bytes(300)
-        .request_time(Duration::from_millis(300))
-        .concurrent_renders(1);
-    let (_listener, address) = bind(&engine, builder.clone());
+    let builder = Listener::builder().connections(3).header_bytes(300).concurrent_renders(1);
+    let (_listener, address) = bind(&engine, builder.clone().request_time(Duration::from_secs(1)));
     let mut slow = Client::connect(address);
     slow.send("GET /metr");
     assert_eq!(slow.answer().status, 408);

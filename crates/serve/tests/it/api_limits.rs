@@ -162,7 +162,7 @@ fn answers_are_bounded() {
     for x in 0..300 {
         memory = memory.with(&[("__name__", "a"), ("x", &x.to_string())], &[(0, 0.123456789)]);
     }
-    let settings = Settings { lookback: Duration::from_secs(20_000), ..Settings::default() };
+    let settings = Settings { lookback: Duration::from_secs(20_000), ..patient() };
     let (_engine, _listener, address) = serve(memory, settings);
     let range = "start=0&end=10999&step=1";
     let answer = get(address, &format!("/api/v1/query_range?query=a&{range}"));

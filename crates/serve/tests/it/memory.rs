@@ -8,6 +8,7 @@ use std::time::Duration;
 use tachometer::query::Settings;
 use tachometer::{Counter, Engine, Histogram, History, Listener, ManualClock, Registry};
 use test_support::http::client::get;
+use test_support::loopback::NEVER;
 use test_support::own_process;
 
 /// Bytes that the process holds, and the most that it held.
@@ -51,6 +52,10 @@ const BOUND: usize = 32 << 20;
 /// What beside it is in memory for a moment: heads, what the client reads, the engine itself.
 const BESIDE: usize = 2 << 20;
 
+fn no_timeout() -> Settings {
+    Settings { time_limit: NEVER, ..Settings::default() }
+}
+
 /// Ten minutes of 900 counters and ten histograms.
 fn history() -> (Engine, History) {
     let registry = Registry::new();
@@ -78,7 +83,7 @@ fn a_call_stays_within_its_bytes_and_gives_them_back() {
     own_process(|| {
         let (engine, history) = history();
         let history = Arc::new(history);
-        let builder = Listener::builder().query(history.clone(), Settings::default());
+        let builder = Listener::builder().query(history.clone(), no_timeout());
         let listener = builder.query_bytes(BOUND).bind(&engine, "127.0.0.1:0").unwrap();
         let ask = |target: &str| {
             let before = HELD.load(Relaxed);
@@ -129,7 +134,7 @@ fn a_call_stays_within_its_bytes_and_gives_them_back() {
 
 /// An answer is kept as points, and written while it is sent. (In the same test: others would count, too.)
 fn a_million_points_are_in_memory_once(engine: &Engine, history: &Arc<History>) {
-    let builder = Listener::builder().query(history.clone(), Settings::default());
+    let builder = Listener::builder().query(history.clone(), no_timeout());
     let listener = builder.bind(engine, "127.0.0.1:0").unwrap();
     let mut client = std::net::TcpStream::connect(listener.local_addr()).unwrap();
     let range = format!("start={START}&end={}&step=0.5", START + 600);

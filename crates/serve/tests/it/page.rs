@@ -343,6 +343,9 @@ fn there_are_so_many_viewers_and_a_place_becomes_free() {
     stand.step(1.0);
     let listener = stand.listener();
     let address = listener.local_addr();
+    // Checked first: while all places are taken, the answer is 503.
+    let many = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
+    assert_eq!(Viewer::open(address, &many).err(), Some(400));
     let open = || Viewer::open(address, "query=level");
     let mut viewers: Vec<Viewer> = (0..MAX_HTTP_LIVE_STREAMS).map(|_| open().unwrap()).collect();
     viewers.iter_mut().for_each(|viewer| drop(viewer.tick()));
@@ -364,9 +367,6 @@ fn there_are_so_many_viewers_and_a_place_becomes_free() {
             && !line.ends_with(" 0")
     };
     assert!(metrics.body.lines().any(is_told), "{metrics:?}");
-
-    let many = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
-    assert_eq!(Viewer::open(address, &many).err(), Some(400));
 }
 
 #[test]

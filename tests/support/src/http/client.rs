@@ -82,7 +82,7 @@ impl Client {
         while self.unread.len() < len {
             self.read().then_some(())?;
         }
-        answer.body = String::from_utf8(self.unread.drain(..len).collect()).unwrap();
+        answer.body = String::from_utf8(self.take(len)).unwrap();
         Some(answer)
     }
 
@@ -93,7 +93,7 @@ impl Client {
         while self.unread.len() < len {
             assert!(self.read(), "the connection ended within the body");
         }
-        (answer, self.unread.drain(..len).collect())
+        (answer, self.take(len))
     }
 
     /// The next answer, to a `HEAD`.
@@ -126,6 +126,12 @@ impl Client {
     pub fn drained(&mut self) -> Vec<u8> {
         while self.read() {}
         std::mem::take(&mut self.unread)
+    }
+
+    /// Removes the first `len` unread bytes. Unlike `drain`, this is fast without optimization.
+    fn take(&mut self, len: usize) -> Vec<u8> {
+        let rest = self.unread.split_off(len);
+        std::mem::replace(&mut self.unread, rest)
     }
 
     /// Reads some; `false` at the end.

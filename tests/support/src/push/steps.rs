@@ -75,8 +75,15 @@ impl Steps {
     }
 
     pub fn push(&self, target: Target) -> Pusher {
-        Pusher::builder(&self.engine).target("t", target).start().unwrap()
+        Pusher::builder(&self.engine).target("t", target).flush_within(PATIENCE).start().unwrap()
     }
+}
+
+/// Returns how many payloads the first target has sent or is about to send.
+pub fn accepted(pusher: &Pusher) -> u64 {
+    // One reading, because a payload can move from `waiting` to `sent` between two.
+    let status = pusher.status().remove(0);
+    status.waiting as u64 + status.sent
 }
 
 /// Waits until nothing waits any more.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer::query::{Query, Settings};
 use tachometer::{Engine, Error, History, Registry};
+use test_support::loopback::wait_until;
 
 fn open(directory: &Path) -> History {
     History::builder().directory(directory).open().unwrap()
@@ -75,12 +76,14 @@ fn a_panic_writes_what_was_recorded_since_the_last_generation() {
     // Its next generation would come in an hour.
     let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3600));
     let engine = engine.start().unwrap();
-    let _history = History::builder().directory(folder.log()).start(&engine).unwrap();
+    let history = History::builder().directory(folder.log()).start(&engine).unwrap();
     engine.refresh();
+    flush(&history);
     let worker = std::thread::spawn(move || {
         jobs.add(7);
         panic!("this panic is part of the test");
     });
     assert!(worker.join().is_err());
-    assert_eq!(work(&open(&folder.log())), 7);
+    // The panic hook waits only briefly for the write.
+    wait_until("the last generation on disk", || work(&open(&folder.log())) == 7);
 }

@@ -59,8 +59,10 @@ fn what_went_while_a_pushgateway_was_away_is_on_a_page_that_it_gets() {
         load.steps.work();
         load.steps.engine.refresh();
         // Each is on a page of its own, which the next one replaces.
-        let made = || pusher.status()[0].waiting as u64 + pusher.status()[0].dropped;
-        wait_until("a page", || made() >= at);
+        wait_until("a page", || {
+            let status = pusher.status().remove(0);
+            status.waiting as u64 + status.dropped >= at
+        });
     }
     let gateway = Fake::good(&address.to_string());
     assert!(pusher.stop().is_complete());

@@ -7,6 +7,7 @@ use tachometer::backend::BackendError;
 use tachometer::query::{Answer, Settings};
 use tachometer::{Backend, Engine, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::tools;
+use test_support::own_process;
 use test_support::promql::memory::Memory;
 
 const END: i64 = 1_700_000_600;
@@ -59,17 +60,20 @@ fn a_listener_is_a_backend_with_a_prefix_and_credentials() {
 
 #[test]
 fn a_connection_that_the_backend_closed_is_opened_again() {
-    let engine = engine();
-    let listener = behind().bind(&engine, "127.0.0.1:0").unwrap();
-    let address = listener.local_addr();
-    let backend = Backend::new(format!("http://{address}")).unwrap();
-    for _ in 0..3 {
+    // A process that another test spawns keeps a closed socket open until it calls `exec`.
+    own_process(|| {
+        let engine = engine();
+        let listener = behind().bind(&engine, "127.0.0.1:0").unwrap();
+        let address = listener.local_addr();
+        let backend = Backend::new(format!("http://{address}")).unwrap();
+        for _ in 0..3 {
+            assert_eq!(value(&backend), Ok(600.0));
+        }
+        listener.stop();
+        assert!(matches!(value(&backend), Err(BackendError::Unreachable { .. })));
+        let _again = behind().bind(&engine, address).unwrap();
         assert_eq!(value(&backend), Ok(600.0));
-    }
-    listener.stop();
-    assert!(matches!(value(&backend), Err(BackendError::Unreachable { .. })));
-    let _again = behind().bind(&engine, address).unwrap();
-    assert_eq!(value(&backend), Ok(600.0));
+    });
 }
 
 #[test]

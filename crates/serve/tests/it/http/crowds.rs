@@ -1,7 +1,7 @@
 //! Many clients, slow ones, and ones that do not read: the honest one is served all the same.
 
 use crate::http::stand::{SCRAPE, Stand, many_descriptors};
-use tachometer::{Registry, limits};
+use tachometer::{Encoder, Listener, Registry, Sink, Snapshot, limits};
 use test_support::http::client::Client;
 use test_support::loopback::wait_until;
 
@@ -90,14 +90,29 @@ fn a_client_that_does_not_read_does_not_stop_an_honest_scraper() {
     }
 }
 
+/// A page as large as that of [`make_large`], but quick to encode: the first client must not reach
+/// its write timeout while the pages of the others are encoded.
+#[derive(Debug)]
+struct Filler;
+
+impl Encoder for Filler {
+    fn content_type(&self) -> &str {
+        "text/filler"
+    }
+
+    fn encode_into(&mut self, _: &Snapshot, sink: &mut Sink<'_>) -> std::io::Result<()> {
+        sink.buffer.extend_from_slice(&b"x".repeat(16 << 20));
+        Ok(())
+    }
+}
+
 #[test]
 fn clients_that_do_not_read_hold_a_bounded_number_of_pages() {
-    let stand = Stand::with(true);
-    make_large(&stand.registry);
+    let stand = Stand::of(Listener::builder().format("text/filler", || Box::new(Filler)), true);
     let mut lazy: Vec<_> = (0..limits::MAX_HTTP_PAGES)
         .map(|_| {
             let mut client = stand.connect();
-            client.send(SCRAPE);
+            client.send("GET /metrics HTTP/1.1\r\nHost: test\r\nAccept: text/filler\r\n\r\n");
             client.read_a_little();
             client
         })

@@ -6,6 +6,7 @@ use std::sync::{Arc, Barrier};
 use std::thread;
 use tachometer::{Engine, Error, Listener};
 use test_support::http::client::{Client, get};
+use test_support::own_process;
 
 #[test]
 fn a_busy_port_is_an_error_that_says_what_to_do() {
@@ -37,46 +38,52 @@ fn an_address_that_cannot_be_is_an_error_that_says_what_could() {
 
 #[test]
 fn stopping_closes_everything_at_once_and_frees_the_port() {
-    let stand = Stand::with_long_timeout();
-    let address = stand.address();
-    let mut idle = stand.connect();
-    idle.get("/");
-    let mut half = stand.connect();
-    half.send("GET /metrics HT");
-    let mut silent = stand.connect();
-    stand.listener.stop();
-    stand.listener.stop();
-    assert!(idle.has_ended() && half.has_ended() && silent.has_ended());
-    assert!(TcpStream::connect(address).is_err());
-    // Neither does the engine care, nor the next listener.
-    assert!(stand.engine.is_running());
-    let again = Listener::bind(&stand.engine, address).unwrap();
-    assert_eq!(get(again.local_addr(), "/metrics").status, 200);
-    drop(again);
-    assert!(TcpListener::bind(address).is_ok());
+    // A process that another test spawns keeps a closed socket open until it calls `exec`.
+    own_process(|| {
+        let stand = Stand::with_long_timeout();
+        let address = stand.address();
+        let mut idle = stand.connect();
+        idle.get("/");
+        let mut half = stand.connect();
+        half.send("GET /metrics HT");
+        let mut silent = stand.connect();
+        stand.listener.stop();
+        stand.listener.stop();
+        assert!(idle.has_ended() && half.has_ended() && silent.has_ended());
+        assert!(TcpStream::connect(address).is_err());
+        // Neither does the engine care, nor the next listener.
+        assert!(stand.engine.is_running());
+        let again = Listener::bind(&stand.engine, address).unwrap();
+        assert_eq!(get(again.local_addr(), "/metrics").status, 200);
+        drop(again);
+        assert!(TcpListener::bind(address).is_ok());
+    });
 }
 
 #[test]
 fn stopping_from_many_threads_and_from_a_callback_is_stopping_once() {
-    let stand = Stand::new();
-    let address = stand.address();
-    thread::scope(|scope| {
-        for _ in 0..8 {
-            scope.spawn(|| {
-                stand.listener.stop();
-                assert!(TcpStream::connect(address).is_err(), "stopped when `stop` returns");
-            });
-        }
-    });
+    // A process that another test spawns keeps a closed socket open until it calls `exec`.
+    own_process(|| {
+        let stand = Stand::new();
+        let address = stand.address();
+        thread::scope(|scope| {
+            for _ in 0..8 {
+                scope.spawn(|| {
+                    stand.listener.stop();
+                    assert!(TcpStream::connect(address).is_err(), "stopped when `stop` returns");
+                });
+            }
+        });
 
-    let listener = std::sync::Arc::new(Listener::bind(&stand.engine, "127.0.0.1:0").unwrap());
-    let address = listener.local_addr();
-    let weak = std::sync::Arc::downgrade(&listener);
-    let stop = move || weak.upgrade().map_or(0.0, |listener| (listener.stop(), 1.0).1);
-    stand.registry.metric("stops", "Stops the listener.").gauge_from(stop).unwrap();
-    let mut client = Client::connect(address);
-    assert_eq!(client.get("/metrics").value("stops"), Some("1"));
-    assert!(client.has_ended());
+        let listener = std::sync::Arc::new(Listener::bind(&stand.engine, "127.0.0.1:0").unwrap());
+        let address = listener.local_addr();
+        let weak = std::sync::Arc::downgrade(&listener);
+        let stop = move || weak.upgrade().map_or(0.0, |listener| (listener.stop(), 1.0).1);
+        stand.registry.metric("stops", "Stops the listener.").gauge_from(stop).unwrap();
+        let mut client = Client::connect(address);
+        assert_eq!(client.get("/metrics").value("stops"), Some("1"));
+        assert!(client.has_ended());
+    });
 }
 
 #[test]

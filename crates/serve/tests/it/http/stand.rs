@@ -32,7 +32,7 @@ impl Stand {
         Stand::of(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
     }
 
-    fn of(builder: ListenerBuilder, own_metrics: bool) -> Stand {
+    pub fn of(builder: ListenerBuilder, own_metrics: bool) -> Stand {
         let registry = Registry::new();
         let events = registry.counter("events_total", "Events.").unwrap();
         let engine = Engine::builder()
