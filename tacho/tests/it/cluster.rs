@@ -171,7 +171,7 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
         ..ClusterConfig::new(LogKind::Memory)
     };
     let cluster = cluster_with(config).await;
-    let leader = cluster.leader().expect("there is a leader");
+    let leader = crate::common::leader(&cluster).await;
     let isolated = leader % NODES + 1;
     cluster.set_isolated(isolated, true);
     let mut client = cluster.client();

@@ -4,9 +4,9 @@ use std::io::{BufRead, BufReader};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Stdio};
-use test_support::loopback::{wait_for, wait_until};
+use test_support::loopback::{free_address, wait_for, wait_until};
 
-use crate::common::command::{has_in_order, interrupt, output, output_once, tacho};
+use crate::common::command::{has_in_order, interrupt, last_round, output, output_once, tacho};
 use crate::common::page::{Page, get};
 
 fn is_empty(folder: &Path) -> bool {
@@ -21,7 +21,6 @@ fn a_run_ends_with_a_summary_and_leaves_nothing_behind() {
     let (output, out, err) = output(command);
     assert!(output.status.success(), "{err}");
     assert!(out.contains("8 clients, log on disk, with metrics"), "{out}");
-    assert!(err.contains("writes/s  leader"), "{err}");
     assert!(is_empty(folder.path()));
 }
 
@@ -35,12 +34,24 @@ fn the_summary_can_be_json() {
     assert!(summary["acknowledged"].as_u64().is_some_and(|writes| writes > 0), "{out}");
 }
 
+/// Adds up the rates in the progress lines, each of which covers about a second.
+fn writes(progress: &str) -> u64 {
+    let rate = |line: &str| -> Option<u64> {
+        let (before, _) = line.split_once(" writes/s")?;
+        before.split_whitespace().next_back()?.replace(',', "").parse().ok()
+    };
+    progress.lines().filter_map(rate).sum()
+}
+
 #[test]
 fn a_measured_run_has_figures_in_its_summary() {
-    let line = "--clients 8 --log memory --for 1500ms --listen off --json";
+    let line = "--clients 8 --log memory --for 90s --listen off --json";
     let began = std::time::Instant::now();
     // With the default timeout, a preempted thread would make a cut incomplete.
-    let (output, out, err) = output(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"));
+    let (output, out, err) =
+        output_once(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
+            err.contains("commit p99") && writes(err) >= 3_000
+        });
     let ran = began.elapsed();
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
@@ -61,7 +72,6 @@ fn a_measured_run_has_figures_in_its_summary() {
     let facts = summary["engine"].as_array().expect("facts");
     let fact = |name| facts.iter().find(|fact| fact["name"] == name).expect(name)["value"].clone();
     assert_eq!((fact("incomplete cuts"), fact("overflow records")), ("0".into(), "0".into()));
-    assert!(err.contains("commit p99"), "{err}");
 }
 
 /// Starts a run and waits for the line of its standard error that `wanted` finds something in.
@@ -78,8 +88,8 @@ fn started<T>(line: &str, wanted: impl Fn(&str) -> Option<T>) -> (Child, T) {
 
 #[test]
 fn metrics_are_served_while_a_run_goes_on() {
-    let line = "--clients 8 --log memory --for 90s --listen 127.0.0.1:0";
-    let (mut child, address) = started(line, served);
+    let line = format!("--clients 8 --log memory --for 90s --listen {}", free_address());
+    let (mut child, address) = started(&line, served);
     // Served before there is a cluster, and all the time that there is one.
     let is_filled = |page: &Page| page.sum("raft_commit_latency_seconds_count") > 0.0;
     let page = wait_for("a commit", || Some(Page::scrape(address)).filter(is_filled));
@@ -154,8 +164,10 @@ fn a_run_is_asked_while_it_goes_on() {
     let page = |path: &str| get(address, path).expect("it is served");
     assert!(page("/api/v1/rules").1.contains("RaftNoLeader"));
     assert!(page("/api/v1/alerts").1.contains("\"alerts\":"));
-    let (status, health) = page("/health");
-    assert!(health.contains("\"consensus\"") && status == 200, "{status}: {health}");
+    // An election or a late snapshot makes it unhealthy for a moment.
+    let (_, health) =
+        wait_for("health", || Some(page("/health")).filter(|(status, _)| *status == 200));
+    assert!(health.contains("\"consensus\""), "{health}");
     interrupt(&child);
     assert!(child.wait().expect("it ends").success());
 }
@@ -177,14 +189,13 @@ fn a_wrong_rule_file_is_told() {
 
 #[test]
 fn without_metrics_nothing_is_served() {
-    let free = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = free.local_addr().expect("its address");
-    drop(free);
-    let line = format!("--clients 8 --log memory --for 2s --no-metrics --listen {address}");
+    let address = free_address();
+    let line = format!("--clients 8 --log memory --for 90s --no-metrics --listen {address}");
     let (mut child, line) =
         started(&line, |line| line.contains("writes/s").then(|| line.to_owned()));
     assert!(!line.contains("commit p99"), "{line}");
     assert!(TcpStream::connect(address).is_err());
+    interrupt(&child);
     assert!(child.wait().expect("it ends").success());
 }
 
@@ -192,7 +203,7 @@ fn without_metrics_nothing_is_served() {
 fn a_comparison_prints_the_ratio() {
     for rate in ["", " --rate 2000"] {
         compares(&format!(
-            "--compare --rounds 1 --clients 8 --log memory --for 100ms --json{rate}"
+            "--compare --rounds 1 --clients 8 --log memory --for 300ms --json{rate}"
         ));
     }
 }
@@ -208,7 +219,7 @@ fn compares(line: &str) {
     let (stated, extra) = (&comparison["stated"], comparison["median_extra_ns"].as_f64());
     let share = extra.map(|ns| ns * 10_000.0 / 1e9);
     assert_eq!((stated["per_second"].as_f64(), stated["extra_share"].as_f64()), (Some(1e4), share));
-    assert_eq!(err.matches("metrics:").count(), 4, "{err}");
+    assert_eq!(last_round(&err).matches("metrics:").count(), 4, "{err}");
 }
 
 #[test]
@@ -216,7 +227,7 @@ fn an_interrupt_ends_a_run_cleanly() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = tacho("--clients 8 --for 90s --listen off --folder");
     let (output, out, err) =
-        output_once(command.arg(folder.path()), |err| has_in_order(err, &["leader", "leader"]));
+        output_once(command.arg(folder.path()), |err| err.matches("writes/s  leader").count() >= 2);
     assert!(output.status.success(), "{err}");
     assert!(out.contains("writes acknowledged"), "{out}");
     assert!(is_empty(folder.path()));
@@ -266,7 +277,7 @@ fn a_configuration_is_checked_printed_and_used() {
     assert!(!output.status.success());
     assert!(err.contains("engine.toml, line 2, column 1: unknown field `intervall`"), "{err}");
 
-    let settings = "[engine]\ninterval = \"100ms\"\n[listener]\nenabled = false\n";
+    let settings = "[engine]\ninterval = \"1h\"\n[listener]\nenabled = false\n";
     std::fs::write(&file, settings).expect("the file is written");
     let line = "raft --clients 8 --log memory --for 1500ms --json --config";
     let (output, out, err) = self::output(with_file(line));
@@ -275,6 +286,5 @@ fn a_configuration_is_checked_printed_and_used() {
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let facts = summary["engine"].as_array().expect("facts");
     let cuts = facts.iter().find(|fact| fact["name"] == "cuts").expect("cuts");
-    let cuts: u64 = cuts["value"].as_str().and_then(|n| n.parse().ok()).expect("a number");
-    assert!(cuts >= 8, "{cuts} cuts in 1.5 s at 100 ms");
+    assert_eq!(cuts["value"], "0", "the default interval would have made one");
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::common::command::{output, tacho};
+use crate::common::command::{last_round, output, tacho};
 
 /// The labels of the trials in the progress output, in order.
 fn trials(progress: &str) -> Vec<&str> {
@@ -24,9 +24,10 @@ fn clusters_with_and_without_a_probe_are_interleaved() {
     let instrumented = ["with metrics", "paused metrics", "paused metrics", "with metrics"];
     let bare = ["no probe"; 4];
     // A stalled round is repeated, so only the end of the output is certain.
-    let last_attempt = trials(err.rsplit("repeating this round").next().unwrap());
+    let last_attempt = trials(last_round(&err));
     assert!(last_attempt.ends_with(&[bare, instrumented].concat()), "{err}");
-    assert_eq!(trials(&err)[0], "with metrics", "{err}");
+    // A stalled leg prints nothing, so the first line may be that of a paused leg.
+    assert!(instrumented.contains(&trials(&err)[0]), "{err}");
 
     let json: Value = serde_json::from_str(&out).unwrap();
     for round in 0..2 {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use crate::common::command::{has_in_order, output, output_once, tacho};
+use crate::common::command::{has_in_order, last_round, output, output_once, tacho};
 use crate::common::page::{Page, Sample, get};
 use crate::common::served;
 use tacho::hotstuff::cluster::Cluster;
@@ -239,5 +239,5 @@ fn one_cluster_is_compared_with_itself() {
         // One round cannot tell how sure it is.
         assert!(estimate["interval"].is_null(), "{out}");
     }
-    assert_eq!(err.matches(" metrics: ").count(), 4, "{err}");
+    assert_eq!(last_round(&err).matches(" metrics: ").count(), 4, "{err}");
 }

@@ -11,6 +11,8 @@ use serde_json::Value;
 use tachometer::health::Health;
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Engine, History, ManualClock, Registry, Snapshot, group};
+use test_support::loopback::wait_until;
+use test_support::own_process;
 
 /// Killed with the value.
 struct Running(Child);
@@ -26,7 +28,7 @@ fn spawned(command: &mut Command) -> Running {
     Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it runs"))
 }
 
-/// A cluster of which a follower is cut off, killed at once after its leader has missed that for long enough.
+/// A cluster of which a follower is cut off, killed after its leader has missed that for long enough.
 fn killed(folder: &Path) {
     let directory = folder.join("node");
     let config = folder.join("tacho.toml");
@@ -37,6 +39,14 @@ fn killed(folder: &Path) {
     let lines = BufReader::new(cluster.0.stderr.take().expect("a pipe")).lines();
     let mut lines = lines.map(|line| line.expect("text"));
     assert!(lines.any(|line| line.contains("RaftFollowerSilent")), "the follower is missed");
+    // Rows reach the disk on another thread, which may lag behind the alert.
+    wait_until("the alert on disk", || {
+        let firing = [("alertname", "RaftFollowerSilent"), ("alertstate", "firing")];
+        let history = History::builder().directory(&directory).open();
+        history
+            .and_then(|history| history.window("ALERTS", &firing, Duration::from_secs(60)))
+            .is_ok()
+    });
     cluster.0.kill().expect("SIGKILL");
 }
 
@@ -94,37 +104,42 @@ fn a_killed_cluster_is_seen_as_it_was() {
 
 #[test]
 fn a_thread_that_held_snapshots_up_is_named() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(100));
-    let engine = engine.start().expect("an engine");
-    let history = History::builder().directory(folder.path()).start(&engine).expect("a history");
-    let directory = folder.path().display().to_string();
-    let said = |names: bool| {
-        // The process lives; were it dead, its directory would say the same.
-        history.sync(Duration::from_secs(60)).expect("it is written");
-        let (_open, _, said) = opened(&[&directory]);
-        assert_eq!(
-            said.contains("thread \"applier\" was inside a record or a group"),
-            names,
-            "{said}"
-        );
-    };
-    let held = |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
-    let wait = |is_so: &dyn Fn(f64) -> bool| {
-        let found = engine.wait_for(Duration::from_secs(60), |now| is_so(held(now)));
-        found.expect("the engine goes on");
-    };
-    let (end, ended) = std::sync::mpsc::channel::<()>();
-    let applier = std::thread::Builder::new().name("applier".to_owned()).spawn(move || {
-        let _group = group();
-        let _ = ended.recv();
+    // Every engine of the process waits for the open group, some with a long timeout.
+    own_process(|| {
+        let folder = tempfile::tempdir().expect("a folder");
+        let engine =
+            Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(100));
+        let engine = engine.start().expect("an engine");
+        let history =
+            History::builder().directory(folder.path()).start(&engine).expect("a history");
+        let directory = folder.path().display().to_string();
+        let said = |names: bool| {
+            // The process lives; were it dead, its directory would say the same.
+            history.sync(Duration::from_secs(60)).expect("it is written");
+            let (_open, _, said) = opened(&[&directory]);
+            assert_eq!(
+                said.contains("thread \"applier\" was inside a record or a group"),
+                names,
+                "{said}"
+            );
+        };
+        let held = |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
+        let wait = |is_so: &dyn Fn(f64) -> bool| {
+            let found = engine.wait_for(Duration::from_secs(60), |now| is_so(held(now)));
+            found.expect("the engine goes on");
+        };
+        let (end, ended) = std::sync::mpsc::channel::<()>();
+        let applier = std::thread::Builder::new().name("applier".to_owned()).spawn(move || {
+            let _group = group();
+            let _ = ended.recv();
+        });
+        wait(&|seconds| seconds > 0.5);
+        said(true);
+        drop(end);
+        applier.expect("a thread").join().expect("no panic");
+        wait(&|seconds| seconds == 0.0);
+        said(false);
     });
-    wait(&|seconds| seconds > 0.5);
-    said(true);
-    drop(end);
-    applier.expect("a thread").join().expect("no panic");
-    wait(&|seconds| seconds == 0.0);
-    said(false);
 }
 
 #[test]

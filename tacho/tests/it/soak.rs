@@ -33,8 +33,8 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
     assert_eq!((&report["status"], &report["seed"]), (&"passed".into(), &7.into()));
     let number = |value: &Value| value.as_f64().expect("a number");
     let succeeded = number(&report["succeeded"]);
-    // 400 a second for two seconds; a busy machine may be late, but not early.
-    assert!((50.0..1_000.0).contains(&succeeded), "{report}");
+    // 400 a second. A busy machine may do fewer, or run for longer than two seconds.
+    assert!((50.0..500.0 * number(&report["seconds"])).contains(&succeeded), "{report}");
     let latency = &report["latency"];
     assert_eq!(number(&latency["count"]), succeeded);
     assert!(0.0 < number(&latency["p50"]) && number(&latency["p50"]) <= number(&latency["p99"]));

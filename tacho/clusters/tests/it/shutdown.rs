@@ -3,6 +3,7 @@
 #![cfg(target_os = "linux")]
 
 use std::fs;
+use test_support::loopback::wait_until;
 use test_support::own_process;
 
 use tacho_clusters::raft::cluster::Cluster;
@@ -29,11 +30,12 @@ async fn start_and_shut_down() {
     let run_folder = folder.parent().expect("all nodes' folder").to_path_buf();
     let load = Load::start(&cluster, 4);
     assert!(load.totals().failed == 0 && run_folder.is_dir());
-    assert_eq!(log_threads(), NODES as usize);
+    // A thread names itself after it starts, and is still listed for a moment after it is joined.
+    wait_until("one thread per node", || log_threads() == NODES as usize);
     cluster.kill(2).await.expect("the node stops");
-    assert_eq!(log_threads(), NODES as usize - 1);
+    wait_until("one thread less", || log_threads() == NODES as usize - 1);
     load.stop().await;
     cluster.shutdown().await.expect("the cluster stops");
-    assert_eq!(log_threads(), 0);
+    wait_until("no thread", || log_threads() == 0);
     assert!(!run_folder.exists());
 }

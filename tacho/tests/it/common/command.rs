@@ -53,6 +53,11 @@ pub fn has_in_order(text: &str, parts: &[&str]) -> bool {
     })
 }
 
+/// Returns the progress output of `--compare` since it last had to repeat a stalled round.
+pub fn last_round(progress: &str) -> &str {
+    progress.rsplit_once("repeating this round").map_or(progress, |(_, rest)| rest)
+}
+
 /// Asks it to end, as Ctrl-C does.
 pub fn interrupt(child: &Child) {
     test_support::process::signal(child, libc::SIGINT);

@@ -30,6 +30,11 @@ pub async fn cluster_with(config: ClusterConfig) -> Cluster {
     Cluster::start(config).await.expect("the cluster starts")
 }
 
+/// Waits for a leader. On a busy machine an election can begin at any time.
+pub async fn leader(cluster: &Cluster) -> NodeId {
+    cluster.wait_for_leader(LIMIT).await.expect("there is a leader")
+}
+
 /// Waits until `condition` is true.
 pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     let met = tokio::time::timeout(LIMIT, async {
@@ -65,7 +70,7 @@ pub async fn leave_behind(
     clients: usize,
     mut meanwhile: impl FnMut(),
 ) -> LeftBehind {
-    let leader = cluster.leader().expect("there is a leader");
+    let leader = leader(cluster).await;
     let follower = leader % NODES + 1;
     cluster.take_snapshot(leader, SnapshotTrigger::Manual).await.expect("the node runs");
     cluster.set_isolated(follower, true);

@@ -8,9 +8,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
-use std::time::Duration;
-use test_support::loopback::hang;
-use test_support::loopback::wait_until;
+use test_support::loopback::{free_address, hang, wait_for, wait_until};
 
 use stand::{Node, args, get, number, wait_for_number};
 use tacho::fleet::Fleet;
@@ -57,7 +55,7 @@ fn the_p99_of_all_is_that_of_all_values_and_not_the_mean_of_p99s() {
         "histogram_quantile(0.99, sum(raft_commit_latency_seconds))",
         "histogram_quantile(0.99, sum(rate(raft_commit_latency_seconds[1m])))",
     ] {
-        let p99 = number(&fleet, query).expect("a number");
+        let p99 = wait_for(query, || number(&fleet, query));
         assert!((p99 / exact - 1.0).abs() < 0.02, "{query} is {p99}, of all values it is {exact}");
     }
     fleet.stop();
@@ -65,11 +63,10 @@ fn the_p99_of_all_is_that_of_all_values_and_not_the_mean_of_p99s() {
 
 #[test]
 fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
-    let (stays, dies) = (Node::start(), Node::start());
-    let mut args = args(&[stays.target("n1"), dies.target("n2")]);
+    let alive = Node::start();
+    let mut args = args(&[alive.target("n1"), format!("n2={}", free_address())]);
     // There is no second poll, so the alert fires only if rules are evaluated between polls.
     args.interval = test_support::loopback::NEVER;
-    drop(dies);
     let fleet = Fleet::start(&args).expect("it starts");
     wait_until("its alert fires", || {
         let (_, answer) = get(&fleet, "/api/v1/alerts");
@@ -188,15 +185,14 @@ fn the_dashboards_numbers_add_up() {
     wait_until("both have given events", || overview()["cluster"]["total_events"] == 1_234.0);
     wait_for_number(&fleet, "sum(allsource_control_plane_core_health_status)", 2.0);
     wait_for_number(&fleet, "sum(allsource_control_plane_core_events_total)", 1_234.0);
-    for _ in 0..30 {
+    wait_until("latencies and rates are known", || {
+        // A new series has an increase only if it changes after its first poll.
         nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
         nodes[1].store.events_ingested_by_type.at(["user"]).add(1);
         nodes[0].store.ingestion_duration.record(2_000_000);
         nodes[1].store.query_duration.at(["entity"]).record(5_000_000);
         nodes[0].store.events_ingested.add(4);
-        thread::sleep(Duration::from_millis(20));
-    }
-    wait_until("latencies and rates are known", || {
+
         let performance = overview()["performance"].clone();
         let near = |name: &str, value: f64| {
             performance[name].as_f64().is_some_and(|seen| (seen / value - 1.0).abs() < 0.02)
@@ -223,11 +219,13 @@ fn the_dashboards_numbers_add_up() {
         let entity = |at: usize| top["entities"][at]["entity"].clone();
         entity(0) == "order" && entity(1) == "user"
     });
-    let (status, series) =
-        get(&fleet, "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m");
-    assert_eq!(status, 200, "{series}");
-    let points = series["points"].as_array().expect("points");
-    assert!(points.iter().any(|point| point["value"] == 1_234.0), "{series}");
+    wait_until("a point with all events", || {
+        let (status, series) =
+            get(&fleet, "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m");
+        assert_eq!(status, 200, "{series}");
+        let points = series["points"].as_array().expect("points");
+        points.iter().any(|point| point["value"] == 1_234.0)
+    });
     for (path, code, word) in [
         ("timeseries", 400, "metric"),
         ("timeseries?metric=nothing", 404, "events_ingested_total"),
@@ -280,7 +278,7 @@ fn targets_come_and_go_with_the_configuration() {
         number(&fleet, "count(raft_commit_latency_seconds)") == Some(1.0)
     });
     // The same source as before: it never lost its place.
-    assert!(polls("fixed") > before);
+    wait_until("its next poll", || polls("fixed") > before);
     wait_for_number(&fleet, "max_over_time(fleet_target_stale{instance=\"fixed\"}[5m])", 0.0);
     fleet.stop();
 }

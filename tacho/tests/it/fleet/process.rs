@@ -19,7 +19,7 @@ struct Process {
 impl Process {
     fn start(arguments: &[&str]) -> Process {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
-        command.args(["fleet", "--interval", "200ms", "--listen", "127.0.0.1:0"]).args(arguments);
+        command.args(["fleet", "--interval", "1s", "--listen", "127.0.0.1:0"]).args(arguments);
         let spawned = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
         let mut child = spawned.expect("the command runs");
         let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();

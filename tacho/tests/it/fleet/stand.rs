@@ -12,7 +12,8 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::{Engine, Listener, Registry};
 
 pub const PATIENCE: Duration = Duration::from_secs(60);
-pub const INTERVAL: Duration = Duration::from_millis(200);
+/// Also the timeout of a poll, and a third of the time after which a target is stale.
+pub const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A process of its own, as far as the fleet sees.
 pub struct Node {

@@ -33,7 +33,7 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     let cluster = Cluster::start(config).await.expect("the cluster starts");
     let prometheus = Prometheus::of("raft", INTERVAL, address);
     let (server, bundles) = (prometheus.address, [RaftMetrics::declaration()]);
-    let leader = cluster.leader().expect("there is a leader");
+    let leader = common::leader(&cluster).await;
     let follower = leader % NODES + 1;
     cluster.take_snapshot(leader, SnapshotTrigger::Manual).await.expect("the node runs");
     let load = Load::start(&cluster, 4);
@@ -48,7 +48,7 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     cluster.set_isolated(follower, false);
 
     // Who leads goes on to append what nobody else gets.
-    let leader = cluster.leader().expect("there is a leader");
+    let leader = common::leader(&cluster).await;
     cluster.set_isolated(leader, true);
     fire(server, &["RaftCommitsStalled"]).await;
     cluster.set_isolated(leader, false);
