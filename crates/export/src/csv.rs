@@ -6,23 +6,27 @@ use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
-/// Writes snapshots as comma-separated values. Keep one: it remembers what it rendered, and a page costs no allocation once
-/// warm (`tests/encoding_allocations.rs`).
+/// Encodes snapshots as comma-separated values.
 ///
-/// The first row has the columns' names; every other is one statistic of one series. Rows end in CR LF; fields with a comma,
-/// a quote or a line's end are quoted, and quotes inside doubled.
+/// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm
+/// (tested in `tests/encoding_allocations.rs`).
 ///
-/// | column | content |
+/// The first row is the header. Every other row holds one statistic of one series. Rows end in
+/// CRLF. A field that contains a comma, a quote or a line break is quoted, and its quotes are
+/// doubled.
+///
+/// | Column | Content |
 /// |---|---|
-/// | `unix_time_ns` | the snapshot's time, in nanoseconds since 1970-01-01 UTC |
-/// | `name` | the metric |
-/// | `type` | `counter`, `up_down_counter`, `gauge` or `histogram` |
-/// | `unit` | of the value: `seconds`, `bytes`, `ratio`, or nothing |
-/// | `labels` | `path="/a",peer="n1"`, escaped as on a Prometheus page: backslash, quote and newline |
-/// | `statistic` | `value`; of a histogram `count`, `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999`, `hdr` |
-/// | `value` | a decimal number, exact for everything that was counted; `NaN`, `+Inf`, `-Inf` for a gauge without one |
+/// | `unix_time_ns` | The snapshot's timestamp, in nanoseconds since the Unix epoch |
+/// | `name` | The metric name |
+/// | `type` | `counter`, `up_down_counter`, `gauge`, `info`, `state_set` or `histogram` |
+/// | `unit` | The value's unit: `seconds`, `bytes`, `ratio`, or empty |
+/// | `labels` | For example `path="/a",peer="n1"`, with backslashes, quotes and newlines escaped as in Prometheus text |
+/// | `statistic` | `value`, or for a histogram `count`, `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999` or `hdr` |
+/// | `value` | A decimal number, exact for all counted values; `NaN`, `+Inf` or `-Inf` for a gauge that is not finite |
 ///
-/// An empty histogram has `count` and `sum` alone. `hdr` is there if it was asked for: all buckets, see
+/// An empty histogram has only `count` and `sum`. The `hdr` row contains all buckets, and is
+/// written only if enabled with
 #[cfg_attr(feature = "json", doc = "[`CsvEncoder::with_hdr`].")]
 #[cfg_attr(not(feature = "json"), doc = "`CsvEncoder::with_hdr` (feature `json`).")]
 ///
@@ -53,8 +57,11 @@ impl CsvEncoder {
     /// The `Content-Type` of the format.
     pub const CONTENT_TYPE: &'static str = "text/csv; charset=utf-8; header=present";
 
-    /// Whether each histogram has a row `hdr`: its buckets in the compressed V2 form of HdrHistogram, in Base64. What it
-    /// holds is in the *recorded* unit (nanoseconds where the column `unit` says `seconds`).
+    /// Sets whether each histogram has an `hdr` row, which holds its buckets in HdrHistogram's
+    /// compressed V2 format, encoded as Base64.
+    ///
+    /// These buckets are in the *recorded* unit, for example nanoseconds when the `unit` column is
+    /// `seconds`.
     #[cfg(feature = "json")]
     pub fn with_hdr(mut self, hdr: bool) -> Self {
         self.hdr = hdr.then(Default::default);

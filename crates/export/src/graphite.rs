@@ -7,20 +7,28 @@ use std::io::{self, Write as _};
 use tachometer_engine::{Kind, Snapshot};
 use tachometer_limits::MAX_GRAPHITE_PATH_BYTES;
 
-/// Writes snapshots as Graphite's lines, `name;label=value 3 1700000000`. Keep one: it remembers what it rendered, and a page
-/// costs no allocation once warm (`tests/encoding_allocations.rs`).
+/// Encodes snapshots in Graphite's tagged plaintext format, such as
+/// `name;label=value 3 1700000000`.
 ///
-/// Values are in the exported unit, times in whole seconds. A histogram becomes `name.count`, `.sum`, `.min`, `.max`, `.p50`,
-/// `.p90`, `.p99`, `.p999`; an empty one `.count` and `.sum` alone. A value that is not finite is left out.
+/// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm
+/// (tested in `tests/encoding_allocations.rs`).
 ///
-/// Names stay as they are. In a label's value everything but ASCII letters, digits and `_.-:/@+=,#!$` (and `~`, if it is not
-/// the first) is written as its UTF-8 bytes in percent, as in a URL: a space `%20`, a percent sign `%25`. So different values
-/// stay different, and can be read back. Labels with an empty value are left out, and a label `name`, which Graphite uses
-/// itself, becomes `name_`; should that make two series one, they are kept apart by a tag `collision`. A series whose name
-/// and labels exceed [`MAX_GRAPHITE_PATH_BYTES`] goes by that tag alone.
+/// Values are in the exported unit, and timestamps are in whole seconds. A histogram becomes
+/// `name.count`, `.sum`, `.min`, `.max`, `.p50`, `.p90`, `.p99` and `.p999`. An empty histogram has
+/// only `.count` and `.sum`. Values that are not finite are omitted.
 ///
-/// A carbon as it is installed begins 50 files a minute and drops the lines of further new series: with more, raise its
-/// `MAX_CREATES_PER_MINUTE`. Keep `TAG_HASH_FILENAMES = True`: a file named by its tags has at most 255 bytes for them.
+/// Metric names are unchanged. Label values are percent-encoded as UTF-8, as in a URL, so a space
+/// becomes `%20` and a percent sign `%25`. ASCII letters, digits, the characters `_.-:/@+=,#!$`,
+/// and `~` after the first position are not encoded. Distinct values therefore stay distinct and
+/// can be decoded.
+///
+/// Labels with empty values are omitted. A label called `name`, which Graphite reserves, is renamed
+/// to `name_`. If this makes two series identical, a `collision` tag keeps them distinct. A series
+/// whose name and labels exceed [`MAX_GRAPHITE_PATH_BYTES`] has that tag in place of its labels.
+///
+/// By default, Carbon creates at most 50 files per minute and drops the lines of any further new
+/// series. If you have more series, raise its `MAX_CREATES_PER_MINUTE`. Keep
+/// `TAG_HASH_FILENAMES = True`, because tags in a file name are limited to 255 bytes.
 ///
 /// ```
 /// use std::time::Duration;

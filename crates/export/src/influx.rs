@@ -9,28 +9,38 @@ use tachometer_engine::inside::FamilyLayout;
 use tachometer_engine::{Definition, Kind, Snapshot};
 use tachometer_limits::MAX_INFLUX_KEY_BYTES;
 
-/// Writes snapshots in the InfluxDB line protocol. Keep one: it remembers what it rendered, and a page costs no allocation
-/// once warm (`tests/encoding_allocations.rs`).
+/// Encodes snapshots in the InfluxDB line protocol.
 ///
-/// One line a series: the metric's name is the measurement, labels are tags, the time is the snapshot's, in nanoseconds (the
-/// precision `ns`, which is the default of `/write` and `/api/v2/write`).
+/// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm
+/// (tested in `tests/encoding_allocations.rs`).
 ///
-/// | metric | fields |
+/// Each series becomes one line. The metric name is the measurement, and labels are tags. The
+/// timestamp is the snapshot's, in nanoseconds (precision `ns`, the default for `/write` and
+/// `/api/v2/write`).
+///
+/// | Metric | Fields |
 /// |---|---|
-/// | counter, up-down counter | `value`, an integer (in seconds, if it counts nanoseconds: a float) |
-/// | gauge | `value`, a float |
-/// | histogram | `count`, an integer; `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999`, floats in the exported unit; with [`InfluxEncoder::with_buckets`] also `le_0.005`, …: how many values are not above the bound, integers |
+/// | Counter, up-down counter | `value`, an integer; a float in seconds if the metric counts nanoseconds |
+/// | Gauge | `value`, a float |
+/// | Histogram | `count`, an integer; `sum`, `min`, `max`, `p50`, `p90`, `p99` and `p999`, floats in the exported unit; with [`InfluxEncoder::with_buckets`], also a cumulative integer count for each bound, such as `le_0.005` |
 ///
-/// What the protocol cannot carry:
-/// - A value that is not finite: the field is left out, and a gauge's line with it. An empty histogram has `count` and `sum`
-///   alone.
-/// - A counter above `i64::MAX` is written as a float. InfluxDB refuses that line if the field was an integer before; it does
-///   not know unsigned integers by default.
-/// - An empty label value: the tag is left out. A control character becomes its escape: a newline `\n`, two characters. A
-///   backslash before a comma, a space, an equals sign or the end gets an underscore behind it, since readers disagree on
-///   what it hides (and VictoriaMetrics reads two in a row as one). Labels that Influx reserves (`time`, `_field`,
-///   `_measurement`) get an underscore behind their name. Series that this would make one are kept apart by a tag
-///   `collision`; one whose labels exceed [`MAX_INFLUX_KEY_BYTES`] goes by that tag alone.
+/// The protocol cannot represent everything, so the encoder makes these adjustments:
+///
+/// - A field whose value is not finite is omitted. For a gauge, the whole line is omitted.
+/// - An empty histogram has only `count` and `sum`.
+/// - A counter above `i64::MAX` is written as a float, because InfluxDB does not support unsigned
+///   integers by default. InfluxDB rejects that line if the field was previously an integer.
+/// - A label with an empty value is omitted.
+/// - A control character is replaced by its escape sequence. For example, a newline becomes the two
+///   characters `\n`.
+/// - An underscore is inserted after a backslash that precedes a comma, a space, an equals sign or
+///   the end of the value. Parsers disagree on what such a backslash escapes, and VictoriaMetrics
+///   reads two consecutive backslashes as one.
+/// - An underscore is appended to the label names that InfluxDB reserves: `time`, `_field` and
+///   `_measurement`.
+///
+/// If these adjustments make two series identical, a `collision` tag keeps them distinct. A series
+/// whose labels exceed [`MAX_INFLUX_KEY_BYTES`] has that tag in place of its labels.
 ///
 /// ```
 /// use std::time::Duration;
@@ -63,7 +73,8 @@ impl InfluxEncoder {
     /// The `Content-Type` of the format.
     pub const CONTENT_TYPE: &'static str = "text/plain; charset=utf-8";
 
-    /// Whether histograms have their cumulative buckets as fields, at the bounds of their [`Buckets`](tachometer_engine::Buckets).
+    /// Sets whether histograms include a cumulative count field for each bound of their
+    /// [`Buckets`](tachometer_engine::Buckets).
     pub fn with_buckets(mut self, buckets: bool) -> Self {
         self.buckets = buckets;
         self

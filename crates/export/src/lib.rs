@@ -1,8 +1,10 @@
-//! Encodes tachometer's snapshots in the formats that other programs read, from Prometheus text to OTLP.
+//! Encodes tachometer's snapshots in the formats that other programs read, from Prometheus text to
+//! OTLP.
 //!
-//! Programs use it through the front, `tachometer`. An encoder does no I/O: a snapshot goes in, bytes come out. It renders what
-//! does not change from one snapshot to the next (names, escaped labels, bounds) once for each
-//! [layout](tachometer_engine::inside::layout). All implement [`Encoder`], as a host can for a format of its own.
+//! Applications use the encoders through the `tachometer` crate. An encoder does no I/O: it turns a
+//! snapshot into bytes. The parts that stay the same between snapshots (names, escaped labels and
+//! bucket bounds) are rendered once per [layout](tachometer_engine::inside::layout). Implement
+//! [`Encoder`] to add a custom format.
 
 mod cells;
 pub(crate) mod csv;
@@ -84,10 +86,13 @@ const REJECTED_FAMILY: &str = "tachometer_rejected_records";
 const REJECTED_HELP: &str =
     "What static handles recorded that could not be registered as they stand.";
 
-/// Writes snapshots in one format. Keep one for each format and reader: it remembers what it rendered.
+/// Encodes snapshots in one format.
 ///
-/// An implementation writes to [`Sink::buffer`] and calls [`Sink::pause`] between series. If the sink has a writer, a full buffer
-/// is handed on there, so that memory is bounded by the largest series, not by the page.
+/// Encoders cache what they have rendered, so keep one for each format and consumer and reuse it.
+///
+/// An implementation appends to [`Sink::buffer`] and calls [`Sink::pause`] between series. If the
+/// sink has a writer, that call flushes a full buffer, so memory use depends on the largest series
+/// rather than on the size of the whole output.
 ///
 /// ```
 /// use std::io::Write as _;
@@ -120,25 +125,27 @@ const REJECTED_HELP: &str =
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 pub trait Encoder: Send + fmt::Debug {
-    /// The `Content-Type` of the format.
+    /// Returns the `Content-Type` of the format.
     fn content_type(&self) -> &str;
 
-    /// Writes all of `snapshot`.
+    /// Encodes all of `snapshot` into `sink`.
     ///
     /// # Errors
-    /// Only those of the sink.
+    ///
+    /// Returns an error only if the sink does.
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()>;
 
-    /// Appends `snapshot` to `page`.
+    /// Encodes `snapshot` and appends the result to `page`.
     fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
         let mut sink = Sink::memory(page);
         self.encode_into(snapshot, &mut sink).expect("memory takes whatever is written");
     }
 
-    /// Writes `snapshot` to `writer` in pieces, through `buffer`.
+    /// Encodes `snapshot` and writes it to `writer` in chunks, using `buffer` as scratch space.
     ///
     /// # Errors
-    /// Those of the writer.
+    ///
+    /// Returns any error from `writer`.
     fn write(
         &mut self,
         snapshot: &Snapshot,
@@ -159,26 +166,27 @@ pub trait Encoder: Send + fmt::Debug {
     }
 }
 
-/// Where an [`Encoder`] writes.
+/// The output of an [`Encoder`]: a buffer, and optionally a writer that the buffer is flushed to.
 pub struct Sink<'a> {
-    /// Bytes that were not handed on yet. Encoders append to it.
+    /// The bytes that have not been flushed yet. Encoders append to this buffer.
     pub buffer: &'a mut Vec<u8>,
     writer: Option<&'a mut dyn io::Write>,
 }
 
 impl<'a> Sink<'a> {
-    /// The length from which on [`Sink::pause`] hands the buffer on.
+    /// The buffer length, in bytes, at which [`Sink::pause`] flushes.
     pub const FULL: usize = 64 << 10;
 
-    /// A sink that keeps everything in `buffer`.
+    /// Creates a sink that keeps all output in `buffer`.
     pub fn memory(buffer: &'a mut Vec<u8>) -> Self {
         Sink { buffer, writer: None }
     }
 
-    /// Hands a full buffer on, if there is a writer. To be called between series.
+    /// Flushes the buffer if it is full and the sink has a writer. Call this between series.
     ///
     /// # Errors
-    /// Those of the writer.
+    ///
+    /// Returns any error from the writer.
     #[inline]
     pub fn pause(&mut self) -> io::Result<()> {
         if self.buffer.len() < Self::FULL { Ok(()) } else { self.hand_on() }

@@ -16,17 +16,24 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::inside::{FamilyLayout, Layout, SeriesLayout};
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 
-/// Writes snapshots as OpenMetrics 1.0. Keep one: it remembers what it rendered, and a page costs no allocation once warm.
+/// Encodes snapshots in the OpenMetrics 1.0 text format.
 ///
-/// - A counter's family is called as the counter without `_total`, and its samples end in `_total`. A counter that was
-///   registered under another name keeps it, as every other format has it, and is of type `unknown`: dashboards and
-///   rules find it whatever a server scrapes. [Info metrics](tachometer_engine::Registry::info) and [state sets](tachometer_engine::StateSet) have types of their
-///   own; up-down counters are gauges.
-/// - Counters and histograms say since when they count ([`SeriesView::created`](tachometer_engine::SeriesView::created)), in a line
-///   `_created`; see [`OpenMetricsEncoder::created`].
-/// - A bucket shows the latest [exemplar](tachometer_engine::Exemplar) that lies between its bounds, with `trace_id` and `span_id`.
-/// - Where two families would lead to one name, as a gauge `x` and a counter `x_total` do, the lesser of the two is shown
-///   under its registered name as of type `unknown`.
+/// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm.
+///
+/// - A counter's samples end in `_total`, and its family name omits that suffix. A counter that was
+///   registered without the suffix keeps its name and gets the type `unknown`, so that dashboards
+///   and rules see the same name in every format.
+/// - [Info metrics](tachometer_engine::Registry::info) and
+///   [state sets](tachometer_engine::StateSet) use their own OpenMetrics types. Up-down counters
+///   are gauges.
+/// - Counters and histograms have a `_created` line with their start time,
+///   [`SeriesView::created`](tachometer_engine::SeriesView::created). See
+///   [`OpenMetricsEncoder::created`].
+/// - Each bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its bounds,
+///   with `trace_id` and `span_id`.
+/// - If two families would have the same name, such as a gauge `x` and a counter `x_total`, the one
+///   with lower priority is written under its registered name with the type `unknown`. Histograms
+///   have the highest priority and counters the lowest.
 ///
 /// ```
 /// use std::time::Duration;
@@ -70,14 +77,17 @@ impl OpenMetricsEncoder {
     pub const CONTENT_TYPE: &'static str =
         "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-    /// An encoder that has rendered nothing yet.
+    /// Creates an encoder.
     pub fn new() -> Self {
         let created = CREATED.load(Ordering::Relaxed);
         OpenMetricsEncoder { created, template: Template::default(), families: Vec::new() }
     }
 
-    /// Whether counters and histograms have a line `_created`. They do by default. Prometheus stores each as a series of
-    /// its own, unless it was started with `--enable-feature=created-timestamp-zero-ingestion`, for which they are good.
+    /// Sets whether counters and histograms have a `_created` line. They do by default.
+    ///
+    /// Prometheus uses these lines as start times if it runs with
+    /// `--enable-feature=created-timestamp-zero-ingestion`. Otherwise, it stores each one as a
+    /// separate series.
     pub fn created(mut self, wanted: bool) -> Self {
         self.created = wanted;
         self.template = Template::default();
@@ -90,7 +100,7 @@ impl Encoder for OpenMetricsEncoder {
         Self::CONTENT_TYPE
     }
 
-    /// Cost: about 12 ns a counter and 12 ns a line of a histogram, and about 60 ns an exemplar.
+    /// Takes about 12 ns per counter and per histogram line, and about 60 ns per exemplar.
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         if self.template.begin(&snapshot.columns().layout) {
             self.render(&snapshot.columns().layout);

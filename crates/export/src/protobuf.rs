@@ -17,19 +17,28 @@ use std::time::Duration;
 use tachometer_engine::inside::{FamilyLayout, SeriesLayout};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
-/// Writes snapshots as Prometheus protobuf, with native histograms beside classic ones. Keep one: it remembers what it
-/// rendered, and a page costs no allocation once warm.
+/// Encodes snapshots in the Prometheus protobuf format, with both native and classic histograms.
 ///
-/// The schema of a native histogram follows its [precision](tachometer_engine::Precision): 3, 6 or 8 for one, two or three figures, that
-/// is buckets 9 %, 1.1 % or 0.27 % wide. Count and sum are exact, the zero bucket holds zeros alone. Values below 1 ns do not
-/// exist. The classic buckets leave out `+Inf`, which is the count, unless it has an exemplar.
+/// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm.
 ///
-/// A classic bucket shows the latest [exemplar](tachometer_engine::Exemplar) that lies between its bounds, a native histogram all that there
-/// are, with `trace_id` and `span_id`.
+/// A native histogram's schema depends on its [precision](tachometer_engine::Precision). One, two
+/// or three significant figures give schema 3, 6 or 8, whose buckets are 9%, 1.1% or 0.27% wide.
+/// The count and sum are exact. The zero bucket contains only zeros, and there are no durations
+/// between zero and 1 ns. The classic `+Inf` bucket equals the count, so it is omitted unless it
+/// has an exemplar.
 ///
-/// Cost: about 10 ns a counter, 1 to 2 µs for a histogram of some hundred buckets, and a copy for one that did not change since
-/// the last page; memory for the largest family, and [`MAX_KEPT_BYTES`](tachometer_limits::MAX_KEPT_BYTES) at most for histograms
-/// that do not change.
+/// Each classic bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its
+/// bounds, and a native histogram includes all of its exemplars. Exemplars have `trace_id` and
+/// `span_id` labels.
+///
+/// # Performance
+///
+/// Encoding takes about 10 ns per counter and 1 to 2 µs per histogram with a few hundred buckets. A
+/// histogram that has not changed since the previous call is copied from a cache. The encoder needs
+/// memory for the largest family, plus at most
+/// [`MAX_KEPT_BYTES`](tachometer_limits::MAX_KEPT_BYTES) for that cache.
+///
+/// # Examples
 ///
 /// ```
 /// use std::time::Duration;
@@ -85,7 +94,7 @@ impl ProtobufEncoder {
     /// The `Content-Type` of the format.
     pub const CONTENT_TYPE: &'static str = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
 
-    /// An encoder that has rendered nothing yet.
+    /// Creates an encoder.
     pub fn new() -> Self {
         ProtobufEncoder::default()
     }

@@ -7,7 +7,7 @@ use tachometer_limits::MAX_QUANTILES;
 macro_rules! with_quantiles {
     ($encoder:ident, $name:literal) => {
         impl $encoder {
-            /// An encoder that has rendered nothing yet.
+            /// Creates an encoder with the default settings.
             pub fn new() -> Self {
                 Self::default()
             }
@@ -15,8 +15,9 @@ macro_rules! with_quantiles {
             #[doc = concat!("Which quantiles a histogram has, from 0 to 1: 0.999 becomes `", $name, "`.")]
             ///
             /// # Errors
-            /// One is not from 0 to 1 or there twice, or there are more than
-            /// [`MAX_QUANTILES`](tachometer_limits::MAX_QUANTILES).
+            ///
+            /// Returns an error if a quantile is outside the range 0 to 1 or is listed twice, or if
+            /// there are more than [`MAX_QUANTILES`](tachometer_limits::MAX_QUANTILES).
             pub fn quantiles(mut self, quantiles: &[f64]) -> Result<Self, tachometer_engine::Error> {
                 self.quantiles = $crate::quantiles::Quantiles::new(quantiles)?;
                 Ok(self)

@@ -9,7 +9,9 @@ use std::io;
 use tachometer_engine::inside::{FamilyLayout, SeriesLayout};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
-/// Writes snapshots as Prometheus text. Keep one: it remembers what it rendered, and a page costs no allocation once warm.
+/// Encodes snapshots in the Prometheus text format.
+///
+/// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm.
 ///
 /// ```
 /// use std::time::Duration;
@@ -32,15 +34,15 @@ impl TextEncoder {
     /// The `Content-Type` of the format.
     pub const CONTENT_TYPE: &'static str = "text/plain; version=0.0.4; charset=utf-8";
 
-    /// An encoder that has rendered nothing yet.
+    /// Creates an encoder.
     pub fn new() -> Self {
         TextEncoder::default()
     }
 
-    /// Appends the page of `snapshot` to `page`.
+    /// Encodes `snapshot` and appends the result to `page`.
     ///
-    /// Cost: about 12 ns a counter and 12 ns a line of a histogram; no allocation if `page` has room and the series are
-    /// those of the last call.
+    /// This takes about 12 ns per counter and per histogram line. It does not allocate if `page`
+    /// has enough capacity and the set of series is the same as in the previous call.
     pub fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
         Encoder::encode(self, snapshot, page);
     }

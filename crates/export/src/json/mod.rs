@@ -13,8 +13,10 @@ use tachometer_engine::inside::FamilyLayout;
 use tachometer_engine::inside::hdr_v2::HdrV2;
 use tachometer_engine::{HistogramSnapshot, Kind, Snapshot, Unit};
 
-/// Writes snapshots as JSON, so that another process can read all of it, and merge it, with [`JsonSnapshot::parse`]. Keep one:
-/// it remembers what it rendered. Feature `json`.
+/// Encodes snapshots as lossless JSON. Requires the `json` feature.
+///
+/// Another process can read the output with [`JsonSnapshot::parse`] and merge the results. Reuse
+/// the encoder, because it caches what it has rendered.
 ///
 /// ```json
 /// {"format":"tachometer","version":1,"generation":7,"unix_time_ns":"1700000000000000000","complete":true,"moving_shards":0,
@@ -25,13 +27,21 @@ use tachometer_engine::{HistogramSnapshot, Kind, Snapshot, Unit};
 /// "rejected":[]}
 /// ```
 ///
-/// Values are in the *recorded* unit, `unit`: `nanoseconds`, `seconds`, `bytes`, `ratio` or `none`. Types are `counter`,
-/// `up_down_counter`, `gauge` and `histogram`. An integer beyond ±2⁵³, which not every reader of JSON holds exactly, is a
-/// string of its digits; times and sums always are. A gauge that is not finite is `"NaN"`, `"+Inf"` or `"-Inf"`.
+/// Values are in the *recorded* unit, which `unit` names: `nanoseconds`, `seconds`, `bytes`,
+/// `ratio`, `billionths` or `none`. The `type` is `counter`, `up_down_counter`, `gauge`, `info`,
+/// `state_set` or `histogram`.
 ///
-/// `hdr` has all buckets in the compressed V2 form of HdrHistogram (see [`HistogramSnapshot::to_hdr_v2`]), in Base64.
-/// `octave_sums` has the exact sum of each octave with values, ascending; a reader that does not subtract snapshots can pass it
-/// over. `min` and `max` are `null` without values. `rejected` lists what `static` handles recorded that were refused.
+/// Integers beyond ±2⁵³ are written as strings of digits, because not every JSON parser represents
+/// them exactly. Timestamps and sums are always strings. A gauge that is not finite is `"NaN"`,
+/// `"+Inf"` or `"-Inf"`.
+///
+/// - `hdr` contains all buckets in HdrHistogram's compressed V2 format (see
+///   [`HistogramSnapshot::to_hdr_v2`]), encoded as Base64.
+/// - `octave_sums` contains the exact sum of each non-empty power-of-two bucket range, in ascending
+///   order. Readers that do not subtract snapshots can ignore it.
+/// - `min` and `max` are `null` for an empty histogram.
+/// - `rejected` lists the `static` handles that could not be registered, with the number of updates
+///   made through each.
 ///
 /// ```
 /// use std::time::Duration;
@@ -60,7 +70,7 @@ impl JsonEncoder {
     /// The `Content-Type` of the format.
     pub const CONTENT_TYPE: &'static str = "application/json";
 
-    /// An encoder that has rendered nothing yet.
+    /// Creates an encoder.
     pub fn new() -> Self {
         JsonEncoder::default()
     }

@@ -16,70 +16,77 @@ use tachometer_limits::MAX_DECODED_BYTES;
 /// Bytes of series that are kept before the page is known to fit [`MAX_DECODED_BYTES`].
 const TRIAL_BYTES: usize = 32 << 20;
 
-/// A snapshot that was read from JSON. See [`JsonEncoder`](super::JsonEncoder) for an example.
+/// A snapshot parsed from JSON. See [`JsonEncoder`](super::JsonEncoder) for an example.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JsonSnapshot {
-    /// The number of the generation in its process.
+    /// The snapshot's sequence number in the process that took it.
     pub generation: u64,
-    /// When the cut was made, since 1970-01-01 UTC.
+    /// When the snapshot was taken, since the Unix epoch.
     pub unix_time: Duration,
-    /// Whether it was a causal cut.
+    /// Whether the snapshot is a causally consistent cut.
     pub complete: bool,
-    /// Shards that were read while a thread was inside a record.
+    /// The number of shards that were read while a thread was updating them.
     pub moving_shards: u64,
-    /// All metrics, in the order of the page.
+    /// All metrics, in document order.
     pub families: Vec<JsonFamily>,
-    /// Names of refused `static` handles, and what they recorded.
+    /// The names of the `static` handles that could not be registered, with the number of updates
+    /// made through each.
     pub rejected: Vec<(String, u64)>,
 }
 
-/// A metric of a [`JsonSnapshot`].
+/// A metric in a [`JsonSnapshot`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct JsonFamily {
-    /// The full name.
+    /// The full metric name.
     pub name: String,
-    /// The type.
+    /// The metric type.
     pub kind: Kind,
     /// The unit of all values.
     pub unit: Unit,
-    /// One sentence for whoever reads it.
+    /// The help text.
     pub help: String,
-    /// Its series, in the order of the page.
+    /// The metric's series, in document order.
     pub series: Vec<JsonSeries>,
 }
 
-/// A series of a [`JsonSnapshot`].
+/// A series in a [`JsonSnapshot`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct JsonSeries {
-    /// Names and values, by name.
+    /// The labels as name-value pairs, sorted by name.
     pub labels: Vec<(String, String)>,
-    /// When the series began, at the latest, since 1970-01-01 UTC.
+    /// The latest time at which the series could have started, since the Unix epoch.
     pub created: Duration,
     /// The value.
     pub value: JsonValue,
 }
 
-/// The value of a series of a [`JsonSnapshot`], in the recorded unit.
+/// The value of a series in a [`JsonSnapshot`], in the recorded unit.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum JsonValue {
-    /// A count that only rises.
+    /// A count that only increases.
     Counter(u64),
-    /// A count that rises and falls.
+    /// A count that can increase and decrease.
     UpDownCounter(i64),
-    /// A value that was set.
+    /// The most recently set value.
     Gauge(f64),
-    /// A distribution, equal to the one that was written: [`HistogramSnapshot::merge`] adds those of several processes.
+    /// A histogram, equal to the one that was encoded. Use [`HistogramSnapshot::merge`] to combine
+    /// histograms from several processes.
     Histogram(HistogramSnapshot),
 }
 
 impl JsonSnapshot {
-    /// Reads a page. Unknown fields are ignored, and a byte order mark is accepted.
+    /// Parses a JSON snapshot. Unknown fields are ignored, and a byte order mark is accepted.
     ///
     /// # Errors
-    /// `Unreadable`, with line and column or with the path to the value, if this is not JSON, not such a page, or of a later
-    /// version; if it is longer than [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES), or a histogram has more than [`MAX_JSON_COUNT`](tachometer_engine::limits::MAX_JSON_COUNT) values;
-    /// or if it would take more than [`MAX_DECODED_BYTES`] of memory.
+    ///
+    /// Returns `Unreadable`, with the line and column or the path of the offending value, if:
+    ///
+    /// - the input is not JSON, is not a snapshot, or has a newer format version;
+    /// - the input is longer than [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES);
+    /// - a histogram has more than [`MAX_JSON_COUNT`](tachometer_engine::limits::MAX_JSON_COUNT)
+    ///   observations;
+    /// - the result would need more than [`MAX_DECODED_BYTES`] of memory.
     pub fn parse(page: &[u8]) -> Result<JsonSnapshot, Error> {
         let value = node::parse(page, WHAT)?;
         JsonSnapshot::of(&Node::root(&value, WHAT))

@@ -33,36 +33,54 @@ use tachometer_engine::{Error, Kind, Snapshot};
 use tachometer_limits::{DEFAULT_OTLP_BUCKETS, MAX_OTLP_ATTRIBUTES, MIN_OTLP_BUCKETS};
 use walk::Walk;
 
-/// From when on OTLP's counters and histograms count.
+/// The aggregation temporality of OTLP counters and histograms: the time span that each value
+/// covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Temporality {
-    /// From when the series began: what a lost request had is in the next one. The default.
+    /// Values cover the time since the series started, so the next request makes up for a lost one.
+    /// This is the default.
     #[default]
     Cumulative,
-    /// From the last snapshot that was [acknowledged](OtlpEncoder::commit). Up-down counters are cumulative all the same.
+    /// Values cover the time since the last [acknowledged](OtlpEncoder::commit) snapshot. Up-down
+    /// counters remain cumulative.
     Delta,
 }
 
-/// Writes snapshots as OTLP metrics export requests. Keep one for each receiver: it remembers what it rendered and, with
-/// [`Temporality::Delta`], what the receiver has.
+/// Encodes snapshots as OTLP metrics export requests.
 ///
-/// Counters are monotonic sums, up-down counters sums that are not monotonic, gauges gauges, and histograms exponential
-/// histograms with exact count, sum, minimum and maximum. Names are those of every other format, suffixes included;
-/// values are in the exported unit, which the metric names in UCUM (`s`, `By`, `1`). Integers are integers where OTLP's
-/// 64 signed bits hold them and the exported unit is the recorded one, else doubles. A histogram's point has the
-/// [exemplars](tachometer_engine::Exemplar) that are known of it; with deltas, those of its time.
+/// Keep one encoder for each receiver and reuse it. It caches what it has rendered and, with
+/// [`Temporality::Delta`], tracks what the receiver has acknowledged.
 ///
-/// A series that went (it expired, say) gets one last point, without a value and with the flag
-/// `DATA_POINT_FLAGS_NO_RECORDED_VALUE`, in the next snapshot's request, so that a receiver does not go on showing its last
-/// value. A request that is lost is taken for delivered, unless [`OtlpEncoder::rollback`] says otherwise; with
-/// [`Temporality::Delta`], nothing is delivered before [`OtlpEncoder::commit`] says so. Streams of deltas need no such end
-/// and have none.
+/// Counters become monotonic sums, up-down counters become non-monotonic sums, and gauges remain
+/// gauges. Histograms become exponential histograms with an exact count, sum, minimum and maximum.
+/// A histogram's data point includes its known [exemplars](tachometer_engine::Exemplar); with delta
+/// temporality, only those from the time span that the point covers.
 ///
-/// Cost, with protobuf: about 11 ns a counter and 1 µs a histogram of 13 octaves, 3 µs if what was recorded since the last
-/// request has to be worked out; one that did not change since then is copied. No allocation once warm
-/// (`tests/otlp_allocations.rs`). With JSON: about 50 ns and 3 µs. A body for gRPC is what is written here with gRPC's own five
-/// bytes in front.
+/// Metric names are the same as in the other formats, including suffixes. Values are in the
+/// exported unit, which each metric declares in UCUM notation (`s`, `By` or `1`). An integer is
+/// encoded as an integer if it fits in OTLP's signed 64 bits and needs no unit conversion, and as a
+/// double otherwise.
+///
+/// When a series disappears, for example because it expired, the next request includes a final
+/// point for it with no value and the flag `DATA_POINT_FLAGS_NO_RECORDED_VALUE`. This stops the
+/// receiver from showing its last value. Delta streams need no such marker and do not get one.
+///
+/// With cumulative temporality, a request is assumed to be delivered unless you call
+/// [`OtlpEncoder::rollback`]. With delta temporality, it is assumed to be lost until you call
+/// [`OtlpEncoder::commit`].
+///
+/// To send a request over gRPC, prefix the output with gRPC's five-byte message header.
+///
+/// # Performance
+///
+/// Protobuf encoding takes about 11 ns per counter and 1 µs per histogram that spans 13 powers of
+/// two, or 3 µs if the delta since the previous request has to be computed. A histogram that has
+/// not changed since then is copied from a cache. The encoder does not allocate once it is warm
+/// (tested in `tests/otlp_allocations.rs`). JSON encoding takes about 50 ns per counter and 3 µs
+/// per histogram.
+///
+/// # Examples
 ///
 /// ```
 /// use tachometer::{Encoder, Engine, OtlpEncoder, Registry};
@@ -128,13 +146,16 @@ impl OtlpEncoder {
     /// The `Content-Type` of JSON over HTTP.
     pub const JSON: &'static str = "application/json";
 
-    /// An encoder of protobuf bodies, for OTLP over HTTP and over gRPC: cumulative, for the service `unknown_service:` with
-    /// the executable's name.
+    /// Creates an encoder of protobuf bodies, for OTLP over HTTP or gRPC.
+    ///
+    /// By default, the temporality is cumulative, and the service name is `unknown_service:`
+    /// followed by the executable's name.
     pub fn protobuf() -> Self {
         OtlpEncoder::new(Encoding::Protobuf(Protobuf::default()))
     }
 
-    /// An encoder of JSON bodies, for OTLP over HTTP; as [`OtlpEncoder::protobuf`] else.
+    /// Creates an encoder of JSON bodies, for OTLP over HTTP. The defaults are the same as for
+    /// [`OtlpEncoder::protobuf`].
     pub fn json() -> Self {
         OtlpEncoder::new(Encoding::Json(Json::default()))
     }
@@ -159,7 +180,7 @@ impl OtlpEncoder {
         }
     }
 
-    /// From when on counters and histograms count.
+    /// Sets whether counters and histograms are cumulative or deltas.
     #[must_use]
     pub fn temporality(mut self, temporality: Temporality) -> Self {
         self.settings.temporality = temporality;
@@ -169,35 +190,41 @@ impl OtlpEncoder {
         self
     }
 
-    /// Sets an attribute of the resource, the process that is measured: `service.name`, `service.instance.id`, `host.name`.
-    /// One that is set already is replaced.
+    /// Sets an attribute of the resource, which describes the monitored process. Examples are
+    /// `service.name`, `service.instance.id` and `host.name`. An existing value is replaced.
     ///
     /// # Errors
-    /// The key is empty or too long, the value is too long, or there are too many ([`MAX_OTLP_ATTRIBUTES`]).
+    ///
+    /// Returns an error if the key is empty or too long, the value is too long, or there would be
+    /// more than [`MAX_OTLP_ATTRIBUTES`] attributes.
     pub fn resource(mut self, key: &str, value: &str) -> Result<Self, Error> {
         set(&mut self.settings.resource, "resource", key, value)?;
         self.forget();
         Ok(self)
     }
 
-    /// Sets an attribute of the instrumentation scope, which is `tachometer` with its version.
+    /// Sets an attribute of the instrumentation scope. The scope is named `tachometer` and has the
+    /// library's version.
     ///
     /// # Errors
-    /// As [`OtlpEncoder::resource`].
+    ///
+    /// Returns the same errors as [`OtlpEncoder::resource`].
     pub fn scope(mut self, key: &str, value: &str) -> Result<Self, Error> {
         set(&mut self.settings.scope, "scope", key, value)?;
         self.forget();
         Ok(self)
     }
 
-    /// The largest number of buckets of one point of a histogram, zeros in between included; 160 unless set.
+    /// Sets the maximum number of buckets in a histogram point, including empty buckets between
+    /// occupied ones. The default is 160.
     ///
-    /// A histogram whose values span more gets buckets twice as wide, and so on, until they are few enough: 160 of them
-    /// are 4.4 % wide over a range of 1 to 900, and 41 % over the whole range of 64 bits. More keep more of the
-    /// histogram's precision and make larger requests.
+    /// If a histogram needs more, its bucket width is doubled until it fits. With 160 buckets, each
+    /// is 4.4% wide for values from 1 to 900, and 41% wide for the full 64-bit range. A higher
+    /// limit preserves more precision and produces larger requests.
     ///
     /// # Errors
-    /// Fewer than [two](MIN_OTLP_BUCKETS).
+    ///
+    /// Returns an error if `buckets` is less than [two](MIN_OTLP_BUCKETS).
     pub fn max_buckets(mut self, buckets: usize) -> Result<Self, Error> {
         if buckets < MIN_OTLP_BUCKETS {
             let reason = format!(
@@ -260,14 +287,20 @@ impl OtlpEncoder {
         self.plan = RequestPlan::default();
     }
 
-    /// Says that what was encoded last is the receiver's, or kept where it will not be lost. With [`Temporality::Delta`], the
-    /// next request begins where that one ended; without this call it covers the same time again, so that a request that
-    /// failed loses nothing. With [`Temporality::Cumulative`] it need not be called.
+    /// Marks the most recently encoded request as delivered, or as stored where it will not be
+    /// lost.
     ///
-    /// A sender that tries again with the same bytes (and it should, where it does not know whether the receiver took
-    /// them) commits as soon as it has stored them; one that throws a failed request away and encodes anew later commits
-    /// when the receiver has answered. What a series recorded since the last commit is lost if it expires before the next
-    /// request is encoded.
+    /// With [`Temporality::Delta`], the next request then starts where that one ended. Without this
+    /// call, the next request covers the same time span again, so a failed request loses no data.
+    /// With [`Temporality::Cumulative`], the call is optional.
+    ///
+    /// A sender that retries with the same bytes should commit as soon as it has stored them. This
+    /// is the right approach whenever it is unknown whether the receiver accepted a request. A
+    /// sender that discards a failed request and encodes a new one later should commit when the
+    /// receiver acknowledges the request.
+    ///
+    /// If a series expires before the next request is encoded, its updates since the last commit
+    /// are lost.
     ///
     /// ```
     /// use tachometer::{Encoder, Engine, OtlpEncoder, Registry, Temporality};
@@ -295,8 +328,11 @@ impl OtlpEncoder {
         self.history.commit();
     }
 
-    /// Says that what was encoded last will never be delivered: a later [`OtlpEncoder::commit`] does not count it. The next
-    /// request covers its time again, as it does with deltas where neither is called, and says again which series ended.
+    /// Marks the most recently encoded request as permanently lost, so that a later
+    /// [`OtlpEncoder::commit`] does not apply to it.
+    ///
+    /// The next request covers its time span again, as it does with delta temporality when neither
+    /// method is called. It also repeats the markers for series that ended.
     pub fn rollback(&mut self) {
         self.history.rollback();
     }

@@ -33,25 +33,40 @@ const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 /// A snapshot whose time is behind the last request's by less than this is moved after it: clocks are adjusted in small steps.
 const SMALL_STEP_MS: u64 = 1_000;
 
-/// Encodes snapshots as bodies of remote write requests, compressed with snappy. Keep one for each receiver: it remembers
-/// what the last request had.
+/// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
 ///
-/// - Histograms are sent as native ones; [classic](RemoteWriteEncoder::classic_histograms) series for receivers without them.
-/// - A series that is gone is ended by one staleness marker; [`end`](RemoteWriteEncoder::end) ends all of them.
-/// - An exemplar is sent once, with `trace_id` and `span_id`, at the time of the snapshot that had it first; of several of one
-///   series each some milliseconds later than the one before, since a receiver takes one for each time. After
-///   [`lost`](RemoteWriteEncoder::lost) it is sent again.
-/// - A snapshot whose series are too many for a request is split into several.
-/// - A label with an empty value is none, as Prometheus has it; of two series that this makes the same the first is sent.
-/// - Encoding one snapshot twice gives the same requests twice, markers included.
+/// Keep one encoder for each receiver and reuse it, because it tracks what the previous request
+/// contained.
 ///
-/// Sending is the host's: POST each body with [the headers](RemoteWriteVersion::headers) of the encoder's version, and look
-/// up the answer in [`RemoteWriteVersion::answer`].
+/// - Histograms are sent as native histograms. Use
+///   [classic](RemoteWriteEncoder::classic_histograms) histograms for receivers that do not support
+///   them.
+/// - A series that disappears is ended with one staleness marker. [`end`](RemoteWriteEncoder::end)
+///   ends all series.
+/// - Each exemplar is sent once, with `trace_id` and `span_id`, and with the timestamp of the first
+///   snapshot that contained it. Several exemplars of one series are spaced a few milliseconds
+///   apart, because a receiver accepts only one per timestamp. Exemplars are sent again after a
+///   call to [`lost`](RemoteWriteEncoder::lost).
+/// - A snapshot with too many series for one request is split into several requests.
+/// - A label with an empty value is treated as absent, as in Prometheus. If this makes two series
+///   identical, only the first is sent.
+/// - Encoding the same snapshot twice produces the same requests, including staleness markers.
 ///
-/// Cost: about 30 ns a counter and 1 to 2 µs for a histogram of some hundred buckets, much less for one that did not change
-/// since the last time, and as much again for compression; memory for a request, for the compressed bodies of one snapshot, and
-/// [`MAX_KEPT_BYTES`](tachometer_limits::MAX_KEPT_BYTES) at most for histograms that do not change. Allocates when series come or
-/// go.
+/// The application sends the requests. POST each body with
+/// [the headers](RemoteWriteVersion::headers) for the encoder's version, and interpret the response
+/// with [`RemoteWriteVersion::answer`].
+///
+/// # Performance
+///
+/// Encoding takes about 30 ns per counter and 1 to 2 µs per histogram with a few hundred buckets,
+/// or much less if the histogram has not changed since the previous call. Compression takes about
+/// as long again.
+///
+/// The encoder needs memory for one request, for the compressed bodies of one snapshot, and at most
+/// [`MAX_KEPT_BYTES`](tachometer_limits::MAX_KEPT_BYTES) to cache unchanged histograms. It
+/// allocates when series are added or removed.
+///
+/// # Examples
 ///
 /// ```
 /// use tachometer::{Engine, Registry, RemoteWriteEncoder, RemoteWriteVersion};
@@ -125,7 +140,7 @@ struct Bodies {
 }
 
 impl RemoteWriteEncoder {
-    /// An encoder that has sent nothing yet.
+    /// Creates an encoder for the given protocol version.
     pub fn new(version: RemoteWriteVersion) -> Self {
         let limits = Limits {
             series: DEFAULT_REMOTE_WRITE_SERIES,
@@ -149,40 +164,51 @@ impl RemoteWriteEncoder {
         }
     }
 
-    /// Sends histograms as classic ones, or not: `_bucket` series by `le`, `_sum` and `_count`. For receivers that know no
-    /// native histograms, as VictoriaMetrics, which drops them without a word.
+    /// Sets whether histograms are sent as classic histograms: `_bucket` series with an `le` label,
+    /// `_sum` and `_count`.
+    ///
+    /// Use this for receivers that do not support native histograms, such as VictoriaMetrics, which
+    /// silently drops them.
     pub fn classic_histograms(mut self, classic: bool) -> Self {
         self.messages.form.classic = classic;
         self
     }
 
-    /// The most series in a request, in place of [`DEFAULT_REMOTE_WRITE_SERIES`]. A classic histogram stays in one request,
-    /// whatever its buckets.
+    /// Sets the maximum number of series per request. The default is
+    /// [`DEFAULT_REMOTE_WRITE_SERIES`].
+    ///
+    /// A classic histogram is never split across requests, regardless of its number of buckets.
     pub fn max_series(mut self, series: usize) -> Self {
         self.messages.limits.series = series.max(1);
         self
     }
 
-    /// The most bytes in a request before compression, in place of [`DEFAULT_REMOTE_WRITE_BYTES`]; at most
-    /// [`MAX_REMOTE_WRITE_BYTES`]. A series that alone has more is sent alone.
+    /// Sets the maximum size of a request before compression, in bytes. The default is
+    /// [`DEFAULT_REMOTE_WRITE_BYTES`], and the value is capped at [`MAX_REMOTE_WRITE_BYTES`].
+    ///
+    /// A single series that exceeds the limit is sent in its own request.
     pub fn max_bytes(mut self, bytes: usize) -> Self {
         self.messages.limits.bytes = bytes.min(MAX_REMOTE_WRITE_BYTES);
         self
     }
 
-    /// The most buckets of a native histogram, in place of [`DEFAULT_REMOTE_WRITE_BUCKETS`]: one with more gets buckets twice as
-    /// wide, and so on, until they are few enough. Set before the first snapshot.
+    /// Sets the maximum number of buckets in a native histogram. The default is
+    /// [`DEFAULT_REMOTE_WRITE_BUCKETS`].
+    ///
+    /// If a histogram needs more, its bucket width is doubled until it fits. Set this before
+    /// encoding the first snapshot.
     pub fn max_buckets(mut self, buckets: usize) -> Self {
         self.messages.limits.buckets = buckets;
         self
     }
 
-    /// The version that it encodes.
+    /// Returns the protocol version in use.
     pub fn version(&self) -> RemoteWriteVersion {
         self.messages.form.version
     }
 
-    /// Goes on in another version, after [`RemoteWriteAnswer::FallBack`]. It still knows what the last request had.
+    /// Switches to another protocol version, for example after [`RemoteWriteAnswer::FallBack`]. The
+    /// encoder keeps its record of the previous request.
     pub fn set_version(&mut self, version: RemoteWriteVersion) {
         self.messages.form.version = version;
     }
@@ -195,26 +221,31 @@ impl RemoteWriteEncoder {
         classic::body(body, newer, &self.messages.layout)
     }
 
-    /// To be called when a request for the snapshot of `generation` was given up: what it may have said of exemplars is said
-    /// again with the next snapshot. A receiver drops those that it has.
+    /// Reports that a request for the snapshot with this `generation` was dropped.
+    ///
+    /// Any exemplars that it may have contained are sent again with the next snapshot. Receivers
+    /// discard the duplicates.
     pub fn lost(&mut self, generation: u64) {
         self.messages.ledger.lose(generation);
     }
 
-    /// The bodies of the requests that say what `snapshot` has.
+    /// Encodes `snapshot` and returns the compressed request bodies.
     pub fn encode(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
         self.messages.prepare(snapshot);
         self.compressed(snapshot)
     }
 
-    /// As [`encode`](RemoteWriteEncoder::encode), without compression: hands each message to `send`, and keeps none of them.
+    /// Like [`encode`](RemoteWriteEncoder::encode), but passes each message to `send` uncompressed
+    /// and does not retain it.
     pub fn encode_messages(&mut self, snapshot: &Snapshot, mut send: impl FnMut(&[u8])) {
         self.messages.prepare(snapshot);
         self.messages.write(snapshot, &mut send);
     }
 
-    /// The bodies of the requests that end all series that were sent, at `unix_time` (since 1970-01-01 UTC): the last of a
-    /// process that stops. The encoder then begins anew.
+    /// Returns request bodies that mark every series sent so far as stale at `unix_time`, measured
+    /// since the Unix epoch.
+    ///
+    /// Send these as the final requests when the process stops. The encoder is reset afterward.
     pub fn end(&mut self, unix_time: Duration) -> RemoteWriteRequests<'_> {
         self.messages.prepare_end(unix_time);
         // Nothing of it is looked at: no series has a value.
@@ -343,7 +374,8 @@ impl fmt::Debug for RemoteWriteEncoder {
     }
 }
 
-/// The compressed bodies of the requests for one snapshot. See [`RemoteWriteEncoder::encode`].
+/// An iterator over the compressed request bodies for one snapshot. See
+/// [`RemoteWriteEncoder::encode`].
 #[derive(Clone, Debug)]
 pub struct RemoteWriteRequests<'a> {
     bytes: &'a [u8],

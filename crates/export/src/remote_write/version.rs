@@ -3,29 +3,32 @@
 /// A version of Prometheus remote write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RemoteWriteVersion {
-    /// 1.0: `prometheus.WriteRequest` (<https://prometheus.io/docs/specs/prw/remote_write_spec/>). Every receiver takes it.
+    /// Version 1.0, `prometheus.WriteRequest`
+    /// (<https://prometheus.io/docs/specs/prw/remote_write_spec/>). Every receiver accepts it.
     V1,
-    /// 2.0: `io.prometheus.write.v2.Request` (<https://prometheus.io/docs/specs/prw/remote_write_spec_2_0/>), with each text
-    /// once a request, help and unit with each series, and when a series began.
+    /// Version 2.0, `io.prometheus.write.v2.Request`
+    /// (<https://prometheus.io/docs/specs/prw/remote_write_spec_2_0/>). It stores each string once
+    /// per request, and includes the help text, unit and start time with each series.
     V2,
 }
 
-/// What is to be done after a receiver's answer. See [`RemoteWriteVersion::answer`].
+/// The action to take after a receiver's response. See [`RemoteWriteVersion::answer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RemoteWriteAnswer {
-    /// The receiver has it: go on.
+    /// The receiver accepted the request. Continue with the next one.
     Written,
-    /// The receiver does not know 2.0: set the encoder to [`RemoteWriteVersion::V1`], encode the same snapshot again and
-    /// send that.
+    /// The receiver does not support 2.0. Switch the encoder to [`RemoteWriteVersion::V1`], then
+    /// encode and send the same snapshot again.
     FallBack,
-    /// The receiver cannot take it now: send the same bytes again, later (after `Retry-After`, if there is one).
+    /// The receiver is temporarily unable to accept the request. Resend the same bytes later, after
+    /// the `Retry-After` delay if there is one.
     TryAgain,
-    /// The receiver will never take it: drop it, and say so.
+    /// The receiver permanently rejected the request. Drop it and report the error.
     Refused,
 }
 
 impl RemoteWriteVersion {
-    /// Names and values of the headers that each request must have.
+    /// Returns the names and values of the headers that every request must have.
     ///
     /// ```
     /// use tachometer::RemoteWriteVersion;
@@ -48,12 +51,15 @@ impl RemoteWriteVersion {
         ]
     }
 
-    /// What to do after an answer with `status` to a request of this version. `counted` tells whether the answer has one of
-    /// the [headers](Self::COUNTED) that say how much was written.
+    /// Returns the action to take after a response with `status` to a request of this version.
     ///
-    /// A receiver that knows 1.0 alone answers 415 to 2.0, or 400 ("Unsupported Request Content" in the specification of 2.0). Older ones (Prometheus before 2.54, VictoriaMetrics) look
-    /// at no header, find nothing that they know in the message, and say that all is well; that their answer counts nothing
-    /// gives them away.
+    /// `counted` is whether the response has any of the [headers](Self::COUNTED) that report how
+    /// much was written.
+    ///
+    /// A receiver that supports only 1.0 responds to a 2.0 request with 415 or 400 (see
+    /// "Unsupported Request Content" in the 2.0 specification). Older receivers, such as Prometheus
+    /// before 2.54 and VictoriaMetrics, ignore the request headers, find no known fields in the
+    /// message, and report success. They are detected by the missing counts in their response.
     ///
     /// ```
     /// use tachometer::{RemoteWriteAnswer, RemoteWriteVersion};
@@ -76,7 +82,7 @@ impl RemoteWriteVersion {
         }
     }
 
-    /// Headers of an answer that say how much of a request of 2.0 was written.
+    /// The response headers that report how much of a 2.0 request was written.
     pub const COUNTED: [&'static str; 3] = [
         "X-Prometheus-Remote-Write-Samples-Written",
         "X-Prometheus-Remote-Write-Histograms-Written",

@@ -1,9 +1,11 @@
 //! Splits a page into datagrams at line ends.
 
-/// The datagrams of a page, each with as many whole lines as fit, without the last line end.
+/// An iterator that splits encoded lines into datagrams. Each datagram contains as many whole lines
+/// as fit, without a trailing newline.
 ///
-/// The two lines of a negative gauge (see [`StatsdEncoder`](super::StatsdEncoder)) stay together: datagrams may overtake each
-/// other. A line longer than the limit, which the encoder does not write, is a datagram of its own.
+/// The two lines of a negative gauge (see [`StatsdEncoder`](super::StatsdEncoder)) stay in the same
+/// datagram, because datagrams can arrive out of order. The encoder never writes a line longer than
+/// the limit, but such a line would get its own datagram.
 #[derive(Clone, Debug)]
 pub struct Datagrams<'a> {
     rest: &'a [u8],

@@ -18,28 +18,48 @@ use std::sync::Arc;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 
-/// Writes what was recorded since the last acknowledged snapshot as StatsD lines. Keep one for each receiver: it remembers
-/// what it rendered, and a page costs no allocation once warm (`tests/encoding_allocations.rs`).
+/// Encodes the changes since the last acknowledged snapshot as StatsD lines.
 ///
-/// | metric | lines |
+/// Keep one encoder for each receiver and reuse it: it caches what it has rendered, and does not
+/// allocate once the cache is warm (tested in `tests/encoding_allocations.rs`).
+///
+/// | Metric | Lines |
 /// |---|---|
-/// | counter | `name:3\|c`, what it rose by; nothing if it did not. For Telegraf see [`StatsdEncoder::whole_counters`] |
-/// | up-down counter, gauge | `name:-17\|g`; nothing if it is not finite. StatsD, Telegraf and statsd_exporter take a sign for a change, so a negative value is preceded by `name:0\|g`, in the same datagram |
-/// | histogram | `name:0.0125\|h\|@0.01`, one line for each bucket that rose: the bucket's middle in the exported unit, and one over the count as the sample rate. Plain StatsD: `\|ms`, in milliseconds if it counts nanoseconds |
+/// | Counter | `name:3\|c` with the increase, or no line if there was none. For Telegraf, see [`StatsdEncoder::whole_counters`] |
+/// | Up-down counter, gauge | `name:-17\|g`, or no line if the value is not finite. StatsD, Telegraf and statsd_exporter treat a signed value as a relative change, so a negative value is preceded by `name:0\|g` in the same datagram |
+/// | Histogram | `name:0.0125\|h\|@0.01` for each bucket whose count increased. The value is the bucket's midpoint in the exported unit, and the sample rate is the reciprocal of the increase. Plain StatsD uses `\|ms`, and milliseconds if the histogram records nanoseconds |
 ///
-/// StatsD itself works out a timer's mean and percentiles of the lines, whatever their rates. So plain StatsD gets at most as many lines
-/// as a delta has values, each for as many of them as the others; a timer's `sum` and `std` are then those of the lines, which the
-/// protocol cannot change. Quantiles at the ends are as fine as 128 lines are. Telegraf works out percentiles of the last
-/// `percentile_limit` values or so, so neighbours are not sent side by side; raise it where far more are recorded an interval.
+/// # Histogram accuracy
 ///
-/// Of a histogram DogStatsD gets every count exactly, and each value within its bucket (0.8 % at two figures). A delta
-/// that has more than [`MAX_STATSD_LINES`](tachometer_limits::MAX_STATSD_LINES) buckets is sent in coarser ones, each with the
-/// mean of what it joins: with values spread over three decades the error stays below 5 %.
+/// DogStatsD receives exact counts, and each value is accurate to within its bucket (0.8% at two
+/// significant figures). If a delta has more than
+/// [`MAX_STATSD_LINES`](tachometer_limits::MAX_STATSD_LINES) buckets, they are merged into coarser
+/// ones, and each is sent with the mean of the merged values. For values that span three orders of
+/// magnitude, the error stays below 5%.
 ///
-/// Labels become tags, `|#path:/a,peer:n1`. What would end a tag (comma, `|`, control characters) becomes `_`, a `:` in a name
-/// `.`. Plain StatsD has no tags: labels go behind the name, `name.path._a.peer.n1`, with everything but ASCII letters,
-/// digits, `-` and `_` as `_`. Labels with an empty value are left out. Series that this would make one are kept apart by a
-/// tag `collision`, and one that is too long for a datagram goes by that tag alone.
+/// StatsD computes a timer's mean and percentiles from the lines, and ignores their sample rates.
+/// For plain StatsD, the encoder therefore makes each line represent the same number of
+/// observations, give or take one, and writes no more lines than the delta has observations. The
+/// timer's `sum` and `std` describe the lines rather than the observations, which the protocol
+/// cannot avoid. The resolution of tail quantiles is limited by the maximum of 128 lines.
+///
+/// Telegraf computes percentiles from roughly the last `percentile_limit` values, so the encoder
+/// does not send neighboring buckets consecutively. Raise that limit if you record far more values
+/// per interval.
+///
+/// # Labels
+///
+/// Labels become tags, such as `|#path:/a,peer:n1`. Characters that would end a tag (commas, `|`
+/// and control characters) are replaced by `_`, and a `:` in a metric name by `.`.
+///
+/// Plain StatsD has no tags, so labels are appended to the name, as in `name.path._a.peer.n1`.
+/// Every character other than ASCII letters, digits, `-` and `_` is replaced by `_`.
+///
+/// Labels with empty values are omitted. If these rules make two series identical, a `collision`
+/// tag keeps them distinct. A series that is too long for a datagram has that tag in place of its
+/// labels.
+///
+/// # Examples
 ///
 /// ```
 /// use std::time::Duration;
@@ -84,7 +104,8 @@ impl StatsdEncoder {
     /// The `Content-Type` of the format.
     pub const CONTENT_TYPE: &'static str = "text/plain; charset=utf-8";
 
-    /// An encoder for DogStatsD, whose first delta has everything since the series began.
+    /// Creates an encoder for DogStatsD. Its first delta includes everything since each series
+    /// started.
     pub fn new() -> Self {
         StatsdEncoder {
             plain: false,
@@ -98,12 +119,13 @@ impl StatsdEncoder {
         }
     }
 
-    /// An encoder for plain StatsD, without tags.
+    /// Creates an encoder for plain StatsD, which has no tags.
     pub fn plain() -> Self {
         StatsdEncoder { plain: true, histogram: "ms", ..StatsdEncoder::new() }
     }
 
-    /// Sends histograms as DogStatsD's distributions (`|d`), which are aggregated over all hosts. Plain StatsD has none.
+    /// Sends histograms as DogStatsD distributions (`|d`), which are aggregated across hosts. This
+    /// has no effect on plain StatsD.
     pub fn distributions(mut self) -> Self {
         if !self.plain {
             self.histogram = "d";
@@ -111,17 +133,21 @@ impl StatsdEncoder {
         self
     }
 
-    /// Sends counters as whole numbers, in the unit of their name; what is left over is in a later delta. For Telegraf, which cuts the
-    /// fraction of each line off: of seconds that are counted in parts it would have none.
+    /// Sends counters as whole numbers in their exported unit, and carries the remainder over to a
+    /// later delta.
+    ///
+    /// Use this with Telegraf, which truncates the value of each line and would otherwise lose
+    /// increments of less than one second, for example.
     pub fn whole_counters(mut self) -> Self {
         self.whole_counters = true;
         self
     }
 
-    /// How long a datagram may be; [`STATSD_DATAGRAM_BYTES`] by default.
+    /// Sets the maximum datagram size in bytes. The default is [`STATSD_DATAGRAM_BYTES`].
     ///
     /// # Errors
-    /// It is less than [`MIN_STATSD_DATAGRAM_BYTES`].
+    ///
+    /// Returns an error if `bytes` is less than [`MIN_STATSD_DATAGRAM_BYTES`].
     pub fn datagram_bytes(mut self, bytes: usize) -> Result<Self, Error> {
         if bytes < MIN_STATSD_DATAGRAM_BYTES {
             return Err(Error::InvalidSetting {
@@ -136,13 +162,15 @@ impl StatsdEncoder {
         Ok(self)
     }
 
-    /// Says that `snapshot` was sent: the next delta begins there. Without it the next delta has everything of this one
-    /// again, so that a failed send loses nothing.
+    /// Marks `snapshot` as sent, so that the next delta starts from it.
+    ///
+    /// Without this call, the next delta includes the same changes again, so a failed send loses no
+    /// data.
     pub fn acknowledge(&mut self, snapshot: &Arc<Snapshot>) {
         self.sent = Some(Arc::clone(snapshot));
     }
 
-    /// What this encoder wrote, in datagrams. No line is split.
+    /// Splits this encoder's output into datagrams, without splitting any line.
     pub fn datagrams<'a>(&self, page: &'a [u8]) -> Datagrams<'a> {
         Datagrams::new(page, self.datagram_bytes)
     }
