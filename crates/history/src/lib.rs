@@ -1,12 +1,14 @@
-//! tachometer's time series database: every generation of every series, in memory and on disk, within a bound of bytes.
+//! An embedded time series database that stores every snapshot of every series, in memory and
+//! optionally on disk, within a size limit.
 //!
-//! Programs use it as `tachometer::history`; the listener, rules and the live page read it.
+//! It is available as `tachometer::history`. The listener, rules and the dashboard read from it.
 //!
-//! [`History`] receives each generation right after its publication, on the thread that made it, and misses none. It keeps
-//! numbers as (time, value) and histograms as what each generation added to their HDR buckets. So windows of any length
-//! have exact counts and sums, and quantiles within the histograms' precision: nothing is an average of averages.
+//! [`History`] receives every snapshot right after it is published, on the thread that took it. It
+//! stores numbers as (time, value) pairs, and histograms as the change in their HDR buckets since
+//! the previous snapshot. Windows of any length therefore have exact counts and sums, and quantiles
+//! within the histogram's precision. Nothing is computed as an average of averages.
 //!
-//! # The way of a row
+//! # Data flow
 //!
 //! ```text
 //! snapshot ─▶ store         a row of the finest tier; at the end of a step also one of a coarser tier
@@ -19,74 +21,100 @@
 //!               └─▶ log     the row as a record of a segment on disk
 //! ```
 //!
-//! A window or a query takes the columns of its time out of all three places, and reads them without a lock.
+//! A window or a query collects the columns for its time range from all three in-memory stages, and
+//! then reads them without holding a lock.
 //!
 //! # Tiers
 //!
-//! By default a second for 15 minutes and 15 seconds for 24 hours. The finest tier has every generation as a row. A row
-//! of a coarser tier is the last generation of a step: numbers as they were then, histograms with all that the step
-//! added. A window reads the finest tier as far as it reaches and coarser ones before that, and counts nothing twice.
+//! By default, the history keeps a resolution of one second for 15 minutes, and of 15 seconds for
+//! 24 hours. The finest tier stores every snapshot as a row. A coarser tier stores one row per
+//! step, with the numbers from the step's last snapshot and all histogram observations made during
+//! the step. A window reads the finest tier as far back as it reaches and coarser tiers before
+//! that, without counting anything twice.
 //!
 //! # Time
 //!
-//! Times are the engine's, in milliseconds, which follow the wall clock but not its jumps. Two generations are at least a
-//! millisecond apart. A process that was stopped, or a machine that slept, leaves a gap, which is not filled
-//! ([`Window::longest_gap`]). In a gap of more than [`HISTORY_GAP`](tachometer_limits::HISTORY_GAP) nothing ages: after
-//! a weekend asleep Friday is still there.
+//! Timestamps are in milliseconds and come from the engine's clock, which follows the wall clock
+//! but not its jumps. Snapshots are at least a millisecond apart. A suspended process or machine
+//! leaves a gap, which is not filled (see [`Window::longest_gap`]). Data does not age during a gap
+//! longer than [`HISTORY_GAP`](tachometer_limits::HISTORY_GAP), so Friday's data is still there
+//! after a machine has slept through the weekend.
 //!
-//! A process may begin with a clock that shows less than the last rows of the one before
-//! (`tachometer_history_clock_steps_total`). The last row is then now, and what came before it moves along, up to a gap with
-//! room for the difference. Once the clock was mended, all is where it was.
+//! A process can start with a clock that is behind the last rows written by the previous process.
+//! This is counted in `tachometer_history_clock_steps_total`. The last row is then treated as the
+//! present, and earlier rows are shifted by the same amount, back to a gap that is large enough to
+//! absorb the difference. Once the clock is corrected, all rows have their original times again.
 //!
-//! # Series that come and go
+//! # Series lifetime
 //!
-//! A series ends with a mark at the first generation without it. A new one counts from zero, as does one that expired and
-//! came back, even between two generations. What was recorded before the history began is in no window. A metric whose
-//! type, unit or precision changed with an upgrade is one series to queries, as in Prometheus; a window has it as what it is
-//! now, with histograms of the new precision and unit.
+//! A series ends with a staleness marker at the first snapshot that lacks it. A new series counts
+//! from zero, as does one that expired and was recreated, even between two snapshots. Updates made
+//! before the history started are not part of any window.
 //!
-//! # Cost and visibility
+//! If an upgrade changes a metric's type, unit or precision, queries still see a single series, as
+//! in Prometheus. A window uses the metric's current definition, and converts histograms to the new
+//! precision and unit.
 //!
-//! Appending takes time on the aggregator's thread, after publication, in proportion to the series (for histograms, to
-//! those that changed): `tachometer_history_append_seconds`, `benches/history.rs`. A window has every generation that was
-//! published before it was asked for. A panic in here is caught and counted in `tachometer_callback_panics_total`.
+//! # Performance and visibility
+//!
+//! Rows are appended on the aggregator thread, after the snapshot is published. The time taken is
+//! proportional to the number of series, where histograms count only if they changed; see
+//! `tachometer_history_append_seconds` and `benches/history.rs`. A window includes every snapshot
+//! that was published before it was requested. A panic while appending is caught and counted in
+//! `tachometer_callback_panics_total`.
 //!
 //! # On disk
 //!
-//! With [`HistoryBuilder::directory`] each row is also appended to a log, and the next process begins with what the log
-//! has. Written rows survive the end of the process, SIGKILL at any moment included. A loss of power costs at most the
-//! last 5 seconds ([`HISTORY_LOG_SYNC`](tachometer_limits::HISTORY_LOG_SYNC)); [`History::sync`] waits until all is synced.
-//! A panic makes a generation, and is held up for it by a quarter of a second at most. So a process that was killed left all but
-//! what it recorded in its last interval, and one that panicked all. [`HistoryBuilder::open`], or `tacho open DIRECTORY`, shows it.
+//! With [`HistoryBuilder::directory`], each row is also appended to a log, which the next process
+//! loads at startup. Rows that have been written survive the end of the process, including a
+//! SIGKILL at any moment. A power failure loses at most the last 5 seconds
+//! ([`HISTORY_LOG_SYNC`](tachometer_limits::HISTORY_LOG_SYNC)). [`History::sync`] waits until
+//! everything is synced.
 //!
-//! [`HistoryBuilder::start`] returns at once, and the log's thread reads what the directory has. New generations are in the
-//! history meanwhile. Readers wait for the past, up to [`HISTORY_PATIENCE`]; calls of the query API do not, and say so.
-//! [`History::loaded`] waits as long as it is told to. What came meanwhile is written once the past was read.
+//! A panic hook takes a final snapshot and writes it, which delays the panic by at most a quarter
+//! of a second. A killed process therefore loses only the updates from its last interval, and a
+//! process that panics normally loses none. Use [`HistoryBuilder::open`] or `tacho open DIRECTORY`
+//! to inspect the data.
 //!
-//! A restart is a gap in time. The new process counts from zero and all series begin anew, so what they counted before
-//! and after adds up. A history that the same process starts again on the same registry counts nothing twice; what was
-//! counted in between is in no window. Damage
-//! costs the rest of one file at most; [`History::damage`] says where. Behind it a series goes on with what it has then,
-//! so that no difference is wrong.
+//! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the
+//! background. New snapshots are added to the in-memory history in the meantime, and are written
+//! once loading has finished. Readers wait up to [`HISTORY_PATIENCE`] for loading to finish, except
+//! for query API requests, which do not wait and report that the history is still loading.
+//! [`History::loaded`] waits with a timeout of your choice.
 //!
-//! A thread of the log's own writes. If the disk is too slow or refuses, be it full or read-only from the start, rows are dropped and counted,
-//! [`History::persistence`] says why, and the history in memory goes on. Writing is tried again every
-//! [`HISTORY_LOG_RETRY`](tachometer_limits::HISTORY_LOG_RETRY). Dropping the last clone writes and syncs what waits.
+//! A restart appears as a gap. All series of the new process start from zero, so the increases
+//! before and after the restart add up. If a process starts a history again on the same registry,
+//! nothing is counted twice, and updates made in between are not part of any window.
+//!
+//! Corruption loses at most the rest of one file; [`History::damage`] reports its location. After
+//! the corrupt part, each series resumes from the value that it has there, so no incorrect
+//! difference is computed.
+//!
+//! A dedicated thread writes the log. If the disk is too slow or rejects writes, even if it is full
+//! or read-only from the start, rows are dropped from the log and counted, and the in-memory
+//! history keeps working. [`History::persistence`] reports the reason. Writing is retried every
+//! [`HISTORY_LOG_RETRY`](tachometer_limits::HISTORY_LOG_RETRY). Dropping the last clone of the
+//! history writes and syncs any pending rows.
 //!
 //! # Queries
 //!
-//! With feature `promql` it is a source of queries. A histogram `x` is found by its name, as a native one, or by the names that a
-//! page has for its parts, with the bounds of that page: `x_bucket`, `x_sum` and `x_count`. So rules and dashboards for classic
-//! histograms work as they are. One query finds a histogram in one of both forms, as in a Prometheus: natively, if it asks for that.
+//! With the `promql` feature, the history is a query source. A histogram `x` can be selected by its
+//! name, as a native histogram. It can also be selected as the classic series `x_bucket`, `x_sum`
+//! and `x_count`, with the same bucket bounds as in a scrape response, so rules and dashboards for
+//! classic histograms work unchanged. As in Prometheus, one query sees a histogram in only one of
+//! the two forms: the native form if the query selects it.
 //!
-//! The numbers that a `RuleManager` records, `ALERTS` among them, are kept as the engine's own series are, from the next generation on.
+//! Float series recorded by a `RuleManager`, including `ALERTS`, are stored like the engine's own
+//! series, starting with the next snapshot.
 //!
 //! # Limits
 //!
-//! [`HistoryBuilder::max_bytes`] bounds the memory. At the bound the oldest block of the coarsest tier goes
-//! (`tachometer_history_dropped_chunks_total`), and new series without room are refused
-//! (`tachometer_history_refused_series_total`). Queries (feature `promql`) take up to a 64th more, to remember the series of
-//! the names that they ask for.
+//! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, the oldest block of the coarsest
+//! tier is dropped (`tachometer_history_dropped_chunks_total`), and new series that do not fit are
+//! rejected (`tachometer_history_refused_series_total`). Queries (feature `promql`) use up to an
+//! additional 1/64 of the limit to cache the series of the metric names that they select.
+//!
+//! # Examples
 //!
 //! ```
 //! use std::time::Duration;
@@ -145,7 +173,9 @@ use tachometer_engine::inside::{Claim, Pace, Subscriber, Work, has_labels};
 use tachometer_engine::{Definition, Error, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 
-/// An engine's history. Clones are the same one; it ends when the last is dropped. See [the module](self).
+/// The stored snapshots of an engine. See the [module documentation](self).
+///
+/// Clones share the same history, which stops when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub struct History {
     shared: Arc<SharedStore>,
@@ -200,15 +230,17 @@ impl History {
         History { shared: Arc::new(SharedStore { held, own, log, claim, pace }) }
     }
 
-    /// Settings for a new history.
+    /// Returns a builder for a new history.
     pub fn builder() -> HistoryBuilder {
         HistoryBuilder::new()
     }
 
-    /// What the series of `name` that carry all of `labels` did within `span` before the last generation.
+    /// Returns the series of the metric `name` that have all of `labels`, over the `span` that ends
+    /// at the latest snapshot.
     ///
     /// # Errors
-    /// History has no such series in that time.
+    ///
+    /// Returns an error if the history has no matching series in that time range.
     pub fn window(
         &self,
         name: &str,
@@ -219,11 +251,12 @@ impl History {
         self.read(name, labels, now.saturating_sub(millis(span)), now)
     }
 
-    /// What the series of `name` that carry all of `labels` did between two times, both since 1970-01-01 UTC: after
-    /// `from`, and up to `to`.
+    /// Returns the series of the metric `name` that have all of `labels`, from `from` (exclusive)
+    /// to `to` (inclusive). Both are durations since the Unix epoch.
     ///
     /// # Errors
-    /// As [`History::window`].
+    ///
+    /// Returns the same errors as [`History::window`].
     pub fn between(
         &self,
         name: &str,
@@ -255,11 +288,13 @@ impl History {
         self.shared.held.whole(HISTORY_PATIENCE)
     }
 
-    /// Waits until all that [a directory](HistoryBuilder::directory) has is there. Reading the history waits for it by itself, for
-    /// [`HISTORY_PATIENCE`]; recording never does.
+    /// Waits until the history in the [directory](HistoryBuilder::directory) has been loaded.
+    ///
+    /// Reads wait for this automatically, for up to [`HISTORY_PATIENCE`]. Recording never waits.
     ///
     /// # Errors
-    /// It took longer than `limit`.
+    ///
+    /// Returns an error if loading does not finish within `limit`.
     pub fn loaded(&self, limit: Duration) -> Result<(), Error> {
         let is_waiting = self.shared.held.whole(limit).waiting.is_some();
         if is_waiting { Err(Error::TimedOut(limit)) } else { Ok(()) }
@@ -316,26 +351,33 @@ impl History {
         })
     }
 
-    /// From the oldest row that is kept to the last generation, since 1970-01-01 UTC; `None` before the first.
+    /// Returns the times of the oldest retained row and of the latest snapshot, as durations since
+    /// the Unix epoch. Returns `None` before the first snapshot.
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
         let shown = |time| since_1970(store.axis.shown(time));
         store.kept().map(|(from, to)| (shown(from), shown(to)))
     }
 
-    /// Waits until all generations that were made so far are on the disk and synced, so that they survive a loss of power.
-    /// Without [a directory](HistoryBuilder::directory) there is nothing to wait for.
+    /// Waits until all snapshots taken so far are written and synced to disk, so that they survive
+    /// a power failure.
+    ///
+    /// Returns immediately if the history has no [directory](HistoryBuilder::directory).
     ///
     /// # Errors
-    /// The system did not take all of them, or not within `limit`.
+    ///
+    /// Returns an error if writing fails or does not finish within `limit`.
     pub fn sync(&self, limit: Duration) -> Result<(), Error> {
         self.wait(true, limit)
     }
 
-    /// As [`History::sync`], without the sync: what the system has survives the end of the process, however it ends.
+    /// Like [`History::sync`], but only waits until the data has been handed to the operating
+    /// system. The data then survives the end of the process, however it ends, but not necessarily
+    /// a power failure.
     ///
     /// # Errors
-    /// As [`History::sync`].
+    ///
+    /// Returns the same errors as [`History::sync`].
     pub fn flush(&self, limit: Duration) -> Result<(), Error> {
         self.wait(false, limit)
     }
@@ -353,7 +395,8 @@ impl History {
         })
     }
 
-    /// How it does on disk; `None` without [a directory](HistoryBuilder::directory).
+    /// Returns the status of the on-disk log, or `None` if the history has no
+    /// [directory](HistoryBuilder::directory).
     pub fn persistence(&self) -> Option<Persistence> {
         let log = self.shared.log.get()?;
         drop(self.store());
@@ -372,19 +415,20 @@ impl History {
         })
     }
 
-    /// What of the directory could not be read at the start, and was skipped: file, place and reason. At most
-    /// [`MAX_HISTORY_DAMAGE`](tachometer_limits::MAX_HISTORY_DAMAGE).
+    /// Returns the parts of the directory that could not be read at startup and were skipped, each
+    /// with its file, offset and reason. The list has at most
+    /// [`MAX_HISTORY_DAMAGE`](tachometer_limits::MAX_HISTORY_DAMAGE) entries.
     pub fn damage(&self) -> &[Damage] {
         drop(self.store());
         self.shared.held.opened.get().map_or(&[], |opened| &opened.damage)
     }
 
-    /// Bytes of memory that it takes: columns, times, and the series' names and labels.
+    /// Returns the memory used by columns, timestamps, series names and labels, in bytes.
     pub fn bytes(&self) -> usize {
         self.shared.held.lock().bytes()
     }
 
-    /// How many series it has, those that ended and are still kept among them.
+    /// Returns the number of series, including those that have ended but are still retained.
     pub fn series(&self) -> usize {
         self.store().by_key.len()
     }

@@ -70,7 +70,8 @@ impl Source for History {
         Ok(Joined::all(found))
     }
 
-    /// Of numbers alone, whose series did not become others. Columns of closed blocks are read where they lie.
+    /// Supports only float series whose definition has not changed. Columns of closed blocks are
+    /// read in place.
     fn ends(
         &self,
         matchers: &[Matcher],
@@ -92,7 +93,8 @@ impl Source for History {
         Ok(Some(found).filter(|found| !found.is_empty() || classic::Asked::of(matchers).is_none()))
     }
 
-    /// Of times that have the last generation in them: what it showed lies side by side, and no column is looked at.
+    /// Supports only ranges that include the latest snapshot. Its values are stored contiguously,
+    /// so no column is read.
     fn latest(
         &self,
         matchers: &[Matcher],

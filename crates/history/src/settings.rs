@@ -16,7 +16,7 @@ use tachometer_limits::{
     MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES, MIN_HISTORY_STEP,
 };
 
-/// Settings of a [`History`].
+/// A builder for a [`History`].
 #[derive(Clone, Debug)]
 #[must_use = "nothing is kept until `start`"]
 pub struct HistoryBuilder {
@@ -36,43 +36,59 @@ impl HistoryBuilder {
         }
     }
 
-    /// Adds a tier: a row each `step`, for `span`. Tiers come finest first. The finest takes every generation, and its
-    /// step only says how often they are expected; a coarser one takes the last generation of each step.
+    /// Adds a tier that stores one row per `step` and retains it for `span`. Add tiers from finest
+    /// to coarsest.
     ///
-    /// Without any, [`DEFAULT_HISTORY_TIERS`](tachometer_limits::DEFAULT_HISTORY_TIERS): a second for 15 minutes, 15
-    /// seconds for 24 hours.
+    /// The finest tier stores every snapshot; its step is only the expected snapshot interval. A
+    /// coarser tier stores the last snapshot of each step.
+    ///
+    /// If no tier is added, the history uses
+    /// [`DEFAULT_HISTORY_TIERS`](tachometer_limits::DEFAULT_HISTORY_TIERS): one second for 15
+    /// minutes, and 15 seconds for 24 hours.
     pub fn tier(mut self, step: Duration, span: Duration) -> Self {
         self.tiers.push((step, span));
         self
     }
 
-    /// Bytes of memory that it may take; [`DEFAULT_HISTORY_BYTES`](tachometer_limits::DEFAULT_HISTORY_BYTES) by default.
+    /// Sets the memory limit, in bytes. Defaults to
+    /// [`DEFAULT_HISTORY_BYTES`](tachometer_limits::DEFAULT_HISTORY_BYTES).
     pub fn max_bytes(mut self, bytes: usize) -> Self {
         self.max_bytes = bytes;
         self
     }
 
-    /// Keeps it in a directory too, so that it goes on after a restart: see [the module](super#on-disk). The directory is
-    /// made if there is none, and is for one history of one process alone.
+    /// Also stores the history in a directory, so that it survives a restart. See the [module
+    /// documentation](super#on-disk).
+    ///
+    /// The directory is created if it does not exist. Only one history in one process can use it.
     pub fn directory(mut self, path: impl Into<PathBuf>) -> Self {
         self.directory = Some(path.into());
         self
     }
 
-    /// Bytes that the directory may take;
-    /// [`DEFAULT_HISTORY_DISK_BYTES`](tachometer_limits::DEFAULT_HISTORY_DISK_BYTES) by default.
+    /// Sets the size limit of the directory, in bytes. Defaults to
+    /// [`DEFAULT_HISTORY_DISK_BYTES`](tachometer_limits::DEFAULT_HISTORY_DISK_BYTES).
     pub fn disk_bytes(mut self, bytes: u64) -> Self {
         self.disk_bytes = bytes;
         self
     }
 
-    /// Starts to keep the generations of `engine`, the latest one included. What [a directory](Self::directory) has is read
-    /// meanwhile: see [`History::loaded`].
+    /// Starts storing the snapshots of `engine`, beginning with its latest one.
+    ///
+    /// Any history in the [directory](Self::directory) is loaded in the background; see
+    /// [`History::loaded`].
     ///
     /// # Errors
-    /// A setting is out of range, or the engine's registry has a metric of a name that the history needs. The directory
-    /// cannot be used: the system refuses, another process uses it, it has other files, or a segment of another version. A disk
-    /// that is full or can only be read is none: the history goes on in memory, and there as soon as it can.
+    ///
+    /// Returns an error if:
+    ///
+    /// - a setting is out of range;
+    /// - the engine's registry has a conflicting metric with a name that the history needs;
+    /// - the directory is inaccessible, is in use by another process, or contains unrelated files
+    ///   or a segment from another version.
+    ///
+    /// A full or read-only disk is not an error. The history continues in memory, and starts
+    /// writing as soon as it can.
     pub fn start(self, engine: &Engine) -> Result<History, Error> {
         let tiers = self.checked()?;
         let claim = Claim::new(Kept::History, self.max_bytes);
@@ -110,9 +126,12 @@ impl HistoryBuilder {
         Ok(History { shared })
     }
 
-    /// The past that [a directory](Self::directory) has, for looking at alone: nothing is locked, written or waited for, and no generation
-    /// is added. The process that writes there may live, hang, or be dead; what it had up to this call is here. Tiers are those that it
-    /// had. Queries are asked at [the time of the last generation](History::kept).
+    /// Opens the history in the [directory](Self::directory) read-only.
+    ///
+    /// This does not lock, write or wait for anything, and no snapshots are added. The process that
+    /// writes to the directory can be running, hung or dead. The result contains what that process
+    /// had written at the time of this call, with the tiers that it used. Run queries at [the time
+    /// of the last snapshot](History::kept).
     ///
     /// ```
     /// use std::time::Duration;
@@ -134,7 +153,9 @@ impl HistoryBuilder {
     /// ```
     ///
     /// # Errors
-    /// No directory was set, it has no history, or one of another version, or it cannot be read.
+    ///
+    /// Returns an error if no directory was set, or if the directory cannot be read, contains no
+    /// history or contains a history from another version.
     pub fn open(self) -> Result<History, Error> {
         let reason = "none was set; name the one that a process keeps its history in".to_owned();
         let path = self.directory.ok_or(Error::InvalidSetting { setting: "directory", reason })?;

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{Definition, Error, HistogramSnapshot, Kind};
 
-/// What the series of one metric did within a span of time.
+/// The series of one metric over a time range.
 ///
-/// It holds what it reads; history goes on meanwhile. Its bounds are generations: what was recorded in it is all that
-/// was recorded after the last generation at or before its beginning, up to the last generation at or before its end.
-/// Where only a coarser tier reaches that far, read "step" for "generation". [`Window::bounds`] tells them.
+/// A window holds on to the data that it covers, while the history continues to change. Its bounds
+/// are aligned to snapshots: it contains everything recorded after the last snapshot at or before
+/// the requested start, up to the last snapshot at or before the requested end. Where only a
+/// coarser tier reaches back far enough, the bounds are aligned to that tier's steps instead.
+/// [`Window::bounds`] returns the actual bounds.
 #[derive(Clone, Debug)]
 pub struct Window {
     /// What the metric is now: its precision and unit may have changed with an upgrade.
@@ -24,8 +26,11 @@ pub struct Window {
 pub struct WindowSeries<'a>(&'a Reading);
 
 impl Window {
-    /// From the generation that all of it comes after, to its last one; times since 1970-01-01 UTC. Where history does
-    /// not reach back to the beginning of the window, from the first that there is.
+    /// Returns the times of the snapshot that the window starts after and of its last snapshot, as
+    /// durations since the Unix epoch.
+    ///
+    /// If the history does not reach back to the requested start, the window starts at the oldest
+    /// available snapshot.
     pub fn bounds(&self) -> (Duration, Duration) {
         let end = |time: Option<i64>| since_1970(time.unwrap_or_default());
         (end(self.times().next()), end(self.times().last()))
@@ -35,29 +40,32 @@ impl Window {
         self.rows.parts.iter().flat_map(|part| part.times[part.lo..part.hi].iter().copied())
     }
 
-    /// The time between its bounds.
+    /// Returns the time between the window's bounds.
     pub fn span(&self) -> Duration {
         let (from, to) = self.bounds();
         to.saturating_sub(from)
     }
 
-    /// The longest time between two generations (or steps) in it: a process that was stopped for a minute has a gap of
-    /// a minute.
+    /// Returns the longest time between two consecutive snapshots (or steps) in the window. For
+    /// example, a process that was suspended for a minute leaves a gap of a minute.
     pub fn longest_gap(&self) -> Duration {
         let gaps = self.times().zip(self.times().skip(1)).map(|(last, time)| time - last);
         since_1970(gaps.max().unwrap_or_default())
     }
 
-    /// Its series, in no order.
+    /// Returns the window's series, in an unspecified order.
     pub fn series(&self) -> impl ExactSizeIterator<Item = WindowSeries<'_>> {
         self.series.iter().map(WindowSeries)
     }
 
-    /// What the histograms recorded in it, merged over its series: exact counts and an exact sum, and quantiles within
-    /// the precision. Minimum and maximum are those of the buckets.
+    /// Returns the observations recorded in the window, merged across all series.
+    ///
+    /// The counts and the sum are exact, and quantiles are within the histogram's precision. The
+    /// minimum and maximum are derived from the buckets.
     ///
     /// # Errors
-    /// The metric is no histogram.
+    ///
+    /// Returns an error if the metric is not a histogram.
     pub fn histogram(&self) -> Result<HistogramSnapshot, Error> {
         let mut all = HistogramSnapshot::empty(self.of.precision, self.of.unit);
         for series in self.series() {
@@ -66,51 +74,62 @@ impl Window {
         Ok(all)
     }
 
-    /// How many values histograms recorded in it.
+    /// Returns the number of observations recorded in the window.
     ///
     /// # Errors
-    /// The metric is no histogram.
+    ///
+    /// Returns an error if the metric is not a histogram.
     pub fn count(&self) -> Result<u64, Error> {
         Ok(self.histogram()?.count())
     }
 
-    /// The exact sum of the values that histograms recorded in it, in the recorded unit.
+    /// Returns the exact sum of the observations recorded in the window, in the recorded unit.
     ///
     /// # Errors
-    /// The metric is no histogram.
+    ///
+    /// Returns an error if the metric is not a histogram.
     pub fn sum(&self) -> Result<u128, Error> {
         Ok(self.histogram()?.sum())
     }
 
-    /// The value below or at which the fraction `q` (0 to 1) of all values recorded in it lies; `None` without values.
+    /// Returns the value at or below which the fraction `q` (0 to 1) of the window's observations
+    /// lie, or `None` if there are none.
     ///
     /// # Errors
-    /// The metric is no histogram.
+    ///
+    /// Returns an error if the metric is not a histogram.
     pub fn quantile(&self, q: f64) -> Result<Option<u64>, Error> {
         Ok(self.histogram()?.quantile(q))
     }
 
-    /// As [`Window::quantile`], of a histogram of nanoseconds.
+    /// Like [`Window::quantile`], but returns a duration, for a histogram of nanoseconds.
     ///
     /// # Errors
-    /// The metric is no histogram.
+    ///
+    /// Returns an error if the metric is not a histogram.
     pub fn quantile_duration(&self, q: f64) -> Result<Option<Duration>, Error> {
         Ok(self.histogram()?.quantile_duration(q))
     }
 
-    /// How much counters rose in it, summed over its series. One that began anew counts from zero.
+    /// Returns the counter's increase over the window, summed across all series. A series that was
+    /// reset counts from zero.
     ///
     /// # Errors
-    /// The metric is no counter.
+    ///
+    /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
         self.series().try_fold(0u64, |sum, series| Ok(sum.wrapping_add(series.increase()?)))
     }
 
-    /// How much counters rose a second between [`Window::bounds`]; 0 over no time. Unlike with PromQL's `rate`, nothing is
-    /// extrapolated. What the history's first generation has is not in it: nobody knows how long that took.
+    /// Returns the counter's increase per second between the [`Window::bounds`], or 0 if no time
+    /// lies between them.
+    ///
+    /// Unlike `rate` in PromQL, this does not extrapolate. The value in the history's first
+    /// snapshot is excluded, because the time over which it accumulated is unknown.
     ///
     /// # Errors
-    /// The metric is no counter.
+    ///
+    /// Returns an error if the metric is not a counter.
     pub fn rate(&self) -> Result<f64, Error> {
         let (from, seconds) = (self.times().next().unwrap_or_default(), self.span().as_secs_f64());
         self.increase()?;
@@ -118,11 +137,15 @@ impl Window {
         Ok(if seconds > 0.0 { rose as f64 / seconds } else { 0.0 })
     }
 
-    /// By how much gauges and up-down counters differ between the window's bounds, summed over its series. One that is
-    /// there for a part of the window counts from its first value to its last.
+    /// Returns the change in a gauge or up-down counter between the window's bounds, summed across
+    /// all series.
+    ///
+    /// A series that exists for only part of the window contributes the difference between its
+    /// first and last values.
     ///
     /// # Errors
-    /// The metric is neither.
+    ///
+    /// Returns an error if the metric is a counter or a histogram.
     pub fn delta(&self) -> Result<f64, Error> {
         self.series().try_fold(0.0, |sum, series| Ok(sum + series.delta()?))
     }
@@ -136,17 +159,17 @@ fn wrong(name: &str, is: &str, wanted: &str) -> Error {
 }
 
 impl<'a> WindowSeries<'a> {
-    /// Name, help, type and unit.
+    /// Returns the metric's name, help text, type and unit.
     pub fn definition(&self) -> &'a Definition {
         &self.0.key.definition
     }
 
-    /// Labels, in the order of their names.
+    /// Returns the labels, sorted by name.
     pub fn labels(&self) -> &'a [(String, String)] {
         &self.0.key.labels
     }
 
-    /// The value of a label.
+    /// Returns the value of the label `name`.
     pub fn label(&self, name: &str) -> Option<&'a str> {
         self.0.key.label(name)
     }
@@ -156,10 +179,11 @@ impl<'a> WindowSeries<'a> {
         if is(*kind) { Ok(()) } else { Err(wrong(name, kind.name(), wanted)) }
     }
 
-    /// See [`Window::histogram`].
+    /// Like [`Window::histogram`], but for this series only.
     ///
     /// # Errors
-    /// The metric is no histogram.
+    ///
+    /// Returns an error if the metric is not a histogram.
     pub fn histogram(&self) -> Result<HistogramSnapshot, Error> {
         self.histogram_of(self.definition())
     }
@@ -173,19 +197,21 @@ impl<'a> WindowSeries<'a> {
         Ok(histogram)
     }
 
-    /// See [`Window::increase`].
+    /// Like [`Window::increase`], but for this series only.
     ///
     /// # Errors
-    /// The metric is no counter.
+    ///
+    /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
         self.check("counter", |kind| kind == Kind::Counter)?;
         Ok(self.0.increase(self.0.rows.after))
     }
 
-    /// See [`Window::delta`].
+    /// Like [`Window::delta`], but for this series only.
     ///
     /// # Errors
-    /// The metric is a counter or a histogram.
+    ///
+    /// Returns an error if the metric is a counter or a histogram.
     pub fn delta(&self) -> Result<f64, Error> {
         self.check("gauge or up-down counter", |kind| {
             !matches!(kind, Kind::Counter | Kind::Histogram)
@@ -196,8 +222,11 @@ impl<'a> WindowSeries<'a> {
         Ok(number(last.last) - number(first.before.unwrap_or(first.first)))
     }
 
-    /// All values in the window by time (since 1970-01-01 UTC), in the recorded unit. `None` says that the series was
-    /// not there any more: it comes once, at the first generation without it. Empty for a histogram.
+    /// Returns all points in the window in time order. Times are durations since the Unix epoch,
+    /// and values are in the recorded unit.
+    ///
+    /// A value of `None` marks the end of the series, and appears once, at the first snapshot that
+    /// lacks it. The result is empty for a histogram.
     pub fn points(&self) -> Vec<(Duration, Option<f64>)> {
         let mut points = Vec::new();
         if self.definition().kind == Kind::Histogram {

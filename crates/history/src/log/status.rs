@@ -5,17 +5,17 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// A part of a log that could not be read, and was skipped.
+/// A part of the on-disk log that could not be read and was skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Damage {
-    /// The segment.
+    /// The path of the segment file.
     pub file: PathBuf,
-    /// Where what was skipped begins, in bytes.
+    /// The byte offset at which the skipped part begins.
     pub offset: u64,
-    /// How many bytes were skipped.
+    /// The number of bytes skipped.
     pub bytes: u64,
-    /// Why.
+    /// The reason why the part could not be read.
     pub reason: String,
 }
 
@@ -34,28 +34,31 @@ impl fmt::Display for Damage {
     }
 }
 
-/// How a history on disk does.
+/// The status of a history's on-disk log.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Persistence {
-    /// Bytes of all segments.
+    /// The total size of all segments, in bytes.
     pub bytes: u64,
-    /// How many segments there are.
+    /// The number of segments.
     pub segments: usize,
-    /// Bytes that were written since the start.
+    /// The number of bytes written since startup.
     pub written_bytes: u64,
-    /// Rows that were written since the start: of the finest tier one for each generation, of others one for each step.
+    /// The number of rows written since startup: one per snapshot for the finest tier, and one per
+    /// step for the others.
     pub written_rows: u64,
-    /// Rows that were not written, as the disk did not follow, refused, or had no room. The history in memory has them.
+    /// The number of rows that were not written because the disk was too slow, rejected the write
+    /// or was full. They are still in the in-memory history.
     pub dropped_rows: u64,
-    /// Segments that were deleted: their tier's span was over, or the bound of bytes was met.
+    /// The number of segments deleted because they were older than their tier's span or the size
+    /// limit was reached.
     pub deleted_segments: u64,
-    /// How often the system refused to write, sync or delete.
+    /// The number of failed write, sync and delete operations.
     pub errors: u64,
-    /// Why the last row was not written; `None` if it was.
+    /// The reason why the last row could not be written, or `None` if it was written.
     pub failing: Option<String>,
-    /// Rows that were read at the start.
+    /// The number of rows loaded at startup.
     pub replayed_rows: u64,
-    /// How long reading took.
+    /// The time that loading took.
     pub replay_time: Duration,
 }
