@@ -168,6 +168,7 @@ pub use tachometer_engine::{
     MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry, RegistrySettings, Rejected,
     SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet, Straggler, Timer, Unit,
     UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group, labels,
+    prepare_thread,
 };
 #[doc(inline)]
 pub use tachometer_export::{

@@ -16,7 +16,6 @@ pub mod limits;
 mod moment;
 mod page;
 mod process;
-#[allow(unsafe_code)]
 mod record;
 mod registry;
 mod setters;
@@ -39,6 +38,7 @@ pub use crate::record::family::enums::{EnumFamily, EnumLabels, LabelEnum};
 pub use crate::record::gauge::{Gauge, GaugeRef};
 pub use crate::record::group::{Group, group};
 pub use crate::record::histogram::{Histogram, HistogramRef};
+pub use crate::record::prepare::prepare_thread;
 pub use crate::record::sampler::Sampler;
 pub use crate::record::state_set::StateSet;
 pub use crate::record::timer::{SampledTimer, Timer};
@@ -47,7 +47,7 @@ pub use crate::registry::{
     Buckets, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit, WeakRegistry,
 };
 pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value};
-pub use tachometer_kernel::cut::exemplars::Exemplar;
+pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
 
 /// What the crates around the engine take of its inside. No part of the public interface.
@@ -83,5 +83,4 @@ pub mod inside {
     pub use crate::tell::{Level, Trouble, tell};
     pub use crate::thread::OwnThread;
     pub use tachometer_kernel::histogram::{Cells, Extremes, Shape};
-    pub use tachometer_kernel::shard::find::Common;
 }

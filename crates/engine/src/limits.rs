@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 pub use tachometer_kernel::limits::{
-    ARENA_BYTES, BATCH_VALUES, MAX_HISTOGRAMS, MAX_SCALARS, MAX_SHARDS, MAX_STRAGGLERS,
-    SHARED_ARENA_BYTES,
+    ARENA_BYTES, BATCH_VALUES, MAX_HISTOGRAMS, MAX_PREEMPTION, MAX_SCALARS, MAX_SHARDS,
+    MAX_STAGED_UPDATES, MAX_STRAGGLERS, SHARED_ARENA_BYTES,
 };
 
 /// Labels of one series, constant ones included.
@@ -25,8 +25,8 @@ pub const MAX_FAMILY_LIMIT: usize = 1 << 17;
 pub const MAX_SAMPLE_EVERY: u32 = 1 << 20;
 /// Refused registrations of static handles that are kept, with their reason, for the operator to see.
 pub const MAX_REJECTED: usize = 64;
-/// How long a cut waits for a thread that stopped inside a record.
-pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(10);
+/// How long a snapshot waits for a thread that is stuck inside an update or a group.
+pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
 /// Series by the name of a thread that held snapshots up.
 pub const STRAGGLER_SERIES: usize = 64;
 /// How long such a series stays after the thread went on.

@@ -1,11 +1,9 @@
 //! Settings of the whole process, to be made before the first record.
 
-use crate::aggregate::generation::shared_value;
 use crate::{Error, Mode};
 use tachometer_kernel::limits::{ARENA_BYTES, MAX_SHARDS};
-use tachometer_kernel::shard::layout::{OVERFLOW_RECORDS, OVERFLOW_SERIES, SNUG};
-use tachometer_kernel::shard::{DOMAIN, sizes};
 use tachometer_kernel::sync::barrier;
+use tachometer_kernel::{Statistic, Usage, has_recorded, sizes, statistic};
 
 /// Settings of the whole process, to be made before the first record: most programs need none.
 ///
@@ -38,14 +36,14 @@ impl ProcessSettings {
     /// [`ProcessSettings::MIN_ARENA_BYTES`], at most [`ARENA_BYTES`]. Unless it is set, as much as that, or, where the process's
     /// address space is limited (`ulimit -v`), a thousandth of the limit.
     ///
-    /// A process whose arenas have less than 100 MB has room for 131,071 counters and gauges, and 8,188 histograms.
+    /// A process whose arenas have less than 32 MiB has room for 131,071 counters and gauges, and 8,190 histograms.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self
     }
 
     /// The smallest arena: the slots, and no block of buckets, so that every histogram record goes to shared cells.
-    pub const MIN_ARENA_BYTES: usize = SNUG.blocks();
+    pub const MIN_ARENA_BYTES: usize = sizes::MIN_ARENA_BYTES;
 
     crate::setters! {
         /// The largest number of recording threads alive at once that have a shard of their own, at most [`MAX_SHARDS`].
@@ -60,12 +58,9 @@ impl ProcessSettings {
     /// A thread has recorded before, a setting is out of range, or the system refuses the barrier that was asked for.
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
-        let too_late = || {
+        if has_recorded() {
             let reason = "a thread has recorded already; make the settings first thing in main()";
-            invalid("process", reason.to_owned())
-        };
-        if DOMAIN.shards.len() > 0 {
-            return too_late();
+            return invalid("process", reason.to_owned());
         }
         const LEAST: usize = ProcessSettings::MIN_ARENA_BYTES;
         if let Some(bytes) = self.arena_bytes.filter(|bytes| !(LEAST..=ARENA_BYTES).contains(bytes))
@@ -83,7 +78,8 @@ impl ProcessSettings {
             );
             return invalid("barrier", reason);
         }
-        if sizes::configure(self.arena_bytes, self.max_shards) { Ok(()) } else { too_late() }
+        sizes::configure(self.arena_bytes, self.max_shards);
+        Ok(())
     }
 }
 
@@ -96,8 +92,10 @@ pub struct ShardUse {
     pub in_use: usize,
     /// The limit of `shards`.
     pub max_shards: usize,
-    /// Address space reserved for each shard.
+    /// The most address space that one shard reserves.
     pub arena_bytes: usize,
+    /// The address space that all shards reserve.
+    pub reserved_bytes: usize,
     /// Records that went to shared cells.
     pub overflow_records: u64,
     /// Records that went to a family's overflow series.
@@ -107,13 +105,15 @@ pub struct ShardUse {
 impl ShardUse {
     /// As it is now.
     pub fn now() -> ShardUse {
+        let usage = Usage::now();
         ShardUse {
-            shards: DOMAIN.shards.len(),
-            in_use: DOMAIN.shards.iter().filter(|node| node.is_taken()).count(),
+            shards: usage.shards,
+            in_use: usage.owned,
+            reserved_bytes: usage.reserved_bytes,
             max_shards: sizes::max_shards(),
             arena_bytes: sizes::arena_bytes(),
-            overflow_records: shared_value(OVERFLOW_RECORDS),
-            overflow_series: shared_value(OVERFLOW_SERIES),
+            overflow_records: statistic(Statistic::OverflowRecords),
+            overflow_series: statistic(Statistic::OverflowSeries),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::tell::settle;
 use std::mem;
 use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle, ThreadId};
-use tachometer_kernel::shard::fork;
+use tachometer_kernel::locks;
 
 /// A thread that its owner stops and joins. Dropping it without [`OwnThread::stop`] detaches the thread.
 #[derive(Debug)]
@@ -36,12 +36,12 @@ impl<T> OwnThread<T> {
             reason: format!("{error}; raise the limit on threads (ulimit -u)"),
         })?;
         let id = Some(handle.thread().id());
-        Ok(OwnThread { handle: Mutex::new(Some(handle)), id, born: fork::generation() })
+        Ok(OwnThread { handle: Mutex::new(Some(handle)), id, born: locks::forks() })
     }
 
     /// No thread: the owner works on the calling thread.
     pub fn none() -> Self {
-        OwnThread { handle: Mutex::new(None), id: None, born: fork::generation() }
+        OwnThread { handle: Mutex::new(None), id: None, born: locks::forks() }
     }
 
     /// Whether there is no thread.
@@ -51,7 +51,7 @@ impl<T> OwnThread<T> {
 
     /// Whether this process is a forked child of the one that started the thread.
     pub fn is_foreign(&self) -> bool {
-        self.born != fork::generation()
+        self.born != locks::forks()
     }
 
     /// Whether the caller runs on the thread, as a callback does.

@@ -130,8 +130,6 @@ struct Name {
 #[derive(Clone, Debug)]
 pub(crate) struct Made<M> {
     pub(crate) metric: M,
-    /// Applies to histograms.
-    pub(crate) precision: Precision,
     pub(crate) measure: Measure,
     /// Whether it is the overflow series, which must not be cached: it stands for many.
     pub(crate) overflow: bool,
@@ -198,9 +196,9 @@ impl Names {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<Made<M>> {
-        let Made { metric: bound, precision, measure, overflow, is_new } =
+        let Made { metric: bound, measure, overflow, is_new } =
             self.bound(M::KIND, name, labels)?;
-        Some(Made { metric: bound.into_handle()?, precision, measure, overflow, is_new })
+        Some(Made { metric: bound.into_handle()?, measure, overflow, is_new })
     }
 
     /// As `series`, but returns the slot without a handle.
@@ -222,14 +220,14 @@ impl Names {
             true => builder.label("overflow", "true"),
             false => labels.iter().fold(builder, |b, (key, value)| b.label(key, value)),
         };
-        let (metric, precision) = builder.bound(kind).ok()?;
+        let metric = builder.bound(kind).ok()?;
         let measure = new.measure;
         // Also a metric whose only series is the overflow keeps its name.
         table.taken.insert(new.exported.clone());
         table.names.entry(key.clone()).or_insert(new);
         self.refused.limit.add(overflow.into());
         let is_new = !overflow && table.series.entry(key).or_default().insert(labels);
-        Some(Made { metric, precision, measure, overflow, is_new })
+        Some(Made { metric, measure, overflow, is_new })
     }
 
     /// What a metric is whose series come from outside; `None` if the name has another type.

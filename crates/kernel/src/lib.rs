@@ -1,10 +1,50 @@
-//! The lock-free core of tachometer: how threads record, and how a cut reads what they recorded. For `tachometer-engine`;
-//! programs use the crate `tachometer`.
+//! The lock-free core of tachometer: how threads record, and how a cut reads what they have recorded. It is used by
+//! `tachometer-engine`; applications use the crate `tachometer`.
 //!
-//! Read [`shard`] first: it has the protocol and its proof. [`cut`] reads the shards of all threads at one point of their
-//! order, [`publish`] hands out the latest snapshot, [`slots`] allocates cells to series, [`locks`] has the few locks of set-up
-//! and cuts. [`sync`] is the only place that names atomics: under the cfg `tachometer_loom` they are loom's, and `loom-tests`
-//! explores this very code. No other crate knows that cfg.
+//! Modules depend only on those listed before them: `platform`, [`sync`], [`histogram`], `storage`, `bank`, `shard`, `shared`,
+//! [`sizes`], `domain`, [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's, and
+//! `loom-tests` explores this code.
+//!
+//! # The protocol
+//!
+//! Time is divided into *epochs*. Each thread has a *shard* with two *banks*. A bank holds the thread's changes in one epoch, a
+//! *state* that says whether the thread is inside it, and *gates* that allow the fast path.
+//!
+//! - **Fast update:** set the state · light barrier · check the gate · write · clear the state (release).
+//! - **Slow update:** load the epoch · take a bank for it · set the state · open the gates, unless the cut is closing them · fence ·
+//!   check that the epoch is unchanged, or close the gates and start again · write · clear the state (release).
+//! - **Cut:** announce closing · fence · close the gates of all banks in use · heavy barrier · *flip* to the next epoch (release) ·
+//!   fence · see the state of each old bank clear once (acquire) · drain the bank · free it (release).
+//!
+//! Only the owner of a shard opens its gates, and one cut runs at a time.
+//!
+//! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a gate then checks the epoch, with a
+//! fence between. The cut announces and then closes, with a fence between. So either the cut closes the gate afterwards, or the thread
+//! sees the announcement and closes the gate itself.
+//!
+//! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all that did.* A fast update sets the state before it loads
+//! the gate, and the cut closes the gate before it loads the state, with the asymmetric barrier between. So either the update sees
+//! the closed gate, or the cut waits for it. The same holds for a slow update and the flip, with fences. Clearing the state releases
+//! the writes.
+//!
+//! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new epoch. Then the flip happens before Y,
+//! and so does the closing of the gates. So Y cannot pass an old gate or load the old epoch, and is in the new epoch too. Gauges are
+//! not stored in banks; `shared` extends this claim to them.
+//!
+//! *Claim 4: every update is counted once.* It is written to one bank. The cut empties a bank before it frees it, and a thread acquires
+//! it only when it is free. A bank whose thread is stuck is added provisionally, and taken out again before the next cut.
+//!
+//! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before it closed.* A group that writes its
+//! bank directly checks, when it closes, that the epoch has not flipped. If so, it lies in one epoch from its start to its end, and
+//! claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its close.
+//!
+//! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that has an update also has every group that sent a message which
+//! led to it.* No group was open across the flip. So a group that is not in the cut began in the new epoch, and claim 3 applies to
+//! everything that it sent.
+//!
+//! Claim 6 cannot hold without its condition. If groups on different threads overlap without a gap and exchange messages, no set of
+//! whole groups is closed under causality, and a recorder that never blocks cannot create a gap. The cut looks for a gap until its
+//! timeout, and then settles for claim 5.
 
 #![cfg_attr(tachometer_loom, allow(dead_code))]
 #![allow(
@@ -16,18 +56,32 @@
 #[cfg(not(target_pointer_width = "64"))]
 compile_error!("tachometer reserves address space for each thread and needs a 64-bit system");
 
+mod bank;
+pub mod binding;
 pub mod cut;
+mod domain;
+mod epoch;
 pub mod histogram;
+pub mod lease;
 pub mod limits;
 #[cfg(not(tachometer_loom))]
 pub mod locks;
-#[cfg(not(tachometer_loom))]
-mod numbers;
+mod platform;
 pub mod publish;
-pub mod shard;
-#[cfg(not(tachometer_loom))]
+pub mod record;
+mod retired;
+mod shard;
+mod shared;
+pub mod sizes;
 pub mod slots;
+mod storage;
 pub mod sync;
-#[cfg(not(tachometer_loom))]
-pub mod thread_time;
-pub mod uptime;
+pub mod table;
+mod update;
+
+#[cfg(tachometer_loom)]
+pub use domain::begin_execution;
+pub use domain::{Usage, count, has_recorded, statistic};
+pub use platform::clock::{monotonic, thread_time, uptime};
+pub use retired::retire;
+pub use shared::Statistic;

@@ -1,34 +1,24 @@
-//! Limits of the shards: how many threads, series and bytes of cells a process can have.
+//! Limits of the recording core.
 
-/// The most address space that is reserved for one thread's cells: what a process without a limit of it has. It is neither
-/// writable nor counted as memory until it is used.
-pub const ARENA_BYTES: usize = if cfg!(tachometer_loom) { 1 << 10 } else { 256 << 20 };
-/// The most address space that is reserved for the cells shared by threads without a shard of their own.
+use std::time::Duration;
+
+/// The most address space that is reserved for one thread. It is neither writable nor resident until it is needed.
+///
+/// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 at most 8 MiB.
+pub const ARENA_BYTES: usize = 256 << 20;
+/// The most address space that is reserved for the storage that all threads share.
 pub const SHARED_ARENA_BYTES: usize = 64 << 30;
-/// The largest number of recording threads alive at once that have a shard of their own.
+/// The most threads that have a shard at the same time.
 pub const MAX_SHARDS: usize = 16_384;
-/// Counters, up-down counters and gauges in one process, all registries together. An eighth of it where address space is
-/// short: see [`crate::shard::layout`].
-pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 3 } else { 1 << 20 };
-/// Of these, the first ones, which each cut reads. Of the others it reads those that were recorded in since: see
-/// [`crate::shard::marks`].
-pub const NEAR_SCALARS: usize = if cfg!(tachometer_loom) { 2 } else { 1 << 14 };
-/// Histograms in one process, all registries together; a sixteenth of it where address space is short.
-pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 1 } else { 1 << 17 };
-/// Shards whose cells are opened as they are used. Each takes about ten of the mappings that the kernel allows a process
-/// (`vm.max_map_count`), so further ones are opened whole.
-pub(crate) const FRUGAL_SHARDS: usize = 1_024;
-/// Values of a batch that are in one snapshot together. A cut waits for them: some microseconds.
+/// The most counters, up-down counters and gauges in a process, over all registries. An eighth of that if address space is short.
+pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 20 };
+/// The most histograms in a process, over all registries. A sixteenth of that if address space is short.
+pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 17 };
+/// The most values of a batch that are certain to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;
-/// Threads that a snapshot names of those that were not waited for any longer.
+/// The most stuck threads that a snapshot names.
 pub const MAX_STRAGGLERS: usize = 8;
-/// Generations a shard must have been idle before its cells are no longer read at each cut.
-#[doc(hidden)]
-pub(crate) const IDLE_CUTS: u32 = if cfg!(tachometer_loom) { 1 } else { 4 };
-/// Cuts of a bank until a histogram that does not say that it changed is read all the same, each cut some of them: so that even a
-/// record outside the guarantees, made in a signal handler that interrupts another, shows in the end.
-#[doc(hidden)]
-pub(crate) const TRUSTED_CUTS: usize = 1_024;
-const _: () = assert!(ARENA_BYTES < u32::MAX as usize, "block offsets are 32 bits wide");
-const _: () =
-    assert!(SHARED_ARENA_BYTES <= 1 << 38, "its offsets are kept in 64 bytes, in 32 bits");
+/// The longest that a snapshot waits, beyond its timeout, for a thread that the scheduler does not run.
+pub const MAX_PREEMPTION: Duration = Duration::from_secs(10);
+/// The most updates of a group that can be held back until it closes. Additions to the same counter count as one.
+pub const MAX_STAGED_UPDATES: usize = if cfg!(tachometer_loom) { 2 } else { 96 };

@@ -1,67 +1,89 @@
-//! The process-wide locks of set-up and aggregation, in the order in which they are taken.
+//! The process-wide locks of registration and aggregation, in the order in which they are taken.
 //!
 //! 1. [`cutter`]: one cut at a time.
-//! 2. [`setup`]: slots, and with it every registry's own tables.
-//! 3. the list of [`retire`]d slots, for one push or one swap.
-//! 4. the [`numbers`] of families, likewise.
-//! 5. those of the crates above ([`join`]), one at a time.
+//! 2. [`setup`]: the slots, and with them every registry's tables.
+//! 3. The list of retired slots and memory.
+//! 4. Those of the crates above ([`join`]), one at a time.
 //!
-//! No recording path takes any of them after a thread's first record. `fork` takes all of them ([`hold`]).
+//! An update of an existing series takes none of them. `fork` takes them all, so a child never inherits one that is held.
 
-use super::numbers::Numbers;
-use super::slots::Slots;
-use crate::cut::cutter::Cutter;
-use crate::shard::layout::Range;
+use crate::cut::{Cut, Cutter};
+use crate::platform;
+use crate::retired::RETIRED;
+use crate::slots::Slots;
 use crate::sync::fork_lock::{AcrossForks, ForkLock};
 use crate::sync::held::Held;
+use std::cell::Cell;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
-static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new());
+static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
-static RETIRED: ForkLock<Vec<Range>> = ForkLock::new(Vec::new());
-static NUMBERS: ForkLock<Numbers> = ForkLock::new(Numbers::new());
 static ABOVE: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
+
+// Relaxed: changed only in a child that has one thread, or under the cutter's lock.
+static FORKS: AtomicU64 = AtomicU64::new(0);
+static CUTTER_FORKS: AtomicU64 = AtomicU64::new(0);
+
+thread_local! {
+    /// How many prepare handlers the forking thread has passed. They can be installed more than once.
+    static PREPARED: Cell<usize> = const { Cell::new(0) };
+}
 
 /// The cutter of this process.
 pub fn cutter() -> Held<'static, Cutter> {
-    CUTTER.lock()
+    watch_forks();
+    let mut cutter = CUTTER.lock();
+    if CUTTER_FORKS.swap(forks(), Ordering::Relaxed) != forks() {
+        cutter.restart();
+    }
+    cutter
 }
 
-/// The slots of this process; registries are changed only while this is held.
+/// The slots of this process. Registries change only while this is held.
 pub fn setup() -> Held<'static, Slots> {
+    watch_forks();
     SETUP.lock()
 }
 
-/// Gives a range of slots up, in which no thread records any more.
-///
-/// # Safety
-/// The range was allocated by [`Slots::allot`] and is retired once. No entry that begins from now on writes to it.
-pub unsafe fn retire(range: Range) {
-    RETIRED.lock().push(range);
+/// Makes a cut, and returns the slots that it has freed to [`setup`].
+pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
+    let cut = cutter.cut(timeout);
+    // In small portions, so that a registration does not wait for all of them.
+    for ranges in std::mem::take(&mut cutter.recycled).chunks(256) {
+        let mut slots = setup();
+        ranges.iter().for_each(|&range| slots.recycle(range));
+    }
+    cut
 }
 
-/// Whether slots wait to be zeroed.
-pub(crate) fn any_retired() -> bool {
-    !RETIRED.lock().is_empty()
+/// Frees retired slots now, for a registration that found none. Returns `false` if none were retired.
+pub fn reclaim(timeout: Duration) -> bool {
+    let mut cutter = cutter();
+    cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
 }
 
-/// The ranges given up since the last call.
-pub(crate) fn take_retired() -> Vec<Range> {
-    std::mem::take(&mut *RETIRED.lock())
-}
-
-/// The numbers of families.
-pub fn numbers() -> Held<'static, Numbers> {
-    NUMBERS.lock()
-}
-
-/// Has forks hold these locks, too: to be called before one of them is taken. Only the first call counts.
+/// Makes `fork` hold these locks too. Call it before one of them is taken. Only the first call has an effect.
 pub fn join(locks: &'static [&'static dyn AcrossForks]) {
     if ABOVE.get().is_none() {
-        crate::shard::fork::watch();
-        // No fork comes while this is set.
-        let _no_fork = NUMBERS.lock();
+        watch_forks();
+        let _no_fork = RETIRED.lock();
         let _ = ABOVE.set(locks);
+    }
+}
+
+/// The number of forks between this process and the first one that used the engine.
+pub fn forks() -> u64 {
+    FORKS.load(Ordering::Relaxed)
+}
+
+/// Installs the fork handlers. Threads that race here both do; waiting for each other would hang a forked child.
+pub fn watch_forks() {
+    static IS_WATCHED: AtomicBool = AtomicBool::new(false);
+    if !IS_WATCHED.load(Ordering::Acquire) {
+        platform::thread::on_fork(prepare, release, child);
+        IS_WATCHED.store(true, Ordering::Release);
     }
 }
 
@@ -69,20 +91,27 @@ fn above() -> impl Iterator<Item = &'static dyn AcrossForks> {
     ABOVE.get().into_iter().flat_map(|locks| locks.iter().copied())
 }
 
-/// Before a fork.
-pub fn hold() {
-    CUTTER.hold();
-    SETUP.hold();
-    RETIRED.hold();
-    NUMBERS.hold();
-    above().for_each(|lock| lock.hold());
+extern "C" fn prepare() {
+    if PREPARED.replace(PREPARED.get() + 1) == 0 {
+        CUTTER.hold();
+        SETUP.hold();
+        RETIRED.hold();
+        above().for_each(|lock| lock.hold());
+    }
 }
 
-/// After a fork, on both sides.
-pub fn let_go() {
-    above().for_each(|lock| lock.let_go());
-    NUMBERS.let_go();
-    RETIRED.let_go();
-    SETUP.let_go();
-    CUTTER.let_go();
+extern "C" fn release() {
+    if PREPARED.replace(PREPARED.get() - 1) == 1 {
+        above().for_each(|lock| lock.let_go());
+        RETIRED.let_go();
+        SETUP.let_go();
+        CUTTER.let_go();
+    }
+}
+
+extern "C" fn child() {
+    if PREPARED.get() == 1 {
+        FORKS.fetch_add(1, Ordering::Relaxed);
+    }
+    release();
 }

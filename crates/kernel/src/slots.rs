@@ -1,188 +1,194 @@
-//! Allocates slots to series, and recycles them.
+//! Allocates slots to series, and reuses them.
 //!
-//! A slot stands at the same offset in every shard, so slots are a resource of the process. One that its series gave up
-//! still holds counts, in both banks of every shard; the cutter zeroes a bank when it stands still, so it takes two
-//! complete cuts until the slot can serve another series ([`Slots::recycle`]).
+//! A slot is an index among the scalars or among the histograms of the process, and is the same in every shard. A retired slot can
+//! be reused after the next complete cut, which has drained it everywhere.
 
-use crate::shard::DOMAIN;
-use crate::shard::arena::Arena;
-use crate::shard::layout::{Class, Extent, Range, SINKS, Shape, blocks, head, scalar};
-use crate::shard::sizes::capacity;
+use crate::bank::buckets::most_bytes;
+use crate::domain::domain;
+use crate::histogram::Shape;
+use crate::record::prepare_thread;
+use crate::shared::Shared;
+use crate::storage::layout::Extent;
 use std::collections::BTreeMap;
+use std::sync::Weak;
+use std::sync::atomic::Ordering;
 
-/// Precisions that a histogram can have; each has a sink.
-const FIGURES: [u8; 3] = [1, 2, 3];
+/// The slot of either class for `static` handles for which there is no other. Their updates are counted together.
+pub const SINK: usize = 0;
+/// The slot of a histogram whose values nobody reads.
+pub const NOWHERE: usize = 1;
+/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so journals are read between cuts.
+pub const MANY_HISTOGRAMS: usize = 128;
+/// The part of each journal that a registering thread makes resident: room for 16 values of each histogram.
+const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
-/// Where a `static` handle records for which there is no slot left: a slot of its class that is never given out.
-pub fn sink(class: Class) -> usize {
-    match class {
-        Class::Scalar => scalar(0),
-        Class::Head(shape) => {
-            let at = FIGURES.iter().position(|&figures| Shape::new(figures) == shape);
-            head(at.unwrap_or_default())
-        }
-    }
+/// What a slot holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Class {
+    Scalar,
+    /// A histogram with 1 to 3 significant figures.
+    Histogram(u8),
 }
 
-const _: () = assert!(SINKS.scalars == 1 && SINKS.heads == FIGURES.len() + 1);
-
-/// Whether `slot`, that of a scalar, is a sink.
-#[inline(always)]
-pub const fn is_scalar_sink(slot: usize) -> bool {
-    slot == scalar(0)
+/// Neighbouring slots of one class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Range {
+    pub class: Class,
+    pub slot: usize,
+    pub len: usize,
 }
 
-/// Whether `slot` is a sink.
-pub fn is_sink(slot: usize) -> bool {
-    is_scalar_sink(slot) || (head(0)..head(SINKS.heads)).contains(&slot)
+/// Why there is no slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Full {
+    /// All slots of a class are taken.
+    TooMany { what: &'static str, limit: usize },
+    /// The system has no memory or address space.
+    NoMemory,
 }
 
-/// The process's slots.
+/// The slots of the process.
 #[derive(Debug)]
 pub struct Slots {
-    scalars: usize,
-    shapes: Vec<Shape>,
-    /// By class and number of neighbours.
-    free: BTreeMap<(u32, usize), Vec<usize>>,
-    /// What the free ranges of its class were cut into last, if none came back since.
-    divided: Option<(u32, usize)>,
-    promised: usize,
+    /// The slots that were ever allocated. The reserved histograms count from the first other one on.
+    used: Extent,
+    /// The most that their histograms can need of a pool.
+    worst_bytes: usize,
+    /// By class and length.
+    free: BTreeMap<(Class, usize), Vec<usize>>,
+    /// The class and length that free ranges were last split for, if none has been freed since.
+    divided: Option<(Class, usize)>,
+    watchers: Vec<Weak<dyn Fn() + Send + Sync>>,
 }
 
 impl Slots {
     pub(crate) const fn new() -> Self {
-        Slots { scalars: 1, shapes: Vec::new(), free: BTreeMap::new(), divided: None, promised: 0 }
-    }
-
-    /// Scalars ever allotted: cells beyond are zero.
-    pub fn scalars(&self) -> usize {
-        self.scalars
-    }
-
-    /// The shape of every histogram ever allotted, by index.
-    pub fn shapes(&self) -> &[Shape] {
-        &self.shapes
-    }
-
-    /// Allots `len` neighbouring slots, zero in every shard.
-    ///
-    /// The `shared` arena must have room for every octave of every histogram, so that a record that overflows its shard always finds
-    /// a place there.
-    pub fn allot(&mut self, class: Class, len: usize, shared: &Arena) -> Result<Range, Full> {
-        if let Some(range) = self.take_free(class, len) {
-            return Ok(range);
+        Slots {
+            used: Extent { scalars: SINK + 1, histograms: 0 },
+            worst_bytes: 0,
+            free: BTreeMap::new(),
+            divided: None,
+            watchers: Vec::new(),
         }
-        if self.shapes.is_empty() {
-            // The last one is `layout::nowhere`.
-            FIGURES.into_iter().chain([1]).for_each(|figures| self.push(Shape::new(figures)));
-        }
-        match self.allot_fresh(class, len, shared.bytes) {
-            Ok(slot) => Ok(Range { class, slot, len }),
-            Err(full) => {
+    }
+
+    /// Allocates `len` neighbouring slots whose values are zero, and prepares the calling thread to use them.
+    pub fn allot(&mut self, class: Class, len: usize) -> Result<Range, Full> {
+        let shared = domain().create_shared().ok_or(Full::NoMemory)?;
+        let range = match self.take_free(class, len) {
+            Some(range) => range,
+            None => self.allot_fresh(shared, class, len).or_else(|full| {
                 self.divide_free(class, len);
                 self.take_free(class, len).ok_or(full)
-            }
-        }
+            })?,
+        };
+        // A thread that adds one series to a large process should not pay for all the others.
+        let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
+        let scalars = if class == Class::Scalar { range.slot..range.slot + len } else { 0..0 };
+        prepare_thread(scalars, journal_bytes);
+        Ok(range)
     }
 
-    /// Slots that were never in use.
-    fn allot_fresh(
-        &mut self,
-        class: Class,
-        len: usize,
-        shared_bytes: usize,
-    ) -> Result<usize, Full> {
-        match class {
+    fn allot_fresh(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {
+        let (plan, mut used, mut worst_bytes) = (shared.arena.plan, self.used, self.worst_bytes);
+        let slot = match class {
             Class::Scalar => {
-                let limit = capacity().scalars;
-                if len > limit - self.scalars {
+                let limit = plan.capacity.scalars;
+                if len > limit - used.scalars {
                     return Err(Full::TooMany {
                         what: "counters and gauges in the process",
                         limit,
                     });
                 }
-                self.open(len, 0)?;
-                self.scalars += len;
-                Ok(scalar(self.scalars - len))
+                used.scalars += len;
+                self.used.scalars
             }
-            Class::Head(shape) => {
-                let promised = self.promised + len * shape.worst_bytes();
-                let limit = self.shapes.len();
-                if len > capacity().heads - limit || promised > shared_bytes - blocks() {
-                    return Err(Full::TooMany { what: "histograms in the process", limit });
+            Class::Histogram(figures) => {
+                if used.histograms == 0 {
+                    used.histograms = NOWHERE + 1;
+                    worst_bytes = used.histograms * most_bytes(Shape::new(1));
                 }
-                self.open(0, len)?;
-                (0..len).for_each(|_| self.push(shape));
-                Ok(head(self.shapes.len() - len))
+                let slot = used.histograms;
+                // The shared pools must have room for every bucket, so that no value is lost when no aggregator runs.
+                let more = len.saturating_mul(most_bytes(Shape::new(figures)));
+                worst_bytes = worst_bytes.saturating_add(more);
+                if len > plan.capacity.histograms - slot || worst_bytes > plan.pool {
+                    return Err(Full::TooMany { what: "histograms in the process", limit: slot });
+                }
+                used.histograms += len;
+                (slot..used.histograms).for_each(|slot| domain().set_figures(slot, figures));
+                slot
             }
+        };
+        if !domain().open_slots(shared, used, worst_bytes) {
+            return Err(Full::NoMemory);
+        }
+        (self.used, self.worst_bytes) = (used, worst_bytes);
+        if self.has_many_histograms() {
+            self.watchers.drain(..).filter_map(|wake| wake.upgrade()).for_each(|wake| wake());
+        }
+        Ok(Range { class, slot, len })
+    }
+
+    /// Prepares the calling thread for every slot, and opens the shared pools for the worst case from now on.
+    pub fn prepare_thread(&mut self) -> Result<(), Full> {
+        let shared = domain().create_shared().ok_or(Full::NoMemory)?;
+        domain().opens_worst_case.store(true, Ordering::Relaxed);
+        let is_open = domain().open_slots(shared, self.used, self.worst_bytes);
+        if is_open && prepare_thread(0..self.used.scalars, usize::MAX) {
+            return Ok(());
+        }
+        match crate::sizes::max_shards() {
+            limit if is_open && domain().shards.len() >= limit => {
+                Err(Full::TooMany { what: "recording threads", limit })
+            }
+            _ => Err(Full::NoMemory),
         }
     }
 
-    /// Opens the cells of further slots in all arenas.
-    fn open(&self, scalars: usize, heads: usize) -> Result<(), Full> {
-        let (scalars, heads) = (self.scalars + scalars, self.shapes.len() + heads);
-        DOMAIN.open_slots(Extent { scalars, heads }).then_some(()).ok_or(Full::NoMemory)
+    /// Whether there are [`MANY_HISTOGRAMS`].
+    pub fn has_many_histograms(&self) -> bool {
+        self.used.histograms >= MANY_HISTOGRAMS
+    }
+
+    /// Has `wake` called once, if it still exists, by the first registration after which there are [`MANY_HISTOGRAMS`].
+    pub fn watch_histograms(&mut self, wake: Weak<dyn Fn() + Send + Sync>) {
+        self.watchers.retain(|wake| wake.strong_count() > 0);
+        self.watchers.push(wake);
     }
 
     fn take_free(&mut self, class: Class, len: usize) -> Option<Range> {
-        let slot = self.free.get_mut(&free_key(class, len))?.pop()?;
+        let slot = self.free.get_mut(&(class, len))?.pop()?;
         Some(Range { class, slot, len })
     }
 
-    /// Puts the free slots of a class together where they are neighbours, and cuts them into ranges of `len`: series that
-    /// went in pairs make room for single ones, and the other way round. All at once, so that the next to ask find theirs.
+    /// Joins the neighbouring free slots of a class and splits them into ranges of `len`, so that ranges of other lengths can be reused.
     fn divide_free(&mut self, class: Class, len: usize) {
-        let (kind, stride) = (free_key(class, len).0, class.stride());
-        if self.divided.replace((kind, len)) == Some((kind, len)) {
+        if self.divided.replace((class, len)) == Some((class, len)) {
             return;
         }
         let mut free: Vec<(usize, usize)> = Vec::new();
-        for ((_, len), slots) in self.free.range_mut((kind, 0)..(kind + 1, 0)) {
+        for ((_, len), slots) in self.free.range_mut((class, 0)..(class, usize::MAX)) {
             free.extend(slots.drain(..).map(|slot| (slot, *len)));
         }
         free.sort_unstable();
         free.dedup_by(|next, range| {
-            let touch = range.0 + range.1 * stride == next.0;
+            let touch = range.0 + range.1 == next.0;
             range.1 += if touch { next.1 } else { 0 };
             touch
         });
         for (mut slot, mut left) in free {
             while left > 0 {
                 let piece = left.min(len);
-                self.free.entry((kind, piece)).or_default().push(slot);
-                (slot, left) = (slot + piece * stride, left - piece);
+                self.free.entry((class, piece)).or_default().push(slot);
+                (slot, left) = (slot + piece, left - piece);
             }
         }
     }
 
-    /// Adds a histogram, with a region of the shared arena.
-    fn push(&mut self, shape: Shape) {
-        // SAFETY: no region begins at or after `promised`, and `allot_fresh` checks that there is room.
-        unsafe { DOMAIN.regions.set(self.shapes.len(), blocks() + self.promised) };
-        self.promised += shape.worst_bytes();
-        self.shapes.push(shape);
-    }
-
-    /// Takes a range back that the cutter has zeroed in both banks.
+    /// Takes back a range whose values the cutter has reset.
     pub(crate) fn recycle(&mut self, range: Range) {
         self.divided = None;
-        self.free.entry(free_key(range.class, range.len)).or_default().push(range.slot);
+        self.free.entry((range.class, range.len)).or_default().push(range.slot);
     }
-}
-
-fn free_key(class: Class, len: usize) -> (u32, usize) {
-    let kind = match class {
-        Class::Scalar => 0,
-        Class::Head(shape) => shape.half_bits(),
-    };
-    (kind, len)
-}
-
-/// Why there is no slot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Full {
-    /// All slots of a class are taken: what there are too many of, and the limit.
-    TooMany { what: &'static str, limit: usize },
-    /// The system has no memory for another one's cells.
-    NoMemory,
 }

@@ -15,7 +15,7 @@ pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
         out.field("all", used.shards)
             .field("in_use", used.in_use)
             .field("arena_bytes", used.arena_bytes)
-            .field("reserved_bytes", used.shards * used.arena_bytes)
+            .field("reserved_bytes", used.reserved_bytes)
     });
     let overflow = object(move |out| {
         out.field("records", used.overflow_records).field("series_records", used.overflow_series)

@@ -4,6 +4,7 @@
 //! makes the generation on the calling thread, or takes another thread's whose cut began after the request: requests are
 //! coalesced.
 
+use super::alarm::{Alarm, Sleeper};
 use super::generation::{Generation, Generations};
 use super::own::OwnMetrics;
 use super::pulse::{Pulse, Vital};
@@ -20,10 +21,10 @@ use crate::thread::OwnThread;
 use crate::{Error, Snapshot};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
-use tachometer_kernel::shard::fork;
 use tachometer_kernel::sync::{Ordering, fence};
 
 /// Turns what all threads recorded into snapshots: each interval on a thread of its own, and on demand.
@@ -74,9 +75,7 @@ pub(super) struct Core {
     making: Mutex<Making>,
     /// Generations whose cut has begun.
     begun: AtomicU64,
-    /// Whether the thread is to end.
-    stop: Mutex<bool>,
-    stopping: Condvar,
+    alarm: Arc<Alarm>,
     /// Whether the last generation was made. Set under `making`.
     closed: AtomicBool,
 }
@@ -126,7 +125,7 @@ impl Engine {
         self.core.publisher.latest()
     }
 
-    /// Takes a snapshot. If it is complete, it contains every update that happened before this call.
+    /// Takes a snapshot, which contains every update that happened before this call.
     ///
     /// Made on the calling thread (some microseconds to milliseconds, with the number of series and shards), unless
     /// another thread's, begun after this call, can serve. On an engine that was stopped, or that belongs to the parent
@@ -162,11 +161,10 @@ impl Engine {
         !self.core.is_stopped() && !self.core.is_foreign()
     }
 
-    /// Stops: joins the thread, makes a last snapshot, and returns it. If it is complete, it contains every update that
-    /// happened before this call. Stop recording threads first: updates that it misses are not reported later.
-    /// Stopping again returns the same snapshot.
+    /// Stops the aggregator, takes a last snapshot and returns it. It contains every update that finished before this call; later
+    /// ones are not reported. Stopping again returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
-        self.thread.stop(|| self.core.ask_to_stop());
+        self.thread.stop(|| self.core.alarm.stop());
         if self.thread.is_foreign() || self.thread.is_current() {
             // A callback that stops the engine is part of a generation, which cannot wait for the last one.
             return self.snapshot();
@@ -214,8 +212,8 @@ impl EngineBuilder {
     crate::setters! {
         /// How often the aggregator makes a snapshot; a second by default.
         interval(interval: Duration) => interval;
-        /// How long a cut waits for a thread that stopped inside a record before it publishes an incomplete snapshot; 10 ms
-        /// by default.
+        /// How long a snapshot waits for a thread that is stuck inside an update or a group before it is published as incomplete; 100 ms
+        /// by default. Time in which the thread waits for a CPU does not count, up to [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
         cut_timeout(limit: Duration) => cut_timeout;
     }
 
@@ -250,8 +248,8 @@ impl EngineBuilder {
             return invalid("interval", format!("{:?} is below {MIN_INTERVAL:?}", self.interval));
         }
         let constant = checked_labels(self.labels, Kind::Histogram)?;
-        fork::watch();
-        let base = self.registry.inner.claim_engine(fork::generation())?;
+        locks::watch_forks();
+        let base = self.registry.inner.claim_engine(locks::forks())?;
         // From here on, dropping the core gives the registry free again.
         let manual = self.clock.is_some();
         let clock = Arc::new(EngineClock::new(self.clock));
@@ -273,7 +271,7 @@ impl EngineBuilder {
             clock,
             own: None,
             pulse: (!manual).then(Pulse::new),
-            born: fork::generation(),
+            born: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
             making: Mutex::new(Making {
@@ -285,8 +283,7 @@ impl EngineBuilder {
                 stragglers: Stragglers::default(),
             }),
             begun: AtomicU64::new(0),
-            stop: Mutex::default(),
-            stopping: Condvar::new(),
+            alarm: Arc::default(),
             closed: AtomicBool::new(false),
         };
         if self.own_metrics.unwrap_or(!manual) {
@@ -330,10 +327,12 @@ impl Core {
     fn run(&self) {
         IS_AGGREGATOR.set(true);
         let _watch = self.pulse.as_ref().map(Pulse::watch);
+        clock::calibrate();
+        let mut sleeper = Sleeper::new(self.alarm.clone());
         // None: further away than the clock can tell.
         let mut due = Instant::now().checked_add(self.interval);
         loop {
-            if self.sleep_until(due) {
+            if sleeper.sleep_until(due) {
                 return;
             }
             self.generation();
@@ -349,24 +348,6 @@ impl Core {
                 own.drop_ticks(missed);
             }
         }
-    }
-
-    /// Sleeps, for ever if there is no moment to wait for; `true` if the engine is to stop.
-    fn sleep_until(&self, due: Option<Instant>) -> bool {
-        const LONG: Duration = Duration::from_secs(86_400);
-        let mut stop = self.stop.lock().unwrap_or_else(PoisonError::into_inner);
-        loop {
-            let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
-            if *stop || left.is_zero() {
-                return *stop;
-            }
-            stop = self.stopping.wait_timeout(stop, left).unwrap_or_else(PoisonError::into_inner).0;
-        }
-    }
-
-    fn ask_to_stop(&self) {
-        *self.stop.lock().unwrap_or_else(PoisonError::into_inner) = true;
-        self.stopping.notify_all();
     }
 
     /// The last generation, once; the thread has ended.
@@ -399,7 +380,7 @@ impl Core {
 
     /// Whether the engine belongs to the parent of this process.
     fn is_foreign(&self) -> bool {
-        self.born != fork::generation()
+        self.born != locks::forks()
     }
 
     /// See [`EngineHandle::subscribe`](super::handle::EngineHandle::subscribe).
@@ -465,7 +446,14 @@ impl Core {
         let Generation { snapshot, cut, panics } = making.generations.next(&*self.clock, &last);
         self.publisher.publish(snapshot.clone());
         let panics = panics + self.subscribers.show(&snapshot);
+        drop(last);
+        making.generations.release_old_counts();
         making.made = number;
+        if cut.lost_barrier {
+            let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
+                           which is slower; allow membarrier() in the sandbox to avoid that";
+            tell(Level::Warn, message);
+        }
         // Once: one that comes in between would be told, and not counted.
         let jumps = self.clock.jumps();
         if let Some(own) = &self.own {

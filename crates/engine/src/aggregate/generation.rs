@@ -17,11 +17,9 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::cut_process;
-use tachometer_kernel::cut::cutter::{Cut, Cutter};
-use tachometer_kernel::cut::sums::{Extremes, HeadSums, octaves};
-use tachometer_kernel::locks;
-use tachometer_kernel::shard::DOMAIN;
+use tachometer_kernel::cut::{Cut, Cutter};
+use tachometer_kernel::histogram::Extremes;
+use tachometer_kernel::{locks, statistic};
 
 /// A registry's generations, one after the other.
 #[derive(Debug)]
@@ -32,9 +30,9 @@ pub(super) struct Generations {
     /// When the engine was started.
     pub(super) started: Moment,
     pub(super) layout: Option<Arc<Layout>>,
-    /// The last complete snapshot, this engine's or that of the one before it: exact sums go on from it.
+    /// The last complete snapshot, this engine's or that of the one before it.
     pub(super) base: Option<Arc<Snapshot>>,
-    /// The complete snapshot before that: the next one reuses its histograms' memory, if it has no readers by then.
+    /// The complete snapshot before that: the next one reuses its columns, if it has no readers by then.
     pub(super) spare: Option<Arc<Snapshot>>,
     /// Whether snapshots tell what histograms gained: from the first subscriber on.
     pub(super) tells: bool,
@@ -55,7 +53,7 @@ impl Generations {
         let spare = self.spare.take().and_then(Arc::into_inner);
         let moment = clock.now();
         let mut cutter = locks::cutter();
-        let cut = cut_process(&mut cutter, self.cut_timeout);
+        let cut = locks::cut(&mut cutter, self.cut_timeout);
         let since = if last.generation == 0 { self.started } else { last.moment };
         let none = Snapshot::none(moment);
         let base = self.base.as_deref().unwrap_or(&none);
@@ -63,7 +61,7 @@ impl Generations {
         let newest = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
         let known = self.layout.as_ref().unwrap_or(&base.columns.layout);
         let since = since.unix.min(moment.unix);
-        self.registry.inner.find_first_durations(|slot| !cutter.all_extremes(slot).is_empty());
+        self.registry.inner.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
         let layout = Layout::of(&self.registry.inner, newest, &self.constant, known, since);
         let spare = spare.filter(|spare| spare.columns.layout.id == layout.id);
         let mut spare = spare.map_or_else(Columns::default, |spare| spare.columns);
@@ -85,9 +83,19 @@ impl Generations {
         Generation { snapshot, cut, panics: panics + failed }
     }
 
-    /// Takes this registry's totals out of the cutter's. `base` is the last complete snapshot: what an incomplete one says
-    /// of a sum may be less than its buckets ask for, and is nothing to go on from. `spare` are columns of the same series that nobody
-    /// may need any more.
+    /// Brings the histograms of the spare snapshot up to date, if it has no readers, so that it keeps no old counts in memory.
+    pub(super) fn release_old_counts(&mut self) {
+        if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
+        {
+            if spare.columns.layout.id == base.columns.layout.id {
+                return spare.columns.copy_histograms(&base.columns);
+            }
+            self.spare = None;
+        }
+    }
+
+    /// Takes this registry's totals out of the cutter's. `base` is the last complete snapshot, and `spare` are columns of the same
+    /// series that have no readers.
     fn take(
         &self,
         cutter: &mut Cutter,
@@ -97,44 +105,31 @@ impl Generations {
     ) -> (Snapshot, Vec<Callback>) {
         let mut all = Columns::with_room_for(layout.clone());
         let mut callbacks = Vec::new();
-        let mut states = HashMap::new();
         // Read once for all series of a page: a snapshot has all of one reading.
         let mut pages: HashMap<*const Page, Arc<Values>> = HashMap::new();
-        (all.scalars, all.turn) = (std::mem::take(&mut spare.scalars), cutter.turns());
-        if !cutter.advance(spare.turn, &layout.places, &mut all.scalars) {
-            cutter.scalars(&layout.cells, &mut all.scalars);
-        }
+        (all.scalars, all.turn) = (std::mem::take(&mut spare.scalars), cutter.cuts());
+        read_scalars(cutter, layout, spare.turn, &mut all.scalars);
         let (before, mut spare) = (Before::new(&base.columns, layout), spare.into_histograms());
         let gains = || Gains::with_capacity(layout.histograms, &base.columns.gains);
         let mut gains = self.tells.then(gains);
-        for &(value, cell) in &layout.shared {
-            all.scalars[value as usize] = shared_value(cell as usize);
-        }
         for other in &layout.others {
-            let mut spared = None;
             if other.head != NO_CELL {
                 let version = cutter.version(other.head as usize);
-                match spare.next() {
-                    // Most did not change since, and have nothing else that is new: they go on without a look at their memory.
-                    Some(same) if same.version == version => {
-                        all.push(same);
-                        gains.iter_mut().for_each(Gains::skip);
-                        continue;
-                    }
-                    changed => spared = changed.map(|row| row.histogram),
+                // Most did not change, and are passed on without a look at their memory.
+                if let Some(same) = spare.next().filter(|row| row.version == version) {
+                    all.push(same);
+                    gains.iter_mut().for_each(Gains::skip);
+                    continue;
                 }
             }
             let family = &layout.families[other.family as usize];
             let series = &family.series[other.at as usize];
             let scalar = match &series.source {
                 // Taken above, with all others.
-                ValueSource::Cells(_) | ValueSource::Shared(_) | ValueSource::Process(_) => {
-                    continue;
-                }
-                ValueSource::State(at, index) => {
-                    // Read once for all states of a set: one of them holds.
-                    let state = *states.entry(*at).or_insert_with(|| shared_value(*at));
-                    f64::from(state == u64::from(*index)).to_bits()
+                ValueSource::Cells(_) => continue,
+                ValueSource::Process(which) => statistic(*which),
+                ValueSource::State(slot, index) => {
+                    f64::from(cutter.scalar(*slot) == u64::from(*index)).to_bits()
                 }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
@@ -173,22 +168,19 @@ impl Generations {
                 ValueSource::Pair(slot) => {
                     let version = paired::version(cutter, *slot);
                     let row = spare.next().filter(|same| same.version == version);
-                    let when = (cut.is_complete(), moment.unix);
-                    all.push(row.unwrap_or_else(|| {
-                        let last = before.histogram(&family.definition, series).last;
-                        paired::row(cutter, family, (*slot, last), when)
-                    }));
+                    all.push(
+                        row.unwrap_or_else(|| paired::row(cutter, family, *slot, moment.unix)),
+                    );
                     gains.iter_mut().for_each(Gains::skip);
                     continue;
                 }
                 ValueSource::Head(slot) => {
                     let (version, extremes) = (cutter.version(*slot), cutter.take_extremes(*slot));
                     let known = before.histogram(&family.definition, series);
-                    let next = match cutter.head(*slot) {
-                        Some((_, banks)) if known.version != Some(version) => {
-                            let cells = (cutter.all_extremes(*slot), cut.is_complete());
-                            HistogramSnapshot::advance(&known.last, banks, cells, spared)
-                        }
+                    let next = match cutter.counts(*slot) {
+                        Some(counts) if !Arc::ptr_eq(counts, known.last.counts()) => Arc::new(
+                            HistogramSnapshot::from_counts(&family.definition, counts.clone()),
+                        ),
                         _ => known.last.clone(),
                     };
                     gains.iter_mut().for_each(|gains| gains.push(&next, &known.last));
@@ -209,7 +201,7 @@ impl Generations {
         let (rejected, reasons) = self.rejected(cutter);
         let snapshot = Snapshot {
             moving: cut.moving,
-            fenced: cut.fenced,
+            deferred: cut.deferred,
             columns: all,
             rejected,
             reasons,
@@ -217,7 +209,7 @@ impl Generations {
         };
         self.registry.inner.expire(&expiry::Generation {
             now: moment.elapsed,
-            complete: cut.is_complete(),
+            settled: cut.is_settled(),
             value: &|slot, kind| count(cutter, slot, kind),
         });
         (snapshot, callbacks)
@@ -249,22 +241,23 @@ fn call_back(mut snapshot: Snapshot, callbacks: Vec<Callback>) -> (Snapshot, u64
     (snapshot, panics)
 }
 
-pub fn shared_value(at: usize) -> u64 {
-    DOMAIN.shared().map_or(0, |shared| shared.load(at))
+/// Brings `values`, which are as of the cutter's cut number `since`, up to date. Zero stands for no values.
+fn read_scalars(cutter: &Cutter, layout: &Layout, since: u64, values: &mut Vec<u64>) {
+    let Some(changed) = cutter.changed_scalars(since).filter(|_| since > 0) else {
+        values.clear();
+        return values.extend(layout.cells.iter().map(|&slot| cutter.scalar(slot as usize)));
+    };
+    for slot in changed {
+        if let Some(&place) = layout.places.get(slot).filter(|place| **place != NO_CELL) {
+            values[place as usize] = cutter.scalar(slot);
+        }
+    }
 }
 
 /// How often something was recorded at `slot` (or, for a scalar, its value).
 fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
     match kind {
-        Kind::Histogram => cutter.head(slot).map_or(0, |(shape, banks)| {
-            let buckets = |bank: &HeadSums| -> u64 {
-                octaves(bank.mask)
-                    .filter_map(|octave| bank.block(shape, octave))
-                    .flat_map(|block| &block[..block.len() - 1])
-                    .fold(0, |sum, count| sum.wrapping_add(*count))
-            };
-            buckets(banks[0]).wrapping_add(buckets(banks[1]))
-        }),
+        Kind::Histogram => cutter.counts(slot).map_or(0, |counts| counts.count()),
         _ => cutter.scalar(slot),
     }
 }
@@ -275,7 +268,7 @@ fn recorded(cutter: &Cutter, rejected: &Rejected) -> u64 {
     match bound.range() {
         _ if matches!(kind, Kind::Gauge | Kind::StateSet | Kind::UpDownCounter) => 0,
         Some(range) => (0..range.len)
-            .map(|at| count(cutter, range.slot + at * range.class.stride(), *kind))
+            .map(|at| count(cutter, range.slot + at, *kind))
             .fold(0, u64::wrapping_add),
         None => count(cutter, bound.slot(), *kind),
     }

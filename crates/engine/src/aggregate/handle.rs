@@ -9,8 +9,8 @@ use crate::registry::layout::Labels;
 use crate::{Engine, Registry, Snapshot};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
-use tachometer_kernel::shard::fork;
 
 /// A weak handle of an engine. Once the engine was dropped, [`vital`](EngineHandle::vital) is [`Vital::Stopped`] and the latest
 /// snapshot is the last one.
@@ -38,7 +38,7 @@ impl Default for EngineHandle {
             clock: Arc::new(EngineClock::new(None)),
             interval: DEFAULT_INTERVAL,
             by_hand: false,
-            born: fork::generation(),
+            born: locks::forks(),
         }
     }
 }
@@ -71,7 +71,7 @@ impl EngineHandle {
 
     /// Whether this process is a forked child of the engine's: then the engine's thread is not here, and its locks may be held.
     pub fn is_foreign(&self) -> bool {
-        self.born != fork::generation()
+        self.born != locks::forks()
     }
 
     /// The latest snapshot; of generation 0 before the first.

@@ -1,5 +1,6 @@
 //! From shards to snapshots: the cut, the merge, and the thread that makes a generation of them each interval.
 
+mod alarm;
 pub(crate) mod engine;
 #[doc(hidden)]
 pub mod generation;

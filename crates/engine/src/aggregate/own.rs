@@ -13,11 +13,8 @@ use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, MetricBuilder,
 };
 use std::time::Duration;
-use tachometer_kernel::cut::cutter::Cut;
-use tachometer_kernel::shard::layout::{
-    DROPPED_EXEMPLARS, LOST_RECORDS, OVERFLOW_RECORDS, OVERFLOW_SERIES,
-};
-use tachometer_kernel::shard::{DOMAIN, sizes};
+use tachometer_kernel::Usage;
+use tachometer_kernel::cut::Cut;
 use tachometer_kernel::sync::barrier;
 
 /// What every engine that records its own metrics has.
@@ -99,17 +96,29 @@ impl BundleField for Info {
     }
 }
 
-/// The field of a counter that shows the process' statistic `WORD`.
-#[derive(Clone, Debug)]
-pub(crate) struct Statistic<const WORD: usize>;
+/// The statistics of the process. A type cannot be generic over an enum, so [`Statistic`] takes an index.
+const STATISTICS: [tachometer_kernel::Statistic; 4] = {
+    use tachometer_kernel::Statistic::{
+        DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
+    };
+    [OverflowRecords, OverflowSeries, DroppedExemplars, LostRecords]
+};
+const OVERFLOW_RECORDS: usize = 0;
+const OVERFLOW_SERIES: usize = 1;
+const DROPPED_EXEMPLARS: usize = 2;
+const LOST_RECORDS: usize = 3;
 
-impl<const WORD: usize> BundleField for Statistic<WORD> {
+/// The field of a counter that shows one of the [`STATISTICS`].
+#[derive(Clone, Debug)]
+pub(crate) struct Statistic<const INDEX: usize>;
+
+impl<const INDEX: usize> BundleField for Statistic<INDEX> {
     const KIND: Kind = Kind::Counter;
     fn labels(_: &[String]) -> Vec<Label> {
         Vec::new()
     }
     fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        metric.statistic(WORD).map(|()| Statistic)
+        metric.statistic(STATISTICS[INDEX]).map(|()| Statistic)
     }
 }
 
@@ -139,10 +148,11 @@ impl OwnMetrics {
         self.moving.add(cut.moving as u64);
         self.wait.record_duration(cut.waited);
         self.generation.record_duration(took);
-        self.shards.set(cut.shards as f64);
-        self.shards_in_use.set(DOMAIN.shards.iter().filter(|node| node.is_taken()).count() as f64);
+        let usage = Usage::now();
+        self.shards.set(usage.shards as f64);
+        self.shards_in_use.set(usage.owned as f64);
         self.shards_read.set(cut.read as f64);
-        self.arena_bytes.set((cut.shards * sizes::arena_bytes()) as f64);
+        self.arena_bytes.set(usage.reserved_bytes as f64);
         self.series.set(series as f64);
         self.rejected.set(rejected as f64);
     }

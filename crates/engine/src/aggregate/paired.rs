@@ -6,39 +6,35 @@ use crate::snapshot::columns::HistogramRow;
 use crate::{Exemplar, HistogramSnapshot, Unit};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::cutter::Cutter;
-use tachometer_kernel::cut::sums::Extremes;
-use tachometer_kernel::shard::exemplar::octave;
+use tachometer_kernel::cut::{Cutter, magnitude};
+use tachometer_kernel::histogram::Extremes;
 
 /// A number that changes whenever either slot does. It is above every version that the first slot had alone.
 pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
     cutter.version(slot) + cutter.version(second_of_pair(slot)) + 1
 }
 
-/// The sum of both slots, in the unit of `family`. `still` tells whether the cut was complete.
+/// The sum of both slots, in the unit of `family`.
 pub(super) fn row(
     cutter: &mut Cutter,
     family: &FamilyLayout,
-    (slot, last): (usize, Arc<HistogramSnapshot>),
-    (still, now): (bool, Duration),
+    slot: usize,
+    now: Duration,
 ) -> HistogramRow {
-    let (precision, unit) = (family.definition.precision, family.definition.unit);
-    let second = second_of_pair(slot);
-    let read = |slot, base: Arc<HistogramSnapshot>| {
-        let Some((_, banks)) = cutter.head(slot) else { return base };
-        HistogramSnapshot::advance(&base, banks, (cutter.all_extremes(slot), still), None)
+    let (definition, second) = (&*family.definition, second_of_pair(slot));
+    let unit = definition.unit;
+    let mut histogram = match cutter.counts(second) {
+        Some(counts) => HistogramSnapshot::from_counts(definition, counts.clone()),
+        None => HistogramSnapshot::empty_of(definition),
     };
-    let integers = read(slot, Arc::new(HistogramSnapshot::empty(precision, Unit::None)));
-    // Cells keep sums modulo 2⁶⁴, so an exact sum goes on from the last snapshot, if that had durations alone.
-    let base = match integers.is_empty() && last.unit() == unit {
-        true => last,
-        false => Arc::new(HistogramSnapshot::empty_of(&family.definition)),
-    };
-    let mut histogram = read(second, base);
-    if let Some(integers) = integers.to_billionths(unit).filter(|all| !all.is_empty()) {
-        let merged = Arc::make_mut(&mut histogram).merge(&integers);
+    let integers = cutter.counts(slot).and_then(|counts| {
+        HistogramSnapshot::new(definition.precision, Unit::None, counts.clone()).to_billionths(unit)
+    });
+    if let Some(integers) = integers.filter(|all| !all.is_empty()) {
+        let merged = histogram.merge(&integers);
         debug_assert!(merged.is_ok(), "both have the same precision and unit");
     }
+    let histogram = Arc::new(histogram);
 
     let scale = |value: u64| saturate(u128::from(value) * u128::from(unit.divisor()));
     let (mut extremes, whole) = (cutter.take_extremes(second), cutter.take_extremes(slot));
@@ -51,8 +47,8 @@ pub(super) fn row(
         let scaled = whole.iter().map(|one| Exemplar { value: scale(one.value), ..*one });
         let mut all: Vec<_> = scaled.chain(exemplars.iter().flat_map(|all| all.to_vec())).collect();
         // The latest of each factor of two.
-        all.sort_by_key(|one| (octave(one.value), std::cmp::Reverse(one.unix_time)));
-        all.dedup_by_key(|one| octave(one.value));
+        all.sort_by_key(|one| (magnitude(one.value), std::cmp::Reverse(one.unix_time)));
+        all.dedup_by_key(|one| magnitude(one.value));
         exemplars = Some(all.into());
     }
 

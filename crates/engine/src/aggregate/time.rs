@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use tachometer_kernel::uptime::uptime;
+use tachometer_kernel::uptime;
 
 /// What tells the aggregator the time.
 pub trait Clock: Send + Sync + fmt::Debug {

@@ -5,7 +5,7 @@ use super::open;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use tachometer_kernel::shard::fork;
+use tachometer_kernel::locks;
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::held::Held;
@@ -61,7 +61,7 @@ const MARK: u32 = 48;
 
 /// The mark of this process. A child of a fork has copies of its parent's requests: they never end there, and do not count.
 fn process() -> u64 {
-    fork::generation() << MARK
+    locks::forks() << MARK
 }
 
 /// The steps in `word` that are of `process`.

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::held::Held;
-use tachometer_kernel::thread_time::thread_time;
+use tachometer_kernel::thread_time;
 
 crate::labels! {
     /// What the engine's own threads do.

@@ -12,6 +12,7 @@ use crate::registry::{Buckets, Definition, Kind, Precision, Registry, Unit};
 use crate::{Counter, Error, Gauge, Histogram, UpDownCounter};
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_kernel::Statistic;
 
 /// A builder for registering a metric. Create one with [`Registry::metric`], and finish with the
 /// method named after the metric type.
@@ -207,9 +208,9 @@ impl MetricBuilder<'_> {
     }
 
     /// Registers a counter that shows a statistic of the process, or finds it registered alike.
-    pub(crate) fn statistic(self, word: usize) -> Result<(), Error> {
+    pub(crate) fn statistic(self, statistic: Statistic) -> Result<(), Error> {
         let definition = self.definition(Kind::Counter);
-        self.registry.bind_without_slot(&definition, self.labels, ValueSource::Process(word))
+        self.registry.bind_without_slot(&definition, self.labels, ValueSource::Process(statistic))
     }
 
     /// Registers a state set, which has one series per state. The state's label has the same name
@@ -235,14 +236,14 @@ impl MetricBuilder<'_> {
     }
 
     fn single<M: Metric>(self) -> Result<M, Error> {
-        Ok(M::handle(HandleSlot::bound(self.bound(M::KIND)?.0)))
+        Ok(M::handle(HandleSlot::bound(self.bound(M::KIND)?)))
     }
 
     #[doc(hidden)]
-    /// Registers one series of a kind, and gives its place, and the precision that the registry has decided on.
-    pub fn bound(self, kind: Kind) -> Result<(HeldSlot, Precision), Error> {
+    /// Registers one series of a kind, and returns its slot.
+    pub fn bound(self, kind: Kind) -> Result<HeldSlot, Error> {
         let definition = self.definition(kind);
-        Ok((self.registry.bind(&definition, &[self.labels])?, definition.precision))
+        self.registry.bind(&definition, &[self.labels])
     }
 
     /// Registers a family whose labels are Rust enums, with one series for every combination of

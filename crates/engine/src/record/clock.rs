@@ -2,7 +2,7 @@
 //! monotonic clock elsewhere.
 //!
 //! A time stamp is one instruction and a time span one multiplication: the counter's rate, as nanoseconds a tick in
-//! 32.32 fixed point. The first timer measures the rate against the system clock for about two milliseconds; every cut
+//! 32.32 fixed point. The first registration of a histogram measures the rate against the system clock for about two milliseconds; every cut
 //! measures it again over all the time since, so that the error falls from about 50 ppm at first to below one within
 //! seconds. Out-of-order execution may shift a stamp by some tens of cycles: no serializing instruction is spent on it.
 //!
@@ -10,7 +10,6 @@
 //! the counter may begin anew where a machine is moved. Over all the time since, the rate would then be wrong for as long
 //! again, so a rate that is suddenly another is not believed, and the measurement begins anew ([`Track::settle`]).
 
-use once_cell::race::OnceBox;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -218,9 +217,7 @@ fn reading() -> Reading {
 }
 
 fn system_ns() -> u64 {
-    // No thread waits for another here: in a forked child there is no other.
-    static START: OnceBox<Instant> = OnceBox::new();
-    START.get_or_init(|| Box::new(Instant::now())).elapsed().as_nanos() as u64
+    tachometer_kernel::monotonic().as_nanos() as u64
 }
 
 #[cfg(target_arch = "x86_64")]

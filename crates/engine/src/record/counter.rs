@@ -1,10 +1,7 @@
 //! `Counter`: a count that only rises.
 
 use super::handle::scalar_handle;
-use tachometer_kernel::shard::layout::FAR;
-use tachometer_kernel::shard::local::{Record, fast, perform};
-use tachometer_kernel::shard::marks::add_own;
-use tachometer_kernel::shard::{DOMAIN, entry};
+use tachometer_kernel::record::{Update, apply, try_add};
 
 scalar_handle! {
     /// A count that only rises: requests, bytes, errors.
@@ -34,18 +31,15 @@ impl Counter {
     /// Adds `n`.
     #[inline(always)]
     pub fn add(&self, n: u64) {
-        let route = self.place.route();
-        match route.slot_below(FAR) {
-            Some(slot) => add(slot, n),
-            None if route.is_ready() => add_marked(route.slot(), n),
-            None => self.add_unresolved(n),
+        if !try_add(self.place.route().scalar(), n) {
+            self.add_slowly(n);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn add_unresolved(&self, n: u64) {
-        self.as_ref().add(n);
+    fn add_slowly(&self, n: u64) {
+        add_slowly(self.as_ref().slot, n);
     }
 }
 
@@ -63,26 +57,17 @@ impl CounterRef<'_> {
     }
 }
 
-/// Adds to a sharded scalar: the recording path itself.
+/// Adds to a counter of either kind.
 #[inline(always)]
-pub(crate) fn add(slot: usize, n: u64) {
-    let Some(cells) = fast() else { return add_slow(slot, n) };
-    let bank = entry::enter(cells, &DOMAIN.epoch);
-    // SAFETY: the handle invariant; see the parent module.
-    unsafe { add_own(cells, bank, slot, n) };
-    entry::leave(cells, bank);
+pub(crate) fn add(slot: u32, n: u64) {
+    if !try_add(slot, n) {
+        add_slowly(slot, n);
+    }
 }
 
-/// As [`add`], where the slot needs a mark: apart from the usual case, but compiled with the program, as that is.
-#[cold]
-#[inline]
-fn add_marked(slot: usize, n: u64) {
-    add(slot, n);
-}
-
+/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
 #[cold]
 #[inline(never)]
-fn add_slow(slot: usize, n: u64) {
-    // SAFETY: the handle invariant; see the parent module.
-    unsafe { perform(Record::Add { slot, n }) };
+pub(crate) extern "C" fn add_slowly(slot: u32, n: u64) {
+    apply(Update::Add { slot, n });
 }

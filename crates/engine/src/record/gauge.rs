@@ -1,18 +1,17 @@
 //! `Gauge`: a value that is set.
 
 use super::handle::scalar_handle;
-use tachometer_kernel::shard::DOMAIN;
-use tachometer_kernel::slots::is_scalar_sink;
-use tachometer_kernel::sync::{AtomicU64, Ordering};
+use tachometer_kernel::record::{self, GaugeChange, Update, try_change_gauge};
+use tachometer_kernel::slots::SINK;
 
 scalar_handle! {
     /// A value that is set: a term, a role, a temperature, a size read from elsewhere.
     ///
-    /// One cell shared by all threads, read right after the cut: the last value set is what a snapshot shows. A gauge has
-    /// no part in the cut's causality. For what threads add to and subtract from in hot loops, use an
-    /// [`UpDownCounter`](crate::UpDownCounter).
+    /// A gauge is one cell that all threads share. It is part of the snapshot's consistent cut, and of a [`Group`](crate::Group):
+    /// if `applied <= committed` holds at every moment in the program, it holds in every complete snapshot.
     ///
-    /// Cost: `set` is one store to a shared cache line; `add` is a compare-exchange loop.
+    /// `set` is a store to a shared cache line, and `add` is a compare-and-swap loop. If many threads add and subtract in hot
+    /// loops, use an [`UpDownCounter`](crate::UpDownCounter).
     ///
     /// ```
     /// use tachometer::Gauge;
@@ -22,7 +21,7 @@ scalar_handle! {
     /// assert_eq!(TERM.value(), 8.0);
     /// ```
     Gauge,
-    /// A gauge's place: what a family's look-up gives.
+    /// A gauge's place: what a family's lookup returns, and what a [`Group`](crate::Group) takes.
     GaugeRef,
     Gauge
 }
@@ -31,7 +30,15 @@ impl Gauge {
     /// Sets the value.
     #[inline(always)]
     pub fn set(&self, value: f64) {
-        self.as_ref().set(value);
+        if !try_change_gauge(self.place.route().scalar(), GaugeChange::Set(value.to_bits())) {
+            self.set_slowly(value);
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn set_slowly(&self, value: f64) {
+        change_slowly(self.as_ref().slot, GaugeChange::Set(value.to_bits()));
     }
 
     /// Adds `value`, which may be negative.
@@ -47,37 +54,39 @@ impl Gauge {
 }
 
 impl GaugeRef<'_> {
-    #[inline(always)]
-    fn cell(self) -> Option<&'static AtomicU64> {
-        // The shared arena was opened when the slot was registered. In a sink others count: a value would spoil it.
-        let shared = DOMAIN.shared().filter(|_| !is_scalar_sink(self.slot))?;
-        // SAFETY: the handle invariant; see the parent module.
-        Some(unsafe { shared.cells.word(self.slot) })
-    }
-
     /// Sets the value.
     #[inline(always)]
     pub fn set(self, value: f64) {
-        if let Some(cell) = self.cell() {
-            // Relaxed: a gauge publishes nothing but itself.
-            cell.store(value.to_bits(), Ordering::Relaxed);
-        }
+        change(self.slot, GaugeChange::Set(value.to_bits()));
     }
 
     /// Adds `value`, which may be negative.
     #[inline]
     pub fn add(self, value: f64) {
-        if let Some(cell) = self.cell() {
-            // Relaxed: as in `set`.
-            let _ = cell.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |bits| {
-                Some((f64::from_bits(bits) + value).to_bits())
-            });
-        }
+        change(self.slot, GaugeChange::Add(value));
     }
 
     /// The value now.
     pub fn value(self) -> f64 {
-        // Relaxed: as in `set`.
-        self.cell().map_or(0.0, |cell| f64::from_bits(cell.load(Ordering::Relaxed)))
+        f64::from_bits(bits(self.slot))
     }
+}
+
+/// Changes a gauge or a state set.
+#[inline(always)]
+pub(crate) fn change(slot: u32, change: GaugeChange) {
+    if !try_change_gauge(slot, change) {
+        change_slowly(slot, change);
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn change_slowly(slot: u32, change: GaugeChange) {
+    record::apply(Update::Gauge { slot, change });
+}
+
+/// The bits of a gauge or a state set. The sink is shared by unrelated handles, so it has no value.
+pub(crate) fn bits(slot: u32) -> u64 {
+    if slot as usize == SINK { 0 } else { record::gauge(slot) }
 }

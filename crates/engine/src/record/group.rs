@@ -1,28 +1,24 @@
 //! `Group`: updates that a complete snapshot contains together or not at all.
 
-use super::counter::CounterRef;
-use super::histogram::HistogramRef;
+use super::counter::{CounterRef, add_slowly};
+use super::gauge::GaugeRef;
+use super::histogram::{HistogramRef, record_slowly};
 use super::updown::UpDownCounterRef;
-use std::marker::PhantomData;
-use tachometer_kernel::shard::exemplar::Traced;
-use tachometer_kernel::shard::local::{
-    Open, add_grouped, close_group, open_group, record_all_grouped, record_grouped,
-    record_grouped_traced,
-};
-use tachometer_kernel::shard::marks::add_own;
-use tachometer_kernel::shard::octave;
+use tachometer_kernel::record::{self, GaugeChange, Update};
 
 /// Updates that a complete snapshot contains together or not at all. Created by [`group`].
 ///
-/// Gauges are not part of a group. Receive messages before opening a group: a snapshot can contain the group without an update
-/// that the thread learned of while the group was open.
+/// A group counts as one update at the moment when it closes. A complete snapshot that contains the group also contains every
+/// update that happened before that moment, including those that the thread learned of through a message while the group was open.
+/// For messages that are *sent* inside a group, see [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
-/// It costs about as much as the same records singly. Keep it short: a cut waits for an open group, at most its time limit
-/// (10 ms by default), then publishes a generation that says it is incomplete. Groups nest: the inner joins the outer. A plain record made on the same thread while a group is open becomes part of
-/// it, by a slower path. Cannot be sent to another thread, nor be held across an `await` of a task that moves.
+/// Every update that the thread makes while the group is open is part of it, also through a plain handle, which is slower than the
+/// group's methods. Other threads may not see a gauge's new [value](crate::Gauge::value) until the group closes. Groups nest: the
+/// inner one joins the outer one.
 ///
-/// A group that is leaked (`std::mem::forget`) never closes: its records are counted, but every later generation says
-/// that it is incomplete.
+/// Keep a group short, and do not block in it. A snapshot waits for an open group until the
+/// [cut timeout](crate::EngineBuilder::cut_timeout), and is then marked incomplete. If a group is leaked with `std::mem::forget`,
+/// every later snapshot is incomplete. A group cannot be sent to another thread.
 ///
 /// ```
 /// use tachometer::{Counter, Histogram, group};
@@ -36,15 +32,13 @@ use tachometer_kernel::shard::octave;
 #[derive(Debug)]
 #[must_use = "the group closes when the guard is dropped"]
 pub struct Group {
-    open: Open,
-    /// The entry belongs to this thread's shard.
-    not_send: PhantomData<*mut ()>,
+    open: record::Group,
 }
 
 /// Opens a group on the calling thread.
 #[inline(always)]
 pub fn group() -> Group {
-    Group { open: open_group(), not_send: PhantomData }
+    Group { open: record::Group::open() }
 }
 
 impl Group {
@@ -69,26 +63,24 @@ impl Group {
     /// Records `value` `n` times in a histogram: a sampled value counts as many.
     #[inline(always)]
     pub fn record_n<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: u64, n: u64) {
-        let HistogramRef { slot, shape, common, .. } = histogram.into();
-        let Open { own, bank, .. } = self.open;
-        // SAFETY: the handle invariant, inside this group's entry.
-        let recorded = own.is_some_and(|cells| unsafe {
-            match common {
-                Some(common) => octave::record_own(cells, slot + bank, common, value, n),
-                None => octave::record_own(cells, slot + bank, shape, value, n),
-            }
-        });
-        if !recorded {
-            // SAFETY: the handle invariant, inside this group's entry.
-            unsafe { record_grouped(own, bank, slot, shape, value, n) };
+        let slot = histogram.into().slot;
+        if !self.open.try_record(slot, value, n) {
+            record_slowly(slot, value, n);
         }
     }
 
     /// Records each of `values` once in a histogram.
     pub fn record_all<'a>(&self, histogram: impl Into<HistogramRef<'a>>, values: &[u64]) {
-        let HistogramRef { slot, shape, .. } = histogram.into();
-        // SAFETY: the handle invariant, inside this group's entry.
-        unsafe { record_all_grouped(self.open.own, self.open.bank, slot, shape, values) };
+        let histogram = histogram.into();
+        if !self.open.try_record_all(histogram.slot, values) {
+            histogram.record_all(values);
+        }
+    }
+
+    /// Sets a gauge.
+    pub fn set<'a>(&self, gauge: impl Into<GaugeRef<'a>>, value: f64) {
+        let (slot, change) = (gauge.into().slot, GaugeChange::Set(value.to_bits()));
+        record::apply(Update::Gauge { slot, change });
     }
 
     /// Records `value` in a histogram, with where it came from; see
@@ -100,23 +92,13 @@ impl Group {
         trace_id: [u8; 16],
         span_id: [u8; 8],
     ) {
-        let HistogramRef { slot, shape, .. } = histogram.into();
-        let Open { own, bank, .. } = self.open;
-        // SAFETY: the handle invariant, inside this group's entry.
-        unsafe {
-            record_grouped_traced(own, bank, slot, shape, Traced::new(value, trace_id, span_id))
-        };
+        histogram.into().record_with_exemplar(value, trace_id, span_id);
     }
 
     #[inline(always)]
-    fn bump(&self, slot: usize, n: u64) {
-        let Open { own, bank, .. } = self.open;
-        // SAFETY: the handle invariant, inside this group's entry.
-        unsafe {
-            match own {
-                Some(cells) => add_own(cells, bank, slot, n),
-                None => add_grouped(own, bank, slot, n),
-            }
+    fn bump(&self, slot: u32, n: u64) {
+        if !self.open.try_add(slot, n) {
+            add_slowly(slot, n);
         }
     }
 }
@@ -124,7 +106,7 @@ impl Group {
 impl Drop for Group {
     #[inline(always)]
     fn drop(&mut self) {
-        // SAFETY: `group` opened it, and a `Group` cannot leave its thread.
-        unsafe { close_group(self.open) };
+        // SAFETY: it is dropped once, and the engine runs no code of the application while it has an `Access`.
+        unsafe { self.open.close() };
     }
 }

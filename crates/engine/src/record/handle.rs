@@ -1,42 +1,62 @@
 //! What all handles share: a slot that is known, or will be on first use.
 
-use super::ignored::{IgnoredSetters, Setter};
-use crate::registry::{Definition, HeldSlot, Kind, Precision, Registry};
-use tachometer_kernel::shard::binding::{Binding, Route};
-use tachometer_kernel::shard::layout::{FAR, nowhere, scalar};
+use super::clock;
+use super::details::Details;
+use super::ignored::Setter;
+use crate::Error;
+use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Unit};
+use std::fmt;
+use tachometer_kernel::binding::{Binding, Route};
+use tachometer_kernel::slots::{NOWHERE, SINK};
 use tachometer_kernel::sync::held::Busy;
 
 /// The labels of each series that a handle registers.
 pub(crate) type Combinations = Vec<Vec<(String, String)>>;
 
+/// The labels of a handle that has one series.
+pub(crate) fn single() -> Combinations {
+    vec![vec![]]
+}
+
 /// The slot of a handle, and what keeps it.
 ///
-/// A bound route never changes. It comes from the registry, together with the shape of its slot, so nothing that is set on the handle
-/// can affect where or how it records.
-#[derive(Debug)]
+/// A bound route never changes. It comes from the registry, so nothing that is set on the handle can affect where it records. The
+/// global registry keeps the slot of a `static` for ever.
+#[repr(C)]
 pub struct HandleSlot {
     binding: Binding,
-    /// Keeps the slot; `None` in a `static`, whose slot the global registry keeps for ever.
-    held: Option<HeldSlot>,
-    ignored: IgnoredSetters,
+    details: Details,
+}
+
+impl fmt::Debug for HandleSlot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let slot = self.route().is_bound().then(|| self.route().slot());
+        f.debug_struct("HandleSlot").field("name", &self.name()).field("slot", &slot).finish()
+    }
 }
 
 impl HandleSlot {
-    const fn new(route: Route, held: Option<HeldSlot>) -> Self {
-        HandleSlot { binding: Binding::new(route), held, ignored: IgnoredSetters::NONE }
+    const fn new(route: Route, details: Details) -> Self {
+        HandleSlot { binding: Binding::new(route), details }
     }
 
-    pub(crate) const fn unbound() -> Self {
-        Self::new(Route::UNBOUND, None)
+    pub(crate) const fn unbound(name: &'static str, help: &'static str) -> Self {
+        Self::new(Route::UNBOUND, Details::declared(name, help))
     }
 
     pub(crate) fn bound(held: HeldSlot) -> Self {
-        Self::new(held.route(), Some(held))
+        prepare_timers(held.definition().kind);
+        Self::new(held.route(), Details::holding(held))
     }
 
     /// The slot of a handle whose records are not kept.
     pub(crate) fn discarding(kind: Kind) -> Self {
-        Self::new(discard_route(kind), None)
+        Self::new(discard_route(kind), Details::declared("", ""))
+    }
+
+    pub(crate) fn name(&self) -> String {
+        let held = self.details.held();
+        held.map_or_else(|| self.details.name().to_owned(), |held| held.definition().name.clone())
     }
 
     /// The current route, which may be unbound or diverted.
@@ -45,18 +65,40 @@ impl HandleSlot {
         self.binding.load()
     }
 
-    /// The slot of a scalar, registered now if need be.
+    /// The slot of a scalar, which is registered now if necessary.
     #[inline(always)]
-    pub(crate) fn scalar(
-        &self,
-        text: &Text,
-        describe: impl FnOnce() -> (Definition, Combinations),
-    ) -> usize {
-        // A record compares with the same limit next, so the compiler drops one of the comparisons.
-        match self.route().slot_below(FAR) {
-            Some(slot) => slot,
-            None => self.resolve(Kind::Counter, text, describe).slot(),
+    pub(crate) fn scalar(&self, kind: Kind, combinations: impl FnOnce() -> Combinations) -> u32 {
+        match self.route() {
+            route if route.is_ready() => route.scalar(),
+            _ => self.resolve(kind, &Buckets::Auto, combinations).slot(),
         }
+    }
+
+    /// The definition of a `static`, unless a setter was ignored after its registration.
+    fn definition(&self, kind: Kind, buckets: Buckets) -> Option<Definition> {
+        let (name, help) = (self.details.name(), self.details.help()?);
+        let precision = Registry::global().precision_of(kind, name, self.details.precision());
+        Some(Definition {
+            precision,
+            buckets,
+            ..Definition::new(name, help, kind, self.details.unit())
+        })
+    }
+
+    /// Registers a `static` handle, and returns the reason if the registry refuses it.
+    pub(crate) fn register(
+        &self,
+        kind: Kind,
+        buckets: &Buckets,
+        combinations: impl Fn() -> Combinations,
+    ) -> Result<(), Error> {
+        if !self.details.name().is_empty() {
+            if let Some(definition) = self.definition(kind, *buckets) {
+                Registry::global().bind(&definition, &combinations())?;
+            }
+            self.resolve(kind, buckets, combinations);
+        }
+        Ok(())
     }
 
     /// A route to record by. Registers an unbound handle, and logs the ignored setters of a diverted one.
@@ -64,35 +106,36 @@ impl HandleSlot {
     /// Both allocate, so neither is done while the thread is already inside the engine, as it is when a global allocator records.
     /// An unbound handle then discards the record.
     ///
-    /// `extern "C"`: does not unwind, see `shard::local`. Nothing in a registration panics.
+    /// `extern "C"` tells the compiler that it does not unwind. Nothing in a registration panics.
     #[cold]
     #[inline(never)]
     #[allow(improper_ctypes_definitions)]
     pub(crate) extern "C" fn resolve(
         &self,
         kind: Kind,
-        text: &Text,
-        describe: impl FnOnce() -> (Definition, Combinations),
+        buckets: &Buckets,
+        combinations: impl FnOnce() -> Combinations,
     ) -> Route {
         let route = self.route();
         if route.is_bound() {
             if route.is_diverted() {
-                self.warn_of_setters(text);
+                self.warn_of_setters();
             }
             return route.resumed();
         }
         let Some(_busy) = Busy::begin() else { return discard_route(kind) };
-        let (definition, combinations) = describe();
-        let route = Registry::global().bind_static(&definition, &combinations);
+        let Some(definition) = self.definition(kind, *buckets) else { return discard_route(kind) };
+        prepare_timers(kind);
+        let route = Registry::global().bind_static(&definition, &combinations());
         self.binding.publish(route);
         route
     }
 
-    fn warn_of_setters(&self, text: &Text) {
+    fn warn_of_setters(&self) {
         if let Some(_busy) = Busy::begin()
             && self.binding.resume()
         {
-            self.ignored.warn(self.held.as_ref().map_or(text.name, |held| &held.definition().name));
+            self.details.ignored().warn(&self.name());
         }
     }
 
@@ -101,46 +144,46 @@ impl HandleSlot {
     pub(crate) const fn accepts(&mut self, setter: Setter) -> bool {
         let is_bound = self.binding.divert();
         if is_bound {
-            self.ignored.add(setter);
+            self.details.ignore(setter);
         }
         !is_bound
     }
 
+    #[track_caller]
+    pub(crate) const fn set_unit(&mut self, unit: Unit) {
+        if self.accepts(Setter::Unit) {
+            self.details.set_unit(unit);
+        }
+    }
+
+    #[track_caller]
+    pub(crate) const fn set_precision(&mut self, precision: Precision) {
+        if self.accepts(Setter::Precision) {
+            self.details.set_precision(precision);
+        }
+    }
+
     /// The slot for another handle that records by `route`, which leads to one of the slots that this one keeps.
     pub(crate) fn share(&self, route: Route) -> HandleSlot {
-        Self::new(route, self.held.clone())
+        Self::new(route, self.details.held().map_or(Details::declared("", ""), Details::holding))
     }
 
     /// The slot for a clone of the handle, which the caller has resolved.
     pub(crate) fn duplicate(&self) -> HandleSlot {
-        HandleSlot { ignored: self.ignored, ..self.share(self.route()) }
+        Self::new(self.route(), self.details.clone())
+    }
+}
+
+/// Calibrates the clock when a histogram is registered, so that its first timer does not.
+fn prepare_timers(kind: Kind) {
+    if kind == Kind::Histogram {
+        clock::calibrate();
     }
 }
 
 /// The route to a slot whose records no series shows.
 pub(crate) fn discard_route(kind: Kind) -> Route {
-    match kind {
-        Kind::Histogram => Route::histogram(nowhere(), Precision::Two.figures(), 0).into_sink(),
-        _ => Route::scalar(scalar(0)).into_sink(),
-    }
-}
-
-/// Name, help and unit of a handle, as a `static` carries them. Bound handles leave them empty.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Text {
-    pub(crate) name: &'static str,
-    pub(crate) help: &'static str,
-    pub(crate) unit: crate::Unit,
-}
-
-impl Text {
-    pub(crate) const fn new(name: &'static str, help: &'static str) -> Self {
-        Text { name, help, unit: crate::Unit::None }
-    }
-
-    pub(crate) fn definition(&self, kind: Kind) -> Definition {
-        Definition::new(self.name, self.help, kind, self.unit)
-    }
+    Route::new(if kind == Kind::Histogram { NOWHERE } else { SINK }, 0).into_sink()
 }
 
 /// Writes the parts of a scalar handle type that differ only in name and kind.
@@ -149,13 +192,12 @@ macro_rules! scalar_handle {
         $(#[$doc])*
         pub struct $name {
             place: $crate::record::handle::HandleSlot,
-            text: $crate::record::handle::Text,
         }
 
         $(#[$ref_doc])*
         #[derive(Clone, Copy, Debug)]
         pub struct $reference<'a> {
-            pub(crate) slot: usize,
+            pub(crate) slot: u32,
             pub(crate) handle: std::marker::PhantomData<&'a ()>,
         }
 
@@ -165,10 +207,7 @@ macro_rules! scalar_handle {
             /// A name or definition that the registry refuses is reported by
             /// [`Registry::rejected`](crate::Registry::rejected); call [`Self::register`] early to get the error itself.
             pub const fn new(name: &'static str, help: &'static str) -> Self {
-                Self {
-                    place: $crate::record::handle::HandleSlot::unbound(),
-                    text: $crate::record::handle::Text::new(name, help),
-                }
+                Self { place: $crate::record::handle::HandleSlot::unbound(name, help) }
             }
 
             /// Sets the unit; see [`Unit`](crate::Unit) for the suffix that the name must have.
@@ -176,9 +215,7 @@ macro_rules! scalar_handle {
             /// Has no effect on a registered handle, whose next use then logs a warning.
             #[track_caller]
             pub const fn unit(mut self, unit: $crate::Unit) -> Self {
-                if self.place.accepts($crate::record::ignored::Setter::Unit) {
-                    self.text.unit = unit;
-                }
+                self.place.set_unit(unit);
                 self
             }
 
@@ -187,25 +224,18 @@ macro_rules! scalar_handle {
             /// # Errors
             /// The name is invalid, or registered with another definition.
             pub fn register(&self) -> Result<(), $crate::Error> {
-                if !self.text.name.is_empty() {
-                    $crate::Registry::global().bind(&self.definition(), &[vec![]])?;
-                    self.as_ref();
-                }
-                Ok(())
+                let (kind, buckets) = ($crate::Kind::$kind, &$crate::Buckets::Auto);
+                self.place.register(kind, buckets, $crate::record::handle::single)
             }
 
             pub(crate) fn from_slot(place: $crate::record::handle::HandleSlot) -> Self {
-                Self { place, text: $crate::record::handle::Text::new("", "") }
-            }
-
-            fn definition(&self) -> $crate::registry::Definition {
-                self.text.definition($crate::registry::Kind::$kind)
+                Self { place }
             }
 
             /// The handle's place, for a [`Group`](crate::Group) or to record several times.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
-                let slot = self.place.scalar(&self.text, || (self.definition(), vec![vec![]]));
+                let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single);
                 $reference { slot, handle: std::marker::PhantomData }
             }
         }
@@ -214,7 +244,7 @@ macro_rules! scalar_handle {
             /// The same series; a `static` is registered if it was not.
             fn clone(&self) -> Self {
                 self.as_ref();
-                Self { place: self.place.duplicate(), text: self.text }
+                Self { place: self.place.duplicate() }
             }
         }
 

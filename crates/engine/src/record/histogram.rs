@@ -1,20 +1,16 @@
 //! `Histogram`: a distribution, in HDR buckets.
 
-use super::handle::{HandleSlot, Text};
+use super::handle::{HandleSlot, single};
 use super::ignored::Setter;
 use super::timer::{SampledTimer, Timer};
 use crate::registry::durations::DurationScale;
-use crate::registry::{Buckets, Definition, Kind, Precision, Registry};
+use crate::registry::{Buckets, Kind, Precision};
 use crate::{Error, Unit};
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
 use std::time::Duration;
-use tachometer_kernel::shard::binding::Route;
-use tachometer_kernel::shard::exemplar::Traced;
-use tachometer_kernel::shard::find::{Common, Counting, Find};
-use tachometer_kernel::shard::layout::Shape;
-use tachometer_kernel::shard::local::{Record, fast, perform, perform_all, perform_traced};
-use tachometer_kernel::shard::{DOMAIN, entry, octave};
+use tachometer_kernel::binding::Route;
+use tachometer_kernel::record::{Traced, Update, apply, record_all, try_record};
 
 /// A distribution of values: latencies, sizes, counts.
 ///
@@ -22,7 +18,7 @@ use tachometer_kernel::shard::{DOMAIN, entry, octave};
 /// `hdrhistogram` crate at 1 to 3 significant figures ([`Precision`]; by default buckets at most 0.8 % wide). Count, sum,
 /// minimum and maximum are exact, and belong together in every complete snapshot.
 ///
-/// A thread's first value in each power-of-two range takes buckets from the thread's shard, which can require a system call.
+/// A thread appends values to a journal, and counts those of frequently used histograms in buckets of its own.
 /// A value is in every complete snapshot taken after it.
 ///
 /// ```
@@ -33,35 +29,27 @@ use tachometer_kernel::shard::{DOMAIN, entry, octave};
 /// let sum: u64 = LATENCY.time(|| (0..100).sum());
 /// # assert_eq!(sum, 4950);
 /// ```
-// Aligned, so that the route, which every record loads, shares no cache line with the application's data.
-#[repr(C, align(64))]
+#[repr(C)]
 pub struct Histogram {
     place: HandleSlot,
-    text: Text,
-    /// What the program says; the registry has the last word.
-    precision: Option<Precision>,
     buckets: Buckets,
 }
 
 /// A histogram's place: what a family's look-up gives, and what a [`Group`](crate::Group) takes.
 #[derive(Clone, Copy, Debug)]
 pub struct HistogramRef<'a> {
-    pub(crate) slot: usize,
-    pub(crate) shape: Shape,
-    /// If the shape is that, and it is known.
-    pub(crate) common: Option<Common>,
+    pub(crate) slot: u32,
     pub(crate) scale: DurationScale,
     pub(crate) handle: PhantomData<&'a ()>,
 }
 
 impl Histogram {
-    /// A handle for a `static`: registered in [`Registry::global`] on its first use.
+    /// A handle for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use.
     ///
-    /// A name or definition that the registry refuses is reported by [`Registry::rejected`]; call
+    /// A name or definition that the registry refuses is reported by [`Registry::rejected`](crate::Registry::rejected); call
     /// [`Histogram::register`] early to get the error itself.
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        let (text, buckets) = (Text::new(name, help), Buckets::Auto);
-        Histogram { place: HandleSlot::unbound(), text, precision: None, buckets }
+        Histogram::from_slot(HandleSlot::unbound(name, help))
     }
 
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
@@ -69,9 +57,7 @@ impl Histogram {
     /// Has no effect on a registered handle, whose next use then logs a warning.
     #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
-        if self.place.accepts(Setter::Unit) {
-            self.text.unit = unit;
-        }
+        self.place.set_unit(unit);
         self
     }
 
@@ -80,9 +66,7 @@ impl Histogram {
     /// Has no effect on a registered handle, whose next use then logs a warning.
     #[track_caller]
     pub const fn precision(mut self, precision: Precision) -> Self {
-        if self.place.accepts(Setter::Precision) {
-            self.precision = Some(precision);
-        }
+        self.place.set_precision(precision);
         self
     }
 
@@ -102,76 +86,44 @@ impl Histogram {
     /// # Errors
     /// The name is invalid, or registered with another definition.
     pub fn register(&self) -> Result<(), Error> {
-        if !self.text.name.is_empty() {
-            Registry::global().bind(&self.definition(), &[vec![]])?;
-            self.as_ref();
-        }
-        Ok(())
+        self.place.register(Kind::Histogram, &self.buckets, single)
     }
 
-    pub(crate) fn from_slot(place: HandleSlot) -> Self {
-        Histogram { place, text: Text::new("", ""), precision: None, buckets: Buckets::Auto }
-    }
-
-    /// The definition of a `static`.
-    fn definition(&self) -> Definition {
-        let (kind, name) = (Kind::Histogram, self.text.name);
-        let precision = Registry::global().precision_of(kind, name, self.precision);
-        Definition { precision, buckets: self.buckets, ..self.text.definition(kind) }
+    pub(crate) const fn from_slot(place: HandleSlot) -> Self {
+        Histogram { place, buckets: Buckets::Auto }
     }
 
     #[inline(always)]
     pub(crate) fn as_ref(&self) -> HistogramRef<'_> {
         match self.place.route() {
-            route if route.common_slot().is_some() => HistogramRef::new(route, 0),
             route if route.is_ready() => HistogramRef::new(route, 0),
-            _ => HistogramRef::new(self.resolve(), 0),
+            _ => HistogramRef::new(self.place.resolve(Kind::Histogram, &self.buckets, single), 0),
         }
-    }
-
-    #[cold]
-    #[inline(never)]
-    extern "C" fn resolve(&self) -> Route {
-        self.place.resolve(Kind::Histogram, &self.text, || (self.definition(), vec![vec![]]))
     }
 
     /// Records `value`, in the histogram's recorded unit.
     #[inline(always)]
     pub fn record(&self, value: u64) {
-        let route = self.place.route();
-        match route.common_slot() {
-            // SAFETY: `Route::histogram` makes a route with a common slot only if `Common::of` succeeds.
-            Some(slot) => record(slot, unsafe { Common::known() }, Shape::COMMON, value, 1),
-            None => self.record_uncommon::<1>(route, value),
-        }
+        self.record_n(value, 1);
     }
 
     /// Records `value` `n` times.
     #[inline(always)]
     pub fn record_n(&self, value: u64, n: u64) {
-        self.as_ref().record_n(value, n);
+        if !try_record(self.place.route().histogram(), value, n) {
+            self.record_slowly(value, n);
+        }
     }
 
-    /// Records in a histogram of another shape, or for the first time.
-    ///
-    /// Generic, so that it is compiled with the program: in a library, the thread's cells are found by a call.
+    #[cold]
     #[inline(never)]
-    fn record_uncommon<const N: u64>(&self, route: Route, value: u64) {
-        if !route.is_ready() {
-            return HistogramRef::new(self.resolve(), 0).record_n(value, N);
-        }
-        let (slot, shape) = (route.slot(), route.shape());
-        match route.is_portable() {
-            true => record(slot, shape, shape, value, N),
-            // SAFETY: `Route::histogram` makes a route that is not portable only if `Counting::of` succeeds.
-            false => record(slot, unsafe { Counting::known(shape) }, shape, value, N),
-        }
+    fn record_slowly(&self, value: u64, n: u64) {
+        record_slowly(self.as_ref().slot, value, n);
     }
 
-    /// Records each of `values` once: of a program that has many at hand, as of a batch of requests. It takes little more than half
-    /// the time of as many calls of [`Histogram::record`].
+    /// Records each of `values` once. This is faster than a call of [`Histogram::record`] for each.
     ///
-    /// Up to [`BATCH_VALUES`](crate::limits::BATCH_VALUES) of them are in one snapshot together; of more, each so many are.
+    /// Each run of [`BATCH_VALUES`](crate::limits::BATCH_VALUES) values is in the same snapshot.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -249,16 +201,11 @@ impl Histogram {
 }
 
 impl<'a> HistogramRef<'a> {
-    /// The series that is `offset` bytes after the slot of `route`, which must be a histogram's bound route.
+    /// The series that is `offset` slots after that of `route`, which must be a histogram's bound route.
     #[inline(always)]
-    pub(crate) fn new(route: Route, offset: usize) -> Self {
-        let (slot, shape, common) = match route.common_slot() {
-            // SAFETY: `Route::histogram` makes a route with a common slot only if `Common::of` succeeds.
-            Some(slot) => (slot, Shape::COMMON, Some(unsafe { Common::known() })),
-            None => (route.slot(), route.shape(), None),
-        };
-        let scale = DurationScale(route.tag());
-        HistogramRef { slot: slot + offset, shape, common, scale, handle: PhantomData }
+    pub(crate) fn new(route: Route, offset: u32) -> Self {
+        let (slot, scale) = (route.slot() + offset, DurationScale(route.tag()));
+        HistogramRef { slot, scale, handle: PhantomData }
     }
 
     /// The slot that holds the series' durations, and the value to record there for `duration`.
@@ -272,7 +219,7 @@ impl<'a> HistogramRef<'a> {
     pub(crate) fn record_nanos(self, nanos: u64, n: u64) {
         match self.scale {
             DurationScale::NANOSECONDS => self.record_n(nanos, n),
-            scale => record_converted(self.slot, self.shape, scale, Duration::from_nanos(nanos), n),
+            scale => record_converted(self.slot, scale, Duration::from_nanos(nanos), n),
         }
     }
 
@@ -285,22 +232,17 @@ impl<'a> HistogramRef<'a> {
     /// Records `value` `n` times.
     #[inline(always)]
     pub fn record_n(self, value: u64, n: u64) {
-        match self.common {
-            Some(common) => record(self.slot, common, Shape::COMMON, value, n),
-            None => record(self.slot, self.shape, self.shape, value, n),
-        }
+        record(self.slot, value, n);
     }
 
     /// Records each of `values` once; see [`Histogram::record_all`].
     pub fn record_all(self, values: &[u64]) {
-        // SAFETY: the handle invariant; see the parent module.
-        unsafe { perform_all(self.slot, self.shape, values) };
+        record_all(self.slot, values);
     }
 
     /// Records `value` once, with where it came from; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        // SAFETY: the handle invariant; see the parent module.
-        unsafe { perform_traced(self.slot, self.shape, Traced::new(value, trace_id, span_id)) };
+        apply(Update::Traced { slot: self.slot, traced: Traced::new(value, trace_id, span_id) });
     }
 
     /// Records a duration; see [`Histogram::record_duration`].
@@ -308,7 +250,7 @@ impl<'a> HistogramRef<'a> {
     pub fn record_duration(self, duration: Duration) {
         match self.scale {
             DurationScale::NANOSECONDS => self.record(self.scale.value(duration)),
-            scale => record_converted(self.slot, self.shape, scale, duration, 1),
+            scale => record_converted(self.slot, scale, duration, 1),
         }
     }
 
@@ -334,41 +276,32 @@ impl<'a> HistogramRef<'a> {
     }
 }
 
-/// Records `value` `n` times at `slot`, whose cells `find` finds.
 #[inline(always)]
-fn record(slot: usize, find: impl Find, shape: Shape, value: u64, n: u64) {
-    if let Some(cells) = fast() {
-        let bank = entry::enter(cells, &DOMAIN.epoch);
-        // SAFETY: the handle invariant; see the parent module.
-        let recorded = unsafe { octave::record_own(cells, slot + bank, find, value, n) };
-        entry::leave(cells, bank);
-        if recorded {
-            return;
-        }
+fn record(slot: u32, value: u64, n: u64) {
+    if !try_record(slot, value, n) {
+        record_slowly(slot, value, n);
     }
-    // One cold call, at the end: so the hot path saves no registers for it.
-    record_slow(slot, shape, value, n);
 }
 
 /// Records a duration that is not stored as nanoseconds in `slot`. Takes no [`HistogramRef`], which callers would have to keep in memory.
 #[cold]
 #[inline]
-fn record_converted(slot: usize, shape: Shape, scale: DurationScale, duration: Duration, n: u64) {
-    record(scale.slot(slot), shape, shape, scale.value(duration), n);
+fn record_converted(slot: u32, scale: DurationScale, duration: Duration, n: u64) {
+    record(scale.slot(slot), scale.value(duration), n);
 }
 
+/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
 #[cold]
 #[inline(never)]
-fn record_slow(slot: usize, shape: Shape, value: u64, n: u64) {
-    // SAFETY: the handle invariant; see the parent module.
-    unsafe { perform(Record::Histogram { slot, shape, value, n }) };
+pub(crate) extern "C" fn record_slowly(slot: u32, value: u64, n: u64) {
+    apply(Update::Record { slot, value, n });
 }
 
 impl Clone for Histogram {
     /// The same series; a `static` is registered if it was not.
     fn clone(&self) -> Self {
         self.as_ref();
-        Histogram { place: self.place.duplicate(), ..*self }
+        Histogram { place: self.place.duplicate(), buckets: self.buckets }
     }
 }
 

@@ -33,6 +33,10 @@ pub(crate) struct IgnoredSetters {
 impl IgnoredSetters {
     pub(crate) const NONE: IgnoredSetters = IgnoredSetters { setters: 0, last_call: None };
 
+    pub(crate) fn new(setters: u8, last_call: &'static Location<'static>) -> IgnoredSetters {
+        IgnoredSetters { setters, last_call: Some(last_call) }
+    }
+
     pub(crate) const fn is_empty(&self) -> bool {
         self.setters == 0
     }

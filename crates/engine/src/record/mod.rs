@@ -1,29 +1,29 @@
-//! The handles that a host program records through.
+//! The handles that an application records through.
 //!
-//! A handle is a slot: where in each thread's shard its cells stand. `static` handles learn theirs on first use, in the
-//! global registry; handles from a [`Registry`](crate::Registry) are born with it. Either way a record is the same few
-//! instructions: the thread's pointer, the entry, one bump, the end of the entry (see [`tachometer_kernel::shard`] for why that is
-//! enough). Recording returns no errors and does not panic. The documentation of `tachometer` lists the paths that allocate or block.
+//! A handle has a slot: the index of its series in every thread's shard. A `static` handle gets it on first use, in the global
+//! registry; a handle from a [`Registry`](crate::Registry) has it from the start. An update tries the kernel's inlined fast path, and
+//! otherwise makes one cold call. Recording returns no errors and does not panic.
 //!
-//! # Safety
-//!
-//! The kernel's writes are `unsafe` because they trust a slot and its shape. This module keeps the *handle invariant*: a handle or
-//! reference has a sink, or a slot of its own kind with the shape that the registry allocated it for, and the slot is not retired while
-//! the handle or reference exists. The fields are private, they are copied from a registry's route, no setter changes them, and a
-//! reference borrows the handle that keeps its slot.
+//! The kernel checks every slot against its bounds, so a wrong slot cannot corrupt memory. This module keeps slots right: a handle's
+//! slot is not retired while the handle, or a reference that borrows it, exists.
 
 pub(crate) mod builder;
 pub(crate) mod bundle;
+#[allow(unsafe_code)]
 pub(crate) mod clock;
 pub(crate) mod counter;
+#[allow(unsafe_code)]
+mod details;
 pub(crate) mod family;
 pub(crate) mod gauge;
+#[allow(unsafe_code)]
 pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod histogram;
 pub(crate) mod ignored;
 #[doc(hidden)]
 pub mod lease;
+pub(crate) mod prepare;
 pub(crate) mod sampler;
 pub(crate) mod state_set;
 pub(crate) mod timer;

@@ -1,14 +1,13 @@
 //! `StateSet`: which one of some states holds.
 
 use super::family::enums::LabelEnum;
-use super::handle::{HandleSlot, Text};
+use super::gauge;
+use super::handle::HandleSlot;
 use crate::Error;
-use crate::registry::{Definition, HeldSlot, Kind, Registry};
+use crate::registry::{Buckets, HeldSlot, Kind};
 use std::fmt;
 use std::marker::PhantomData;
-use tachometer_kernel::shard::DOMAIN;
-use tachometer_kernel::slots::is_scalar_sink;
-use tachometer_kernel::sync::{AtomicU64, Ordering};
+use tachometer_kernel::record::GaugeChange;
 
 /// Which one of some states holds: the role of a node, the phase of a job. The states are an enum that
 /// [`labels!`](crate::labels) declares.
@@ -16,7 +15,7 @@ use tachometer_kernel::sync::{AtomicU64, Ordering};
 /// Each state is a series, labelled with the metric's own name, as OpenMetrics has it: 1 for the state that holds, 0 for the
 /// others. OpenMetrics knows them as a `stateset`; for other formats they are gauges. The name must do as a label's name.
 ///
-/// All threads share it; as a gauge, it is read right after the cut. Every snapshot has exactly one state of it at 1: the
+/// Like a gauge, it is shared by all threads and is part of the cut. Every snapshot has exactly one state of it at 1: the
 /// first one, until another is set. Cost: one store to a shared cache line.
 ///
 /// ```
@@ -32,15 +31,14 @@ use tachometer_kernel::sync::{AtomicU64, Ordering};
 /// ```
 pub struct StateSet<S: LabelEnum> {
     place: HandleSlot,
-    text: Text,
     states: PhantomData<fn(S)>,
 }
 
 impl<S: LabelEnum> StateSet<S> {
-    /// A handle for a `static`: registered in [`Registry::global`] on its first use; see
+    /// A handle for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use; see
     /// [`Gauge::new`](crate::Gauge::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        StateSet { place: HandleSlot::unbound(), text: Text::new(name, help), states: PhantomData }
+        StateSet { place: HandleSlot::unbound(name, help), states: PhantomData }
     }
 
     /// Registers a `static` handle now, so that its series are on the page before its first use.
@@ -48,51 +46,33 @@ impl<S: LabelEnum> StateSet<S> {
     /// # Errors
     /// The name is invalid, as a label's too, or registered with another definition.
     pub fn register(&self) -> Result<(), Error> {
-        if !self.text.name.is_empty() {
-            Registry::global().bind(&self.definition(), &states::<S>(self.text.name))?;
-            self.slot();
-        }
-        Ok(())
+        self.place.register(Kind::StateSet, &Buckets::Auto, || states::<S>(&self.place.name()))
     }
 
     pub(crate) fn from_bound(bound: HeldSlot) -> Self {
-        StateSet { place: HandleSlot::bound(bound), text: Text::new("", ""), states: PhantomData }
+        StateSet { place: HandleSlot::bound(bound), states: PhantomData }
     }
 
-    fn definition(&self) -> Definition {
-        self.text.definition(Kind::StateSet)
-    }
-
+    /// The gauge that holds the index of the state.
     #[inline(always)]
-    fn slot(&self) -> usize {
-        self.place.scalar(&self.text, || (self.definition(), states::<S>(self.text.name)))
-    }
-
-    /// The index of the state.
-    fn cell(&self) -> Option<&'static AtomicU64> {
-        let slot = self.slot();
-        // The shared arena was opened when the slot was registered. In a sink others count.
-        let shared = DOMAIN.shared().filter(|_| !is_scalar_sink(slot))?;
-        // SAFETY: the handle invariant; see the parent module.
-        Some(unsafe { shared.cells.word(slot) })
+    fn slot(&self) -> u32 {
+        self.place.scalar(Kind::StateSet, || states::<S>(&self.place.name()))
     }
 
     /// Sets the state.
     #[inline]
     pub fn set(&self, state: S) {
-        let index = state.index();
+        let (slot, index) = (self.slot(), state.index());
         // A hand-written `LabelEnum` can return an index that is not a state.
-        if let Some(cell) = self.cell().filter(|_| index < S::VALUES.len()) {
-            // Relaxed: a state publishes nothing but itself.
-            cell.store(index as u64, Ordering::Relaxed);
+        if index < S::VALUES.len() {
+            gauge::change(slot, GaugeChange::Set(index as u64));
         }
     }
 
     /// Whether it is in `state` now.
     #[inline]
     pub fn is(&self, state: S) -> bool {
-        // Relaxed: as in `set`.
-        self.cell().map_or(0, |cell| cell.load(Ordering::Relaxed)) == state.index() as u64
+        gauge::bits(self.slot()) == state.index() as u64
     }
 }
 
@@ -105,7 +85,7 @@ impl<S: LabelEnum> Clone for StateSet<S> {
     /// The same state set; a `static` is registered if it was not.
     fn clone(&self) -> Self {
         self.slot();
-        StateSet { place: self.place.duplicate(), ..*self }
+        StateSet { place: self.place.duplicate(), states: PhantomData }
     }
 }
 

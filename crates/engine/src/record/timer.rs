@@ -3,12 +3,11 @@
 use super::clock;
 use super::histogram::HistogramRef;
 use crate::limits::MAX_SAMPLE_EVERY;
+use std::cell::Cell;
 use std::mem;
 use std::num::NonZeroU32;
 use std::time::Duration;
-use tachometer_kernel::shard::arena::Cells;
-use tachometer_kernel::shard::layout::{RANDOM, SKIP};
-use tachometer_kernel::shard::local::fast;
+use tachometer_kernel::record::sampling_word;
 use tachometer_kernel::sync::Ordering;
 
 /// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or dropped.
@@ -163,10 +162,8 @@ impl Drop for SampledTimer<'_> {
 /// The cell holds the calls left until the next sample, and (above 32 bits) the weight under which they were drawn, so
 /// that call sites with different N on one histogram stay unbiased.
 #[inline(always)]
-fn draw(slot: usize, one_in: u32) -> u32 {
-    let Some(cells) = fast() else { return 1 };
-    // SAFETY: the handle invariant; see the parent module.
-    let skip = unsafe { cells.word(slot + SKIP) };
+fn draw(slot: u32, one_in: u32) -> u32 {
+    let Some(skip) = sampling_word(slot) else { return 1 };
     // Relaxed, here and below: words of the thread's own, not part of any cut.
     let left = skip.load(Ordering::Relaxed);
     if left as u32 > 1 {
@@ -178,16 +175,14 @@ fn draw(slot: usize, one_in: u32) -> u32 {
 
 #[cold]
 #[inline(never)]
-fn next_gap(slot: usize, one_in: u32, left: u64) -> u32 {
-    let Some(cells) = fast() else { return 1 };
-    // SAFETY: the handle invariant; see the parent module.
-    let skip = unsafe { cells.word(slot + SKIP) };
+fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
+    let Some(skip) = sampling_word(slot) else { return 1 };
     // A gap has 32 bits beside its weight.
     let one_in = one_in.min(MAX_SAMPLE_EVERY);
     let n = u64::from(one_in);
     let sampled = match left as u32 {
         // The first call of this thread on this histogram: it is sampled only if the first gap says so.
-        0 => match first_gap(random(cells), n) {
+        0 => match first_gap(random(), n) {
             1 => one_in,
             gap => {
                 skip.store(n << 32 | (gap - 1), Ordering::Relaxed);
@@ -196,7 +191,7 @@ fn next_gap(slot: usize, one_in: u32, left: u64) -> u32 {
         },
         _ => (left >> 32) as u32,
     };
-    let gap = 1 + (random(cells) >> 32) % (2 * n - 1);
+    let gap = 1 + (random() >> 32) % (2 * n - 1);
     skip.store(n << 32 | gap, Ordering::Relaxed);
     sampled
 }
@@ -211,17 +206,17 @@ pub(super) fn first_gap(random: u64, n: u64) -> u64 {
 }
 
 /// The next number of the thread's own generator: xorshift64 (Marsaglia 2003).
-fn random(cells: Cells) -> u64 {
-    // SAFETY: a word of the header.
-    let random = unsafe { cells.word(RANDOM) };
-    // Zero in a fresh shard: start the generator from the shard's address and the clock.
-    let mut x = match random.load(Ordering::Relaxed) {
-        0 => (cells.as_ptr() as u64 ^ clock::ticks().rotate_left(32)) | 1,
+fn random() -> u64 {
+    thread_local!(static STATE: Cell<u64> = const { Cell::new(0) });
+    let mut x = match STATE.get() {
+        0 => {
+            (STATE.with(|state| state.as_ptr().addr()) as u64 ^ clock::ticks().rotate_left(32)) | 1
+        }
         seeded => seeded,
     };
     x ^= x << 13;
     x ^= x >> 7;
     x ^= x << 17;
-    random.store(x, Ordering::Relaxed);
+    STATE.set(x);
     x
 }

@@ -1,7 +1,8 @@
 //! `UpDownCounter`: what threads add to and subtract from.
 
-use super::counter::add;
+use super::counter::{add, add_slowly};
 use super::handle::scalar_handle;
+use tachometer_kernel::record::try_add;
 
 scalar_handle! {
     /// A count that threads add to and subtract from: connections, queued items, bytes in use.
@@ -26,19 +27,27 @@ impl UpDownCounter {
     /// Adds one.
     #[inline(always)]
     pub fn inc(&self) {
-        self.as_ref().add(1);
+        self.add(1);
     }
 
     /// Subtracts one.
     #[inline(always)]
     pub fn dec(&self) {
-        self.as_ref().add(-1);
+        self.add(-1);
     }
 
     /// Adds `n`, which may be negative.
     #[inline(always)]
     pub fn add(&self, n: i64) {
-        self.as_ref().add(n);
+        if !try_add(self.place.route().scalar(), n as u64) {
+            self.add_slowly(n);
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn add_slowly(&self, n: i64) {
+        add_slowly(self.as_ref().slot, n as u64);
     }
 }
 

@@ -8,11 +8,9 @@ use crate::error::Error;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
-use tachometer_kernel::cut::reclaim;
-use tachometer_kernel::locks;
-use tachometer_kernel::shard::DOMAIN;
-use tachometer_kernel::shard::binding::Route;
-use tachometer_kernel::shard::layout::Class;
+use tachometer_kernel::binding::Route;
+use tachometer_kernel::locks::{self, reclaim};
+use tachometer_kernel::slots::Class;
 
 impl Registry {
     /// Registers one series per element of `combinations`, in neighbouring slots, or finds them registered alike.
@@ -52,11 +50,10 @@ impl Registry {
         if let Some(found) = state.find(definition, &labels)? {
             return Ok(found);
         }
-        let shared = DOMAIN.open_shared().ok_or(Error::OutOfAddressSpace)?;
         let class = class_of(definition);
         let width = DurationScale::of(definition).width();
         let len = if definition.kind == Kind::StateSet { 1 } else { labels.len() * width };
-        let range = slots.allot(class, len, shared)?;
+        let range = slots.allot(class, len)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
         let registered = state.family(definition)?.definition.clone();
         let held = match definition.kind {
@@ -164,10 +161,7 @@ impl Registry {
             return (known.bound.clone(), false);
         }
         let room = state.rejected.len() < MAX_REJECTED;
-        let range = DOMAIN
-            .open_shared()
-            .filter(|_| room)
-            .and_then(|shared| table.allot(class, len, shared).ok());
+        let range = room.then(|| table.allot(class, len).ok()).flatten();
         // Only the number of records is shown, so durations need no slots of their own.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let bound = match range {
@@ -175,8 +169,10 @@ impl Registry {
             None => HeldSlot::sink(counted),
         };
         // All that share a sink are shown together, under the name of the first.
-        let is_new =
-            range.is_some() || state.rejected.iter().all(|r| r.bound.slot() != bound.slot());
+        let shares = |r: &Rejected| {
+            r.bound.range().is_none() && (r.kind == Kind::Histogram) == (class != Class::Scalar)
+        };
+        let is_new = range.is_some() || !state.rejected.iter().any(shares);
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
             state.rejected.push(Rejected { name, error, bound: bound.clone(), kind });
@@ -189,7 +185,7 @@ impl Registry {
 /// The class of slots that a metric needs.
 pub(crate) fn class_of(definition: &Definition) -> Class {
     match definition.kind {
-        Kind::Histogram => Class::Head(definition.precision.shape()),
+        Kind::Histogram => Class::Histogram(definition.precision.figures()),
         _ => Class::Scalar,
     }
 }

@@ -6,7 +6,7 @@
 use crate::error::Error;
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use std::fmt;
-use tachometer_kernel::shard::layout::Shape;
+use tachometer_kernel::histogram::Shape;
 
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -14,7 +14,6 @@ use crate::tell::{Level, tell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_kernel::shard::layout::HEAD_BYTES;
 use tachometer_kernel::sync::held::Busy;
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
@@ -75,8 +74,8 @@ impl DurationScale {
 
     /// The slot that holds the durations of the series at `slot`.
     #[inline(always)]
-    pub(crate) fn slot(self, slot: usize) -> usize {
-        if self.is_paired() { second_of_pair(slot) } else { slot }
+    pub(crate) fn slot(self, slot: u32) -> u32 {
+        slot + u32::from(self.is_paired())
     }
 
     /// The value to store for `duration`.
@@ -115,7 +114,7 @@ impl DurationScale {
 /// The second slot of the pair that begins at `slot`.
 #[inline(always)]
 pub(crate) const fn second_of_pair(slot: usize) -> usize {
-    slot + HEAD_BYTES
+    slot + 1
 }
 
 /// Limits a number of billionths to what a histogram can hold, and logs a warning if it is more.

@@ -2,11 +2,8 @@
 //!
 //! After each cut, each series that may go takes one [step](Idle::step):
 //!
-//! *in use* → idle for its time: its slot is taken back, so that the next record must ask for it → *leaving* → a complete cut
-//! that began since shows nothing new: *gone*. A record or a look-up meanwhile keeps the series.
-//!
-//! Nothing is lost on the way, by [`tachometer_kernel::shard::tenancy`]: a record that did not see the slot taken back had
-//! announced itself before the next cut's barrier. A complete cut has waited for it and has it, so the series stays.
+//! *in use* → idle for its time: its lease is revoked → *leaving* → a settled cut that began since shows nothing new, and the lease
+//! ends: *gone*. An update or a lookup meanwhile keeps the series. [`tachometer_kernel::lease`] explains why nothing is lost.
 
 use super::scan::CHUNK;
 use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
@@ -18,8 +15,8 @@ use tachometer_kernel::locks;
 /// What expiry needs of a generation.
 pub struct Generation<'a> {
     pub now: Duration,
-    /// Whether its cut was complete: only then has it all that was recorded in a slot that was taken back before.
-    pub complete: bool,
+    /// Whether its cut has every update that found a lease live which was revoked before the cut.
+    pub settled: bool,
     /// What a slot has counted.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
 }
@@ -99,7 +96,7 @@ impl Idle {
             return if std::mem::take(&mut self.leaving) { Step::Returns } else { Step::Stays };
         }
         if self.leaving {
-            return if generation.complete { Step::Goes } else { Step::Stays };
+            return if generation.settled { Step::Goes } else { Step::Stays };
         }
         self.leaving = is_due(now - self.active);
         if self.leaving { Step::Leaves } else { Step::Stays }

@@ -1,17 +1,16 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 
+use super::Definition;
 use super::bind::class_of;
 use super::durations::DurationScale;
 use super::layout::ValueSource;
-use super::{Definition, Kind};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tachometer_kernel::locks;
-use tachometer_kernel::shard::binding::Route;
-use tachometer_kernel::shard::layout::Range;
-use tachometer_kernel::slots::is_sink;
+use tachometer_kernel::binding::Route;
+use tachometer_kernel::retire;
+use tachometer_kernel::slots::{Range, SINK};
 
 /// What the series of one registration share. Retires their slots when the last series and the last handle are gone.
 #[derive(Debug)]
@@ -41,7 +40,7 @@ impl UnwindSafe for Life {}
 impl RefUnwindSafe for Life {}
 
 fn narrow(number: usize) -> u32 {
-    u32::try_from(number).expect("slots are 32-bit offsets")
+    u32::try_from(number).expect("slots fit 32 bits")
 }
 
 impl Life {
@@ -65,8 +64,7 @@ impl Life {
         if let Some(Extra::Source(source)) = self.extra.as_deref() {
             return source.clone();
         }
-        let definition = &self.definition;
-        ValueSource::nth(definition.kind, class_of(definition), self.slot as usize, offset)
+        ValueSource::nth(self.definition.kind, self.slot as usize, offset)
     }
 
     /// The number of states, if this is a state set.
@@ -84,11 +82,10 @@ impl Life {
 }
 
 impl Drop for Life {
-    #[allow(unsafe_code)]
     fn drop(&mut self) {
+        // Each allocated range has one owning `Life`, and whatever records in the range keeps it.
         if let Some(range) = self.range() {
-            // SAFETY: each allocated range has one owning `Life`, and whatever records in the range keeps it.
-            unsafe { locks::retire(range) };
+            retire(range);
         }
     }
 }
@@ -120,8 +117,7 @@ impl HeldSlot {
 
     /// A sink, which needs no owner.
     pub(super) fn sink(definition: Arc<Definition>) -> HeldSlot {
-        let slot = tachometer_kernel::slots::sink(class_of(&definition));
-        HeldSlot::of(Life::new(definition, slot, 0, None))
+        HeldSlot::of(Life::new(definition, SINK, 0, None))
     }
 
     /// Holds the slots of existing series, starting at `slot`. `owners` is not empty.
@@ -167,15 +163,8 @@ impl HeldSlot {
 
     /// How a handle records in the slot.
     pub(crate) fn route(&self) -> Route {
-        let (slot, definition) = (self.slot(), self.definition());
-        let route = match definition.kind {
-            Kind::Histogram => {
-                let scale = DurationScale::of(definition);
-                Route::histogram(slot, definition.precision.figures(), scale.0)
-            }
-            _ => Route::scalar(slot),
-        };
-        if is_sink(slot) { route.into_sink() } else { route }
+        let route = Route::new(self.slot(), DurationScale::of(self.definition()).0);
+        if self.slot() == SINK { route.into_sink() } else { route }
     }
 
     /// Converts this into a non-null pointer, aligned like a `usize`, that keeps holding the slot.
@@ -218,7 +207,7 @@ pub(crate) fn let_go() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Registry, Unit};
+    use crate::{Kind, Registry, Unit};
 
     #[test]
     #[allow(unsafe_code)]

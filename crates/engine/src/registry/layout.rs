@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tachometer_kernel::shard::layout::Class;
+use tachometer_kernel::Statistic;
 
 /// Labels of a series, in the order of their names.
 pub type Labels = Arc<[(String, String)]>;
@@ -21,17 +21,15 @@ pub type Labels = Arc<[(String, String)]>;
 /// Where a series' value comes from.
 #[derive(Clone)]
 pub(crate) enum ValueSource {
-    /// Sharded cells: the value is what the cut has.
+    /// A counter or a gauge, as the cut has it.
     Cells(usize),
-    /// One shared cell, read after the cut.
-    Shared(usize),
-    /// A statistic of the process: a word of the shared arena's header, read after the cut.
-    Process(usize),
-    /// A histogram's head.
+    /// A statistic of the process, read after the cut.
+    Process(Statistic),
+    /// A histogram.
     Head(usize),
     /// In a layout only: the first of a histogram's [pair of slots](super::durations), both of which are shown.
     Pair(usize),
-    /// One state of a set: 1 if the shared cell, read after the cut, has its index.
+    /// One state of a set: 1 if the gauge in the slot has its index.
     State(usize, u32),
     /// Always 1.
     One,
@@ -45,12 +43,11 @@ impl fmt::Debug for ValueSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ValueSource::Cells(slot) => write!(f, "Cells({slot})"),
-            ValueSource::Shared(slot) => write!(f, "Shared({slot})"),
             ValueSource::Head(slot) => write!(f, "Head({slot})"),
             ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
             ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
             ValueSource::One => write!(f, "One"),
-            ValueSource::Process(word) => write!(f, "Process({word})"),
+            ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
             ValueSource::Callback(_) => write!(f, "Callback"),
             ValueSource::Outside(foreign) => write!(f, "Outside({:?})", foreign.place),
         }
@@ -60,8 +57,7 @@ impl fmt::Debug for ValueSource {
 impl ValueSource {
     pub(crate) fn of(kind: Kind, slot: usize) -> ValueSource {
         match kind {
-            Kind::Counter | Kind::UpDownCounter => ValueSource::Cells(slot),
-            Kind::Gauge => ValueSource::Shared(slot),
+            Kind::Counter | Kind::UpDownCounter | Kind::Gauge => ValueSource::Cells(slot),
             Kind::Histogram => ValueSource::Head(slot),
             Kind::Info => ValueSource::One,
             Kind::StateSet => ValueSource::State(slot, 0),
@@ -69,11 +65,11 @@ impl ValueSource {
     }
 
     /// As [`ValueSource::of`], for the series at `index` of those that were registered together from `slot` on.
-    pub(crate) fn nth(kind: Kind, class: Class, slot: usize, index: usize) -> ValueSource {
+    pub(crate) fn nth(kind: Kind, slot: usize, index: usize) -> ValueSource {
         match kind {
             // One cell has the state of all of them.
             Kind::StateSet => ValueSource::State(slot, index as u32),
-            kind => ValueSource::of(kind, slot + index * class.stride()),
+            kind => ValueSource::of(kind, slot + index),
         }
     }
 
@@ -81,7 +77,6 @@ impl ValueSource {
     pub(crate) fn is_same(&self, other: &ValueSource) -> bool {
         match (self, other) {
             (ValueSource::Cells(a), ValueSource::Cells(b))
-            | (ValueSource::Shared(a), ValueSource::Shared(b))
             | (ValueSource::Head(a), ValueSource::Head(b)) => a == b,
             (ValueSource::State(a, i), ValueSource::State(b, j)) => (a, i) == (b, j),
             _ => false,
@@ -91,7 +86,6 @@ impl ValueSource {
     pub(crate) fn slot(&self) -> Option<usize> {
         match self {
             ValueSource::Cells(slot)
-            | ValueSource::Shared(slot)
             | ValueSource::Head(slot)
             | ValueSource::Pair(slot)
             | ValueSource::State(slot, _) => Some(*slot),
@@ -113,13 +107,10 @@ pub struct Layout {
     pub families: Vec<FamilyLayout>,
     pub scalars: usize,
     pub histograms: usize,
-    /// By scalar: the index of its sharded cell, or [`NO_CELL`]. Most series are nothing else, and a cut takes them all at once.
+    /// By scalar: its slot, or [`NO_CELL`]. Most series are nothing else, and a snapshot reads them all at once.
     pub(crate) cells: Vec<u32>,
-    /// The other way round: by the index of a sharded cell, the scalar that shows it, or [`NO_CELL`]. A cut brings the values up to
-    /// date of which it knows that they changed.
+    /// By slot: the scalar that shows it, or [`NO_CELL`]. With this a snapshot updates only the values that have changed.
     pub(crate) places: Vec<u32>,
-    /// The scalars that show one cell of the shared arena, and where that is: gauges, mostly.
-    pub(crate) shared: Vec<(u32, u32)>,
     /// The other series.
     pub(crate) others: Vec<Other>,
 }

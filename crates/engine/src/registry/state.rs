@@ -1,6 +1,5 @@
 //! The tables of a registry.
 
-use super::bind::class_of;
 use super::durations::DurationScale;
 use super::held::{HeldSlot, Life};
 use super::interner::Interner;
@@ -49,7 +48,7 @@ pub(crate) struct Tables {
     pub(crate) version: u64,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
-    /// The last complete snapshot of the engine that ran before, with its fork generation: exact sums go on from it.
+    /// The last complete snapshot of the engine that ran before, with its fork generation. It has the creation times of the series.
     pub(super) left: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// What the bundles registered here say of themselves.
     pub(super) bundles: Vec<Arc<crate::declare::Bundle>>,
@@ -195,8 +194,8 @@ impl Tables {
             return Ok(None);
         }
         let slots: Vec<_> = found.iter().filter_map(|s| s.source().slot()).collect();
-        let (class, width) = (class_of(definition), DurationScale::of(definition).width());
-        let expected = |index| ValueSource::nth(definition.kind, class, slots[0], index * width);
+        let width = DurationScale::of(definition).width();
+        let expected = |index| ValueSource::nth(definition.kind, slots[0], index * width);
         let mut sources = found.iter().map(|series| series.source()).enumerate();
         let mut whole = slots.len() == labels.len()
             && sources.all(|(index, source)| source.is_same(&expected(index)));

@@ -13,7 +13,7 @@ pub struct Columns {
     pub layout: Arc<Layout>,
     /// Counts, two's complement, or the bits of a float, as the kind says.
     pub scalars: Vec<u64>,
-    /// The turn of the cutter that they are of, for the next snapshot to go on from.
+    /// The number of the cut that they are from, for the next snapshot to go on from.
     pub(crate) turn: u64,
     pub histograms: Vec<Arc<HistogramSnapshot>>,
     /// For each histogram the number of values up to each bound that it exports. Counted while its cells are at hand; a
@@ -76,6 +76,18 @@ impl Columns {
             extremes: Extremes::default(),
             exemplars,
         })
+    }
+
+    /// Takes over the histograms in which `newer`, of the same layout, differs.
+    pub(crate) fn copy_histograms(&mut self, newer: &Columns) {
+        for (at, version) in self.versions.iter_mut().enumerate() {
+            if std::mem::replace(version, newer.versions[at]) != *version {
+                self.histograms[at] = newer.histograms[at].clone();
+                self.cumulative[at] = newer.cumulative[at].clone();
+                self.exemplars[at] = newer.exemplars[at].clone();
+            }
+        }
+        self.gains = Gains::default();
     }
 
     pub(crate) fn histogram(&self, at: usize) -> HistogramRow {

@@ -11,8 +11,7 @@ use crate::registry::{Definition, Precision, Unit};
 use parts::HistogramCells;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::sums::HeadSums;
-use tachometer_kernel::histogram::{Counts, Extremes, Shape, octaves};
+use tachometer_kernel::histogram::{Counts, Shape};
 
 /// A distribution at one moment: cumulative since its series began.
 ///
@@ -42,9 +41,9 @@ impl HistogramSnapshot {
         Self::new(precision, unit, Counts::new(precision.shape()))
     }
 
-    fn new(precision: Precision, unit: Unit, counts: Counts) -> Self {
+    pub(crate) fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self {
         let scale = DurationScale::NANOSECONDS;
-        HistogramSnapshot { precision, unit, scale, counts: Arc::new(counts) }
+        HistogramSnapshot { precision, unit, scale, counts: counts.into() }
     }
 
     /// A histogram of the metric `definition` that shares `counts`.
@@ -81,37 +80,6 @@ impl HistogramSnapshot {
     /// An empty histogram of the metric `definition`.
     pub(crate) fn empty_of(definition: &Definition) -> Self {
         Self::from_counts(definition, Arc::new(Counts::new(definition.precision.shape())))
-    }
-
-    /// The histogram whose cells, by bank, are `banks`, and whose extremes are `seen`; `last` itself if nothing was added
-    /// to it. `still` tells whether the cells stood still when they were read.
-    pub(crate) fn advance(
-        last: &Arc<HistogramSnapshot>,
-        banks: [&HeadSums; 2],
-        (seen, still): (Extremes, bool),
-        _spare: Option<Arc<HistogramSnapshot>>,
-    ) -> Arc<HistogramSnapshot> {
-        let shape = last.precision.shape();
-        let mut counts = Counts::clone(&last.counts);
-        for octave in octaves(banks[0].mask | banks[1].mask) {
-            let mut cells = vec![0u64; shape.cells(octave)];
-            for block in banks.iter().filter_map(|bank| bank.block(shape, octave)) {
-                cells.iter_mut().zip(block).for_each(|(cell, n)| *cell = cell.wrapping_add(*n));
-            }
-            let (buckets, sum) = cells.split_at_mut(shape.buckets(octave));
-            // Only the increase is added, which keeps the sum exact beyond 64 bits.
-            if let Some(before) = last.counts.octaves().find(|before| before.index == octave) {
-                for (index, n) in before.cells.non_empty() {
-                    buckets[index] = buckets[index].saturating_sub(n);
-                }
-                sum[0] = sum[0].wrapping_sub(before.sum as u64);
-            }
-            counts.add_block(shape.low(octave), buckets, sum[0], seen, still);
-        }
-        if counts == *last.counts {
-            return last.clone();
-        }
-        Arc::new(HistogramSnapshot { counts: Arc::new(counts), ..**last })
     }
 
     /// How finely values are told apart.

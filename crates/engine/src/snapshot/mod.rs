@@ -31,18 +31,16 @@ use std::time::Duration;
 
 /// What all threads recorded up to one moment.
 ///
-/// Every record that happened-before the call that made it is in it ([`Engine::refresh`](crate::Engine::refresh)), and if
-/// one record happens-before another, the later is never in it without the earlier, unless it says that it is
-/// incomplete. Gauges are read right after the cut and have no part in that order, and neither has a message that is received
-/// inside a [`Group`](crate::Group).
+/// It contains every update that happened before the call that made it ([`Engine::refresh`](crate::Engine::refresh)). If it
+/// [is complete](Snapshot::is_complete), it is also causally consistent: if one update happened before another, it never has the
+/// later one without the earlier one. That includes gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) generation: u64,
     pub(crate) moment: Moment,
     /// Shards that were read while a thread was inside a record.
     pub(crate) moving: usize,
-    /// Whether the barrier held.
-    pub(crate) fenced: bool,
+    pub(crate) deferred: usize,
     pub(crate) stragglers: Vec<Straggler>,
     pub(crate) columns: Columns,
     pub(crate) rejected: Vec<(String, u64)>,
@@ -58,7 +56,7 @@ impl Snapshot {
             generation: 0,
             moment,
             moving: 0,
-            fenced: true,
+            deferred: 0,
             stragglers: Vec::new(),
             columns: Columns::default(),
             rejected: Vec::new(),
@@ -92,11 +90,20 @@ impl Snapshot {
         self.moment.elapsed
     }
 
-    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads stayed inside an update for longer than the
-    /// cut timeout ([`Snapshot::stragglers`] names them). Values may then disagree, and finished updates may be missing until the
-    /// next complete snapshot.
+    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads were stuck inside an update or a group for longer
+    /// than the cut timeout ([`Snapshot::stragglers`] names them). The snapshot still has every finished update, but it may have part
+    /// of an unfinished one, so values may disagree.
     pub fn is_complete(&self) -> bool {
-        self.fenced && self.moving == 0
+        self.moving == 0
+    }
+
+    /// The number of threads whose open [`Group`](crate::Group) was left to the next snapshot. It is nearly always zero.
+    ///
+    /// If it is zero, a complete snapshot that contains an update also contains every group that sent a message which led to that
+    /// update. The aggregator looks for such a moment until the cut timeout. There is none if groups on different threads overlap
+    /// without a gap. To be independent of that, send a message after closing the group.
+    pub fn deferred_groups(&self) -> usize {
+        self.deferred
     }
 
     /// Shards that were read while a thread was inside a record.

@@ -3,7 +3,7 @@
 use super::Snapshot;
 use std::fmt;
 use std::time::Duration;
-use tachometer_kernel::cut::cutter::Cut;
+use tachometer_kernel::cut::Cut;
 
 /// A thread that holds snapshots up: stopped inside a record, or with a [group](crate::group()) open.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -78,20 +78,21 @@ fn the_mode_is_chosen_once() {
 
 #[test]
 fn a_sandbox_that_closes_after_the_start() {
-    own_process(|| {
+    let logged = test_support::stderr_of(|| {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
-        let engine = Engine::builder().registry(&registry).start().unwrap();
+        // The next cut must be this thread's, which is in the sandbox.
+        let engine = test_support::by_hand_with_own_metrics(&registry);
         let mut random = Random::new(1);
         let mut books = conservation::record(&metrics, &mut random, 1_000);
         let open = engine.refresh();
         assert!(open.is_complete());
         books.check(&open);
         forbid_membarrier(libc::EPERM);
+        books.add(conservation::record(&metrics, &mut random, 10));
         let after = engine.refresh();
-        assert!(!after.is_complete(), "it cannot know");
-        assert_eq!(after.moving_shards(), 0, "nobody stood in the way");
-        // Threads record while cuts go on without the barrier.
+        assert!(after.is_complete());
+        assert_eq!(tachometer::barrier_mode(), Mode::Fence);
         std::thread::scope(|scope| {
             let threads: Vec<_> = (0..3)
                 .map(|seed| {
@@ -103,18 +104,17 @@ fn a_sandbox_that_closes_after_the_start() {
                 })
                 .collect();
             while threads.iter().any(|thread| !thread.is_finished()) {
-                assert!(!engine.refresh().is_complete());
+                assert!(engine.refresh().is_complete());
             }
             threads.into_iter().for_each(|thread| books.add(thread.join().unwrap()));
         });
-        // Each cut reads one bank; what a cut without a barrier missed of the other is in the next one.
-        engine.refresh();
         let last = engine.stop();
-        assert!(!last.is_complete());
         books.check(&last);
-        assert!(last.counter("tachometer_incomplete_cuts_total").unwrap() > 0);
-        assert_eq!(barrier_mode(), Mode::Membarrier, "recording threads go on as they were told");
+        assert_eq!(last.counter("tachometer_incomplete_cuts_total"), Ok(0));
     });
+    if let Some(logged) = logged {
+        assert_eq!(logged.matches("no longer allows membarrier()").count(), 1, "{logged}");
+    }
 }
 
 /// Makes the system call fail with `error` on every thread of the process, now and later.

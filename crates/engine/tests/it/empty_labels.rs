@@ -89,9 +89,8 @@ fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
     let family = registry.metric("level", "Level.").limit(1).expire_after(Duration::from_secs(1));
     let family: Family<Gauge, 1> = family.family(["tank"]).unwrap();
     level.set(1.5);
-    // The first update is a miss of the thread's cache, the second a hit.
+    // The first update adopts the series, and the second finds it.
     (0..2).for_each(|_| family.at([""]).add(2.0));
-    // A full family resolves through another table.
     family.at(["other"]).set(9.0);
     std::thread::scope(|scope| drop(scope.spawn(|| family.at([""]).add(2.0))));
     family.handle([""]).add(0.25);

@@ -7,7 +7,7 @@
 use std::time::Duration;
 use tachometer::limits::{ARENA_BYTES, MAX_SHARDS};
 use tachometer::{
-    Counter, Engine, Error, Histogram, ManualClock, Precision, ProcessSettings, Registry,
+    Counter, Engine, Error, Family, Histogram, ManualClock, Precision, ProcessSettings, Registry,
 };
 use test_support::own_process;
 use test_support::{by_hand_with_own_metrics, causality, conservation, stress_time};
@@ -95,41 +95,37 @@ fn an_arena_that_fills_up_on_the_way() {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (96 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
-        let engine = cutting(&registry);
-        conservation::run(&engine, &registry, LIVES, 4, 100);
+        let engine = by_hand_with_own_metrics(&registry);
+        let values = registry.metric("values", "Values.").precision(Precision::Three);
+        let values = values.histogram().unwrap();
+        // They fill the journal, then the thread's buckets, and then go to the shared ones.
+        let all = (0..200_000).map(|index: u64| (1 << (index % 44)) + index);
+        all.clone().for_each(|value| values.record(value));
         let now = engine.refresh();
         let overflow = now.counter("tachometer_overflow_records_total").unwrap();
-        let values = ["rough", "fair", "fine", "side_sizes", "peer_sizes"];
-        let all: u64 = values.map(|name| now.histogram(name).unwrap().count()).iter().sum();
-        assert!((1..all).contains(&overflow), "some of them: {overflow} of {all}");
+        assert!((1..150_000).contains(&overflow), "some of them: {overflow}");
+        let values = now.histogram("values").unwrap();
+        assert_eq!((values.count(), values.sum()), (200_000, all.map(u128::from).sum()));
+        causality::check_histogram(&values);
     });
 }
 
-/// There is a place for the trace of a value that had none itself: the cut does not look there, and nor may a later one.
 #[test]
-fn an_exemplar_without_its_value_is_dropped() {
+fn an_exemplar_without_room_is_dropped_and_its_value_is_kept() {
     own_process(|| {
-        // One octave of values below 256, one block of exemplars.
-        let bytes = ProcessSettings::MIN_ARENA_BYTES + 2_112 + 2_048;
+        let bytes = ProcessSettings::MIN_ARENA_BYTES + (16 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
-        let engine = test_support::by_hand(&registry);
-        let values = registry.histogram("values", "Values.").unwrap();
-        let exemplars = || -> Vec<u64> {
-            let now = engine.refresh();
-            let series = now.select("values", &[]).next().unwrap();
-            series.exemplars().iter().map(|exemplar| exemplar.value).collect()
-        };
-        values.record_with_exemplar(5, [1; 16], [1; 8]);
-        assert_eq!(exemplars(), [5]);
-        // Every second generation is written where there is a block.
-        exemplars();
-        values.record_with_exemplar(1 << 20, [2; 16], [1; 8]);
-        assert_eq!(exemplars(), [5]);
-        exemplars();
-        values.record(7);
-        assert_eq!(exemplars(), [5], "of a value of an earlier generation");
-        assert_eq!(engine.refresh().histogram("values").unwrap().count(), 3);
+        let engine = by_hand_with_own_metrics(&registry);
+        let family: Family<Histogram, 1> =
+            registry.metric("values", "Values.").family(["id"]).unwrap();
+        (0..50)
+            .for_each(|id| family.at([&id.to_string()]).record_with_exemplar(id, [1; 16], [1; 8]));
+        let now = engine.refresh();
+        let kept: usize = now.select("values", &[]).map(|series| series.exemplars().len()).sum();
+        assert!((1..50).contains(&kept), "{kept}");
+        assert_eq!(now.counter("tachometer_dropped_exemplars_total"), Ok(50 - kept as u64));
+        assert_eq!(now.histogram("values").unwrap().count(), 50);
     });
 }
 

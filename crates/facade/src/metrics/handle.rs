@@ -4,8 +4,6 @@
 //! its slot is revoked, then the series is unregistered. A record that finds its lease revoked brings the series back first,
 //! with the same slot, or with a fresh one, from zero: no record is lost. Gauges do not expire: what they show holds.
 
-#![allow(unsafe_code, reason = "a lease records in a slot that it does not own")]
-
 use super::super::names::{Made, Measure, Names};
 use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
 use std::fmt;
@@ -13,7 +11,7 @@ use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
-use tachometer_engine::inside::{Common, Generation, HeldSlot, Idle, Lease, Shape, Step};
+use tachometer_engine::inside::{Generation, HeldSlot, Idle, Lease, Step};
 use tachometer_engine::{Counter, Gauge, Histogram, Kind, Metric};
 
 /// The handle of one series of the type `M`.
@@ -22,9 +20,6 @@ use tachometer_engine::{Counter, Gauge, Histogram, Kind, Metric};
 pub(super) struct Handle<M> {
     lease: Lease,
     measure: Measure,
-    shape: Shape,
-    /// The same, if records can find their cells faster by it.
-    common: Option<Common>,
     /// The largest value that was passed to a counter's `absolute`.
     absolute: AtomicU64,
     names: Arc<Names>,
@@ -48,14 +43,9 @@ impl<M> fmt::Debug for Handle<M> {
 
 impl<M: Metric> Handle<M> {
     pub(super) fn new(key: Key, made: Made<HeldSlot>, names: Arc<Names>) -> Self {
-        let shape = made.precision.shape();
         Handle {
-            // SAFETY: `tenure` keeps the slot until `step` has revoked the lease and seen a complete cut. Each kind `M` calls only
-            // its own methods, and `shape` is the slot's.
-            lease: unsafe { Lease::new(made.metric.slot()) },
+            lease: Lease::new(&made.metric),
             measure: made.measure,
-            shape,
-            common: Common::of(shape),
             absolute: AtomicU64::new(0),
             names,
             key,
@@ -85,8 +75,7 @@ impl<M: Metric> Handle<M> {
     fn come_back(&self) -> bool {
         let mut tenure = self.lock();
         if tenure.bound.is_none() {
-            let made = self.names.bound(M::KIND, self.key.name(), self.labels());
-            let Some(made) = made.filter(|made| made.precision.shape() == self.shape) else {
+            let Some(made) = self.names.bound(M::KIND, self.key.name(), self.labels()) else {
                 return false;
             };
             let counted = tenure.idle.counted();
@@ -105,8 +94,7 @@ impl<M: Metric> Handle<M> {
     /// Gives the lease the slot that `tenure`, which is this handle's, keeps.
     fn renew(&self, tenure: &Tenure) {
         if let Some(bound) = &tenure.bound {
-            // SAFETY: as in `new`; `come_back` has checked the shape.
-            unsafe { self.lease.renew(bound.slot()) };
+            self.lease.renew(bound);
         }
     }
 
@@ -131,10 +119,10 @@ impl<M: Metric> Handle<M> {
             Step::Returns => self.renew(&tenure),
             Step::Goes => {
                 let bound = tenure.bound.take().expect("looked at above");
-                if self.names.forget(self.key.name(), self.labels(), &bound) {
+                if self.lease.end() && self.names.forget(self.key.name(), self.labels(), &bound) {
                     return true;
                 }
-                // The series has another owner, or the table of names is locked.
+                // The series was just used, or has another owner, or the table of names is locked.
                 tenure.bound = Some(bound);
                 tenure.idle.keep();
                 self.renew(&tenure);
@@ -192,11 +180,7 @@ impl GaugeFn for Handle<Gauge> {
 impl Handle<Histogram> {
     #[inline(always)]
     fn record_n(&self, value: f64, n: u64) {
-        let recorded = self.measure.usual(value).is_some_and(|recorded| match self.common {
-            Some(common) => self.lease.record_fast(common, recorded, n),
-            None => self.lease.record_fast(self.shape, recorded, n),
-        });
-        if !recorded {
+        if !self.measure.usual(value).is_some_and(|recorded| self.lease.record_fast(recorded, n)) {
             self.record_any(value, n);
         }
     }
@@ -205,7 +189,7 @@ impl Handle<Histogram> {
     #[inline(never)]
     fn record_any(&self, value: f64, n: u64) {
         match self.measure.recorded(value) {
-            Some(recorded) => self.surely(|| self.lease.record(self.shape, recorded, n)),
+            Some(recorded) => self.surely(|| self.lease.record(recorded, n)),
             None => self.names.refused.value.add(n),
         }
     }

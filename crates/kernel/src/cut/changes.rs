@@ -1,61 +1,41 @@
-//! What scalars gained in the last turns of the cutter, by which an engine brings the values of an old snapshot up to date.
+//! The scalars that changed in the last cuts, with which an engine brings the values of an old snapshot up to date.
 
 use std::collections::VecDeque;
 
-/// Turns that are remembered: an engine goes on from its last snapshot but one, and between them others may cut.
-const REMEMBERED: usize = 8;
-/// Scalars of which a turn tells what they gained. Where more did, reading all of them is as quick.
-const MOST: usize = 1 << 16;
+/// An engine starts from its last snapshot but one, and other engines may cut in between.
+const REMEMBERED_CUTS: usize = 8;
+/// If more scalars change in one cut, reading all of them is as fast.
+const MOST_CHANGES: usize = 1 << 16;
 
-/// What scalars gained in one turn.
-#[derive(Debug, Default)]
-pub(super) struct Changes {
-    /// By the index of the scalar.
-    gains: Vec<(u32, u64)>,
-}
+/// The slots that changed in each cut, oldest first. `None` stands for too many.
+#[derive(Debug)]
+pub(super) struct Changes(VecDeque<Option<Vec<u32>>>);
 
 impl Changes {
-    /// Whether there were too many, so that it is not worth while to add others.
-    pub(super) fn is_full(&self) -> bool {
-        self.gains.len() > MOST
-    }
-
-    /// Adds what the scalars from `first` on gained.
-    pub(super) fn add(&mut self, first: usize, before: &[u64], now: &[u64]) {
-        let known = self.gains.len();
-        self.gains.resize(known + now.len(), (0, 0));
-        // Without a branch, which would wait for each cell, and nobody could foretell.
-        let mut end = known;
-        for (at, (was, now)) in before.iter().zip(now).enumerate() {
-            self.gains[end] = ((first + at) as u32, now.wrapping_sub(*was));
-            end += usize::from(was != now);
-        }
-        self.gains.truncate(end);
-    }
-}
-
-/// The last turns, the newest at the end.
-#[derive(Debug)]
-pub(super) struct Turns(VecDeque<Changes>);
-
-impl Turns {
     pub(super) const fn new() -> Self {
-        Turns(VecDeque::new())
+        Changes(VecDeque::new())
     }
 
-    /// Begins a turn.
-    pub(super) fn begin(&mut self) -> &mut Changes {
-        let oldest = (self.0.len() == REMEMBERED).then(|| self.0.pop_front()).flatten();
-        let mut gains = oldest.unwrap_or_default().gains;
-        gains.clear();
-        self.0.push_back(Changes { gains });
-        self.0.back_mut().expect("pushed just now")
+    pub(super) fn begin_cut(&mut self) {
+        if self.0.len() == REMEMBERED_CUTS {
+            self.0.pop_front();
+        }
+        self.0.push_back(Some(Vec::new()));
     }
 
-    /// What scalars gained in the last so many turns; `None` if that is not known.
-    pub(super) fn last(&self, turns: u64) -> Option<impl Iterator<Item = &(u32, u64)>> {
-        let first = self.0.len().checked_sub(usize::try_from(turns).ok()?)?;
-        let known = self.0.range(first..).all(|turn| !turn.is_full());
-        known.then(|| self.0.range(first..).flat_map(|turn| &turn.gains))
+    #[inline]
+    pub(super) fn push(&mut self, slot: usize) {
+        match self.0.back_mut() {
+            Some(Some(slots)) if slots.len() < MOST_CHANGES => slots.push(slot as u32),
+            Some(slots) => *slots = None,
+            None => {}
+        }
+    }
+
+    /// The slots that changed in the last `cuts`, if they are known. A slot can occur more than once.
+    pub(super) fn in_last(&self, cuts: u64) -> Option<impl Iterator<Item = usize>> {
+        let cuts = self.0.range(self.0.len().checked_sub(usize::try_from(cuts).ok()?)?..);
+        let is_known = cuts.clone().all(Option::is_some);
+        is_known.then(|| cuts.flatten().flatten().map(|&slot| slot as usize))
     }
 }

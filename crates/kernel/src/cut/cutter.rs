@@ -1,401 +1,341 @@
-//! The cut itself: flip, wait, read. One at a time in a process, for all of its registries.
-//!
-//! Kept between cuts: the sums of each bank as it last stood still ([`Cutter::still`]), and, since most shards of a
-//! program are idle most of the time, the sums over the shards that have been idle for some generations, so that they
-//! need not be read again ([`Idle`]). A total is the sum of both banks' `still`.
-//!
-//! Only histograms recorded into since the last cut are read again: a record always leaves a largest and a smallest value in
-//! its bank, and a complete cut that reads a bank takes them away. Where it finds none in any shard, the bank is as
-//! it was when a complete cut last read it ([`Cutter::trusted`]). A [version](Cutter::version) tells the engines the same.
-//! Of the scalars behind the first ones, too, it reads those alone that [marks](crate::shard::marks) name.
-//!
-//! A total is thus no better than the worse of the last two reads. When a cut had to give up waiting, what it read of its
-//! bank may lack half a group, or a record whose consequences the next cut has; and the next cut reads the other bank. So
-//! a cut after an incomplete one turns twice: away from the bank that is written now, and, if that went well, away from
-//! the one that was read while it moved. Guests are waited for by bank, so this is also what makes sure that a complete
-//! cut has waited for every guest that came before it.
+//! The steps of a cut. One runs at a time in a process, for all of its registries.
 
-use super::changes::Turns;
-use super::exemplars::{Exemplar, Exemplars};
-use super::idle::Idle;
-use super::lines::marked;
+use super::exemplars::Exemplar;
+use super::histograms::Histograms;
 use super::scalars::Scalars;
-use super::sums::{Extremes, Sums, extremes, reset_extremes};
-use super::waiting::{Look, owners, wait};
-use super::zeroing::Zeroing;
-use crate::limits::{IDLE_CUTS, MAX_STRAGGLERS, TRUSTED_CUTS};
-use crate::shard::Domain;
-use crate::shard::arena::Arena;
-use crate::shard::entry::{Bank, Seen};
-use crate::shard::layout::{Class, Range, Shape, head, head_index, scalar_index};
-use crate::shard::marks::take;
+use super::trim::Trimmer;
+use super::wait::{Stamped, Stuck, Waiter};
+use crate::bank::{Pool, Read, journal};
+use crate::domain::domain;
+use crate::histogram::{Counts, Extremes};
+use crate::limits::MAX_STRAGGLERS;
+use crate::retired::{RETIRED, Retired};
+use crate::shard::close_gates;
+use crate::shared::Shared;
+use crate::slots::{Class, Range};
+use crate::storage::layout::{DEFERRED, GROUPED, JOURNAL_BYTES, LINE, OVERLAP, TORN};
 use crate::sync::weaken::{Site, is_weak};
+use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// See the module.
-#[derive(Debug)]
-pub struct Cutter {
-    /// Cuts made in this process.
-    cuts: u64,
-    /// The fork generation that all of this belongs to.
-    born: u64,
-    /// The last cut was not complete: the bank that is not being written was read while it moved.
-    torn: bool,
-    still: [Sums; 2],
-    idle: [Idle; 2],
-    notes: Vec<Note>,
-    /// What histograms saw since their registry last asked.
-    extremes: Vec<Extremes>,
-    /// What they saw since their series began: an engine that takes a registry over must not begin anew.
-    all_extremes: Vec<Extremes>,
-    exemplars: Vec<Exemplars>,
-    shapes: Vec<Shape>,
-    zeroing: Zeroing,
-    /// By bank, where a complete cut read it last: how many have gone by what such a cut left there, up to [`TRUSTED_CUTS`].
-    trusted: [Option<usize>; 2],
-    /// By histogram: whether it is read in this turn.
-    changed: Vec<bool>,
-    /// The scalars that changed in the last turns.
-    changes: Turns,
-    /// By histogram: the turn that read it last.
-    versions: Vec<u64>,
-    /// Turns of this process and of those that it was forked from: no version is ever two histograms' states.
-    turns: u64,
-}
+/// The most flips of one cut.
+const MOST_TURNS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
+/// The flips that a cut makes, whatever its timeout, before it gives up on a torn bank.
+const TORN_TURNS: u32 = 16;
+/// A pool is kept for the next epoch if its blocks had this many values on average.
+const HOT_VALUES: u64 = 64;
 
-/// What the cutter remembers of a shard.
-#[derive(Clone, Copy, Debug, Default)]
-struct Note {
-    /// Complete cuts in a row that found it idle.
-    idle: u32,
-    /// Its cells are in the [`Idle`] sums.
-    folded: bool,
-}
-
-/// How a cut went.
+/// The outcome of a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
-    /// Its number in this process.
-    pub number: u64,
-    /// Shards read while a thread was inside a record; the guests' shared cells count as one.
+    /// The threads that it gave up on. All guests count as one.
     pub moving: usize,
-    /// The threads of the first of them, by [`Node::owner`](crate::shard::list::Node::owner); zero for guests, and behind the last.
+    /// The IDs of the first of them; zero for guests.
     pub threads: [u32; MAX_STRAGGLERS],
-    /// Whether the barrier held.
-    pub fenced: bool,
-    pub shards: usize,
-    /// Shards whose cells were read; the others were known to be idle.
+    /// The staged groups that were open across the last flip, and are left to the next cut.
+    pub deferred: usize,
+    /// The banks that it read.
     pub read: usize,
-    /// From the first flip until all shards had been seen outside.
+    /// The time that it spent flipping and waiting.
     pub waited: Duration,
+    /// Whether it found that the system has withdrawn `membarrier`.
+    pub lost_barrier: bool,
+    is_settled: bool,
 }
 
 impl Cut {
-    /// Whether the snapshot is a causal cut: every shard stood still when it was read.
+    /// Whether the totals are a consistent cut.
     pub fn is_complete(&self) -> bool {
-        self.fenced && self.moving == 0
+        self.moving == 0
+    }
+
+    /// Whether the totals have every update that had looked up its slot before the cut began.
+    ///
+    /// This holds for a complete cut, and also if the stuck threads are between two updates of a group.
+    pub fn is_settled(&self) -> bool {
+        self.is_settled
     }
 }
 
-/// What the cutter must know of the slots.
+/// The totals of the process, and the means to advance them.
 #[derive(Debug)]
-pub struct SlotView<'a> {
-    pub scalars: usize,
-    pub shapes: &'a [Shape],
+pub struct Cutter {
+    scalars: Scalars,
+    histograms: Histograms,
+    waiter: Waiter,
+    trimmer: Trimmer,
+    /// By parity: whether a shared bank could not be drained, and whether that was because of a guest.
+    undrained: [Option<bool>; 2],
+    retired: Retired,
+    /// Ranges that were reset and can be allocated again.
+    pub(crate) recycled: Vec<Range>,
 }
 
-/// What takes a view of the slots, for as long as they are locked.
-pub(crate) type Fit<'a> = &'a mut dyn FnMut(SlotView<'_>);
+/// One flip.
+struct Turn {
+    /// The epoch that it ended.
+    epoch: u64,
+    /// The banks that their threads have left.
+    left: Vec<Stamped>,
+    stuck: Stuck,
+    /// The threads whose groups wrote on both sides of the flip; zero for guests.
+    torn: Vec<u32>,
+    deferred: usize,
+}
 
 impl Cutter {
-    pub const fn new() -> Self {
+    pub(crate) const fn new(cuts: u64) -> Self {
         Cutter {
-            cuts: 0,
-            born: 0,
-            torn: false,
-            still: [Sums::new(), Sums::new()],
-            idle: [Idle::new(), Idle::new()],
-            notes: Vec::new(),
-            extremes: Vec::new(),
-            all_extremes: Vec::new(),
-            exemplars: Vec::new(),
-            shapes: Vec::new(),
-            zeroing: Zeroing::new(),
-            trusted: [None; 2],
-            changed: Vec::new(),
-            changes: Turns::new(),
-            versions: Vec::new(),
-            turns: 0,
+            scalars: Scalars::new(),
+            histograms: Histograms::new(cuts + 1),
+            waiter: Waiter::new(),
+            trimmer: Trimmer::new(),
+            undrained: [None; 2],
+            retired: Retired::new(),
+            recycled: Vec::new(),
         }
     }
 
-    /// Forgets everything if the process has forked since: the child's cells are zero.
-    pub(crate) fn survive_fork(&mut self, generation: u64) {
-        if self.born != generation {
-            let zeroing = std::mem::take(&mut self.zeroing);
-            let turns = self.turns;
-            *self = Cutter { born: generation, zeroing, turns, ..Cutter::new() };
-        }
+    /// The cutter of a model's execution.
+    #[cfg(tachometer_loom)]
+    pub fn for_model() -> Self {
+        Cutter::new(0)
     }
 
-    /// Cuts: afterwards [`Cutter::scalar`] and [`Cutter::head`] have every record up to the flip, and none after.
-    ///
-    /// Waits for threads inside a record, but no longer than `limit`. `slots` is called whenever a wait is over, and tells
-    /// at least the slots that were allotted before the flip.
-    pub fn cut(
-        &mut self,
-        domain: &Domain,
-        limit: Duration,
-        mut slots: impl FnMut(&mut dyn FnMut(SlotView<'_>)),
-    ) -> Cut {
-        let began = Instant::now();
-        self.cuts += 1;
-        let mut cut = self.turn(domain, began, limit, &mut slots);
-        if self.torn && cut.is_complete() && !is_weak(Site::SecondTurn) {
-            cut = self.turn(domain, began, limit, &mut slots);
+    /// Forgets the totals, in a forked child.
+    pub(crate) fn restart(&mut self) {
+        *self = Cutter { retired: std::mem::take(&mut self.retired), ..Cutter::new(self.cuts()) };
+    }
+
+    /// The number of cuts so far.
+    #[inline]
+    pub fn cuts(&self) -> u64 {
+        self.histograms.version - 1
+    }
+
+    /// Whether slots are waiting for a cut.
+    pub(crate) fn has_retired(&self) -> bool {
+        !(self.retired.slots.is_empty() && RETIRED.lock().slots.is_empty())
+    }
+
+    /// Brings the totals up to date with every update that has ended. `timeout` is how long a thread may be stuck.
+    pub fn cut(&mut self, timeout: Duration) -> Cut {
+        let newly = std::mem::take(&mut *RETIRED.lock());
+        self.retired.slots.extend(newly.slots);
+        self.retired.memory.extend(newly.memory);
+        self.scalars.begin_cut();
+        self.histograms.roll_back();
+        let (began, mut cut) = (Instant::now(), Cut::default());
+        for turns in 1.. {
+            let turn = self.turn(timeout, &mut cut);
+            let has_time = began.elapsed() < timeout;
+            // The shared bank of the new epoch may still have updates of an earlier one.
+            let is_mixed = self.undrained[parity(turn.epoch + 1)].is_some();
+            let is_last = turn.stuck.len() > 0
+                || match (turn.torn.is_empty(), turn.deferred) {
+                    _ if is_mixed && !is_weak(Site::SharedPending) => false,
+                    (false, _) => turns >= MOST_TURNS || turns >= TORN_TURNS && !has_time,
+                    // A group that is deferred in a later turn was opened after this cut began.
+                    (true, 1..) => turns >= MOST_TURNS || turns > 1 && !has_time,
+                    (true, 0) => true,
+                };
+            self.read(&turn, is_last);
+            if is_last {
+                self.conclude(&turn, &mut cut);
+                break;
+            }
         }
-        self.torn = !cut.is_complete();
+        self.trimmer.trim(self.histograms.version);
+        self.histograms.version += 1;
         cut
     }
 
-    /// Flips once, and reads the bank that was left.
-    fn turn(
-        &mut self,
-        domain: &Domain,
-        began: Instant,
-        limit: Duration,
-        slots: &mut dyn FnMut(Fit<'_>),
-    ) -> Cut {
-        let (old, fenced) = domain.flip();
-        let mut looks = Vec::new();
-        let moving = wait(domain, &mut looks, old, began, limit);
-        let waited = began.elapsed();
-        let threads = owners(&looks, moving);
-        slots(&mut |view| self.fit(&view));
-        let complete = fenced && moving == 0;
-        let read = self.read(domain, &looks, old, complete);
-        let (number, shards) = (self.cuts, looks.len());
-        Cut { number, moving, threads, fenced, shards, read, waited }
-    }
-
-    fn fit(&mut self, slots: &SlotView<'_>) {
-        self.shapes.clear();
-        self.shapes.extend_from_slice(slots.shapes);
-        for sums in self.still.iter_mut().chain(self.idle.iter_mut().map(|idle| &mut idle.sums)) {
-            sums.fit(slots.scalars, slots.shapes.len());
-        }
-        self.extremes.resize(slots.shapes.len(), Extremes::default());
-        self.all_extremes.resize(slots.shapes.len(), Extremes::default());
-        self.versions.resize(slots.shapes.len(), self.turns);
-        self.exemplars.resize_with(slots.shapes.len(), Exemplars::default);
-    }
-
-    /// Reads bank `old` of every shard that is not known to be idle; returns how many that were.
-    ///
-    /// In an incomplete cut nothing is taken to be still or unchanged, and nothing is written: any entry may write the
-    /// shared cells, and a barrier that failed says nothing about any shard.
-    fn read(&mut self, domain: &Domain, looks: &[Look], old: Bank, complete: bool) -> usize {
-        self.fold(looks, complete);
-        let bank = index(old);
-        let any_folded = self.notes.iter().any(|note| note.folded);
-        let unfolded = looks.iter().filter(|look| !self.notes[look.node.id].folded);
-        let mut shards: Vec<&Arena> = unfolded.map(|look| &look.node.arena).collect();
-        let read = shards.len();
-        shards.extend(domain.shared());
-        let trusted = self.trusted[bank].filter(|_| complete);
-        self.changed.clear();
-        self.changed.resize(self.shapes.len(), trusted.is_none());
-        let scalars = self.still[bank].scalars.len();
-        let runs = match trusted {
-            None => std::iter::once(0..scalars as u32).collect(),
-            Some(cuts) => marked(scalars, cuts, |marks| {
-                shards.iter().for_each(|arena| take(arena, old, marks));
-            }),
+    /// Closes the gates, flips, and waits.
+    fn turn(&mut self, timeout: Duration, cut: &mut Cut) -> Turn {
+        let (began, cell) = (Instant::now(), &domain().epoch);
+        let old = cell.load();
+        let epoch = old.number();
+        cell.store(old.closing());
+        fence(Ordering::SeqCst);
+        let close = |bank: &Stamped| {
+            if !is_weak(Site::CloseGates) {
+                close_gates(bank.cells());
+            }
         };
-        if let Some(cuts) = trusted {
-            // The extremes first: they tell what else there is to read. And some of the others, so that all have their turn.
-            shards.iter().for_each(|arena| self.read_extremes(arena, old, complete));
-            let due = self.changed.iter_mut().skip(TRUSTED_CUTS - 1 - cuts).step_by(TRUSTED_CUTS);
-            due.for_each(|changed| *changed = true);
+        if Stamped::up_to(epoch).inspect(close).count() > 0 {
+            cut.lost_barrier |= !barrier::heavy();
         }
-        if any_folded {
-            let folded = looks.iter().filter(|look| self.notes[look.node.id].folded);
-            let folded: Vec<&Arena> = folded.map(|look| &look.node.arena).collect();
-            self.idle[bank].refresh(&folded, old, (&self.shapes, &self.changed), &runs);
+        cell.store(old.flipped());
+        if !is_weak(Site::HeavyBarrier) {
+            fence(Ordering::SeqCst);
         }
-        let idle = any_folded.then_some(&self.idle[bank].sums);
-        let (still, changed) = (&mut self.still[bank], &self.changed);
-        // Among the shared cells, which come last, stand gauges: they are set at any time.
-        let standing = if complete { read } else { 0 };
-        let idle_scalars = idle.map(|idle| &idle.scalars[..]);
-        let cells = Scalars { idle: idle_scalars, arenas: &shards, standing, bank: old };
-        cells.read(&runs, &mut still.scalars, self.changes.begin());
-        still.begin_heads(idle, changed);
-        for (nth, arena) in shards.iter().enumerate() {
-            still.add_heads(arena, old, &self.shapes, changed, nth < standing);
+        let mut left: Vec<_> = Stamped::up_to(epoch).collect();
+        let stuck = self.waiter.wait(&left, epoch, timeout);
+        cut.waited += began.elapsed();
+        cut.read += left.len();
+        left.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
+
+        let shared = domain().shared().filter(|_| stuck.len() == 0);
+        let own = left.iter().map(|bank| (bank.cells(), bank.shard.owner()));
+        let (mut torn, mut deferred) = (Vec::new(), 0);
+        for (bank, thread) in own.chain(shared.map(|shared| (shared.pool(epoch).bank, 0))) {
+            let overlap = bank.take(OVERLAP);
+            torn.extend((overlap & TORN != 0).then_some(thread));
+            deferred += usize::from(overlap & DEFERRED != 0);
         }
-        if trusted.is_none() {
-            // The extremes last: of cells that move, they must be at least those of the values that were read.
-            shards.iter().for_each(|arena| self.read_extremes(arena, old, complete));
-        }
-        let next = trusted.map_or(0, |cuts| (cuts + 1) % TRUSTED_CUTS);
-        self.trusted[bank] = complete.then_some(next);
-        self.turns += 1;
-        let versions = self.versions.iter_mut().zip(&self.changed);
-        versions.filter(|(_, changed)| **changed).for_each(|(version, _)| *version = self.turns);
-        if complete {
-            self.zero_retired(domain, old);
-        }
-        read
+        Turn { epoch, left, stuck, torn, deferred }
     }
 
-    /// Takes in what one shard's histograms saw in bank `old`, and resets it for the generation that is recorded there next.
-    fn read_extremes(&mut self, arena: &Arena, old: Bank, complete: bool) {
-        let (cells, open) = (arena.cells, arena.extent().heads);
-        let both = self.extremes.iter_mut().zip(&mut self.all_extremes);
-        let marks = self.changed.iter_mut().zip(&mut self.exemplars);
-        for (at, ((fresh, all), (changed, exemplars))) in both.zip(marks).take(open).enumerate() {
-            let at = head(at) + old;
-            let seen = extremes(cells, at);
-            if !seen.is_empty() {
-                *changed = true;
-                fresh.widen(seen);
-                all.widen(seen);
-                if complete {
-                    exemplars.take(cells, at);
-                    reset_extremes(cells, at);
+    /// Reads the banks of a turn. Scalars come first, because gauges and groups are slow until they have been read.
+    fn read(&mut self, turn: &Turn, is_last: bool) {
+        let is_stuck = turn.stuck.len() > 0;
+        let shared = domain().shared();
+        shared.inspect(|shared| self.read_scalars(turn, shared));
+        if is_last {
+            domain().epoch.store(domain().epoch.load().finished());
+        }
+        turn.left.iter().for_each(|&bank| self.drain_histograms(bank));
+        let undrained = &mut self.undrained[parity(turn.epoch)];
+        *undrained = is_stuck.then_some(turn.stuck.guests.is_some());
+        if let Some(shared) = shared.filter(|_| !is_stuck) {
+            self.histograms.read_pool(shared.pool(turn.epoch), Read::Drain);
+            self.trimmer.clear_shared(shared, turn.epoch);
+        }
+        for &(bank, _) in &turn.stuck.banks {
+            self.read_journal(bank);
+        }
+        if is_last {
+            self.histograms.flush();
+        }
+        let stuck = turn.stuck.banks.iter().map(|(bank, _)| pool(*bank));
+        let shared = shared.into_iter().flat_map(|shared| [0, 1].map(|epoch| shared.pool(epoch)));
+        for pool in stuck.chain(shared).filter(|_| is_stuck) {
+            self.histograms.read_pool(pool, Read::Peek);
+        }
+    }
+
+    fn read_scalars(&mut self, turn: &Turn, shared: &Shared) {
+        let open = shared.arena.scalars();
+        let left = turn.left.iter().map(|&bank| (bank, Read::Drain));
+        for (bank, how) in left.chain(turn.stuck.banks.iter().map(|&(bank, _)| (bank, Read::Peek)))
+        {
+            self.scalars.read(bank.cells(), open.min(bank.shard.arena.scalars()), how, |_| ());
+        }
+        if turn.stuck.len() > 0 {
+            // A stuck thread can write to either shared bank, so neither is drained, and saved gauges may be stale.
+            for bank in shared.arena.banks {
+                self.scalars.read(bank, open, Read::Peek, |_| ());
+            }
+            return self.scalars.read_gauges(shared, None);
+        }
+        self.scalars.read(shared.pool(turn.epoch).bank, open, Read::Drain, |first| {
+            (first..first + LINE).for_each(|slot| shared.forget_saved(turn.epoch, slot));
+        });
+        self.scalars.read_gauges(shared, Some(turn.epoch));
+    }
+
+    /// Empties what is left of a bank, and returns it to its thread.
+    fn drain_histograms(&mut self, bank: Stamped) {
+        self.read_journal(bank);
+        journal::rewind(bank.cells());
+        let pool = pool(bank);
+        let (blocks, values) = self.histograms.read_pool(pool, Read::Drain);
+        if pool.take_exhausted() {
+            pool.arena.open_pool(2 * pool.arena.pool());
+        }
+        if values <= HOT_VALUES * blocks {
+            pool.clear();
+        }
+        bank.shard.free_bank(bank.index);
+    }
+
+    fn read_journal(&mut self, bank: Stamped) -> usize {
+        let bytes = self.histograms.read_journal(bank.cells());
+        let written = journal::written(bank.cells()).max(bytes);
+        self.trimmer.note(bank, self.histograms.version, written, pool(bank).used());
+        bytes
+    }
+
+    /// Describes the last turn, and frees what was retired before the cut if no update can still use it.
+    fn conclude(&mut self, turn: &Turn, cut: &mut Cut) {
+        let stuck = turn.stuck.banks.iter().map(|(bank, _)| bank.shard.owner());
+        let mut threads: Vec<_> = stuck.chain(turn.stuck.guests.map(|_| 0)).collect();
+        cut.deferred = turn.deferred;
+        cut.is_settled = threads.is_empty()
+            || turn.deferred == 0
+                && !self.undrained.contains(&Some(true))
+                && turn.stuck.banks.iter().all(|(_, state)| *state == GROUPED);
+        if threads.is_empty() {
+            self.recycle();
+            threads.clone_from(&turn.torn);
+        }
+        cut.moving = threads.len();
+        cut.threads.iter_mut().zip(threads).for_each(|(id, thread)| *id = thread);
+        if cut.is_settled {
+            self.retired.memory.clear();
+        }
+    }
+
+    fn recycle(&mut self) {
+        let Some(shared) = domain().shared() else { return };
+        for range in self.retired.slots.drain(..) {
+            for slot in range.slot..range.slot + range.len {
+                match range.class {
+                    Class::Scalar => self.scalars.reset(shared, slot),
+                    Class::Histogram(_) => self.histograms.reset(slot),
                 }
             }
+            self.recycled.push(range);
         }
     }
 
-    /// Decides which shards are idle enough to be left unread.
-    fn fold(&mut self, looks: &[Look], complete: bool) {
-        let shards = looks.iter().map(|look| look.node.id + 1).max().unwrap_or(0);
-        self.notes.resize(shards.max(self.notes.len()), Note::default());
-        let mut changed = false;
-        for look in looks {
-            let note = &mut self.notes[look.node.id];
-            let idle = complete && look.seen == Seen::Idle;
-            note.idle = if idle { note.idle.saturating_add(1) } else { 0 };
-            let folded = note.idle >= IDLE_CUTS;
-            changed |= folded != note.folded;
-            note.folded = folded;
-        }
-        if changed {
-            self.idle.iter_mut().for_each(Idle::forget);
-        }
-    }
-
-    /// Queues slots for zeroing in which no thread records any more. Called before a cut.
+    /// Reads the journals between two cuts, so that they do not fill up. Returns how full the fullest was, from 0 to 1.
     ///
-    /// # Safety
-    /// Each range was allocated by `Slots::allot` and is retired once. No entry that begins from now on writes to it.
-    pub unsafe fn retire(&mut self, ranges: impl IntoIterator<Item = Range>) {
-        self.zeroing.queue(ranges);
+    /// Histograms must not be looked at again before the next cut.
+    pub fn poll(&mut self) -> f64 {
+        self.histograms.roll_back();
+        let banks = Stamped::up_to(domain().epoch.load().number());
+        banks.map(|bank| self.read_journal(bank)).max().unwrap_or(0) as f64 / JOURNAL_BYTES as f64
     }
 
-    /// Whether slots are on their way.
-    pub(crate) fn is_zeroing(&self) -> bool {
-        !self.zeroing.is_empty()
-    }
-
-    /// The ranges that are zero in both banks of every shard now.
-    pub fn take_zeroed(&mut self) -> Vec<Range> {
-        self.zeroing.take_done()
-    }
-
-    /// Zeroes retired slots in the bank that stands still, in every shard and in the sums.
-    fn zero_retired(&mut self, domain: &Domain, old: Bank) {
-        let mut zeroing = std::mem::take(&mut self.zeroing);
-        zeroing.zero(domain, old, |class, slot| {
-            let bank = index(old);
-            let sums = [&mut self.still[bank], &mut self.idle[bank].sums];
-            match class {
-                Class::Scalar => sums.map(|sums| sums.clear_scalar(scalar_index(slot))),
-                Class::Head(_) => {
-                    let at = head_index(slot);
-                    self.versions[at] = self.turns;
-                    self.extremes[at] = Extremes::default();
-                    self.all_extremes[at] = Extremes::default();
-                    self.exemplars[at] = Exemplars::default();
-                    sums.map(|sums| sums.clear_head(at))
-                }
-            };
-        });
-        self.zeroing = zeroing;
-    }
-
-    /// The total of a sharded scalar.
+    /// The total of a counter, or the bits of a gauge.
     #[inline]
     pub fn scalar(&self, slot: usize) -> u64 {
-        let at = scalar_index(slot);
-        let of = |sums: &Sums| sums.scalars.get(at).copied().unwrap_or(0);
-        of(&self.still[0]).wrapping_add(of(&self.still[1]))
+        self.scalars.value(slot)
     }
 
-    /// The totals of many sharded scalars, by their indexes, in the place of what `totals` has; zero for an index that no scalar has.
-    pub fn scalars(&self, indexes: &[u32], totals: &mut Vec<u64>) {
-        let [one, other] = self.still.each_ref().map(|sums| &sums.scalars[..]);
-        let of = |sums: &[u64], at: &u32| sums.get(*at as usize).copied().unwrap_or(0);
-        totals.clear();
-        totals.extend(indexes.iter().map(|at| of(one, at).wrapping_add(of(other, at))));
+    /// The scalars that have changed since [`Cutter::cuts`] was `since`, if that is still known.
+    pub fn changed_scalars(&self, since: u64) -> Option<impl Iterator<Item = usize>> {
+        self.scalars.changes.in_last(self.cuts().checked_sub(since)?)
     }
 
-    /// Turns of this process so far: what [`Cutter::advance`] goes on from.
-    #[inline]
-    pub fn turns(&self) -> u64 {
-        self.turns
+    /// The counts of a histogram, unless it has none.
+    pub fn counts(&self, slot: usize) -> Option<&Arc<Counts>> {
+        self.histograms.counts(slot)
     }
 
-    /// Brings `totals`, which [`Cutter::scalars`] or this call gave at the turn `since`, up to date: at `places`, by the index of the
-    /// scalar. `false` if it is not known any more what changed since, or `since` is zero.
-    pub fn advance(&self, since: u64, places: &[u32], totals: &mut [u64]) -> bool {
-        let turns = self.turns.checked_sub(since).filter(|_| since > 0);
-        let Some(changed) = turns.and_then(|turns| self.changes.last(turns)) else { return false };
-        for (at, gain) in changed {
-            // Where there is no series of the caller's, there is no place.
-            let place = places.get(*at as usize).and_then(|place| totals.get_mut(*place as usize));
-            place.into_iter().for_each(|total| *total = total.wrapping_add(*gain));
-        }
-        true
-    }
-
-    /// A histogram's shape and its cells in both banks.
-    #[inline]
-    pub fn head(&self, slot: usize) -> Option<(Shape, [&super::sums::HeadSums; 2])> {
-        let at = head_index(slot);
-        let shape = *self.shapes.get(at)?;
-        Some((shape, [self.still[0].heads.get(at)?, self.still[1].heads.get(at)?]))
-    }
-
-    /// A number that changes whenever [`Cutter::head`] may: equal ones mean equal counts.
+    /// A number that rises whenever a histogram changes.
     #[inline]
     pub fn version(&self, slot: usize) -> u64 {
-        self.versions.get(head_index(slot)).copied().unwrap_or(self.turns)
+        self.histograms.version_of(slot)
     }
 
     /// The extremes of a histogram since the last call.
-    #[inline]
     pub fn take_extremes(&mut self, slot: usize) -> Extremes {
-        self.extremes.get_mut(head_index(slot)).map(std::mem::take).unwrap_or_default()
+        self.histograms.take_recent(slot)
     }
 
-    /// The extremes of a histogram since its series began.
-    #[inline]
-    pub fn all_extremes(&self, slot: usize) -> Extremes {
-        self.all_extremes.get(head_index(slot)).copied().unwrap_or_default()
-    }
-
-    /// The latest exemplars of a histogram; those found since the last call are stamped `now`.
-    #[inline]
+    /// The latest exemplars of a histogram. Those that are new since the last call get the time `now`.
     pub fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
-        self.exemplars.get_mut(head_index(slot))?.latest(now)
+        self.histograms.exemplars(slot, now)
     }
 }
 
-/// `0` or `1` for a bank's offset.
-pub(super) fn index(bank: Bank) -> usize {
-    usize::from(bank != 0)
+fn parity(epoch: u64) -> usize {
+    epoch as usize % 2
+}
+
+fn pool(bank: Stamped) -> Pool<'static> {
+    Pool { arena: &bank.shard.arena, bank: bank.cells() }
 }

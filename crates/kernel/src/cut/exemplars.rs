@@ -1,32 +1,13 @@
-//! What the cutter knows of one histogram's exemplars: those found and not asked for yet, and the latest of each octave.
+//! The latest exemplars of a histogram.
 
-use crate::shard::arena::Cells;
-use crate::shard::exemplar::{Traced, octave, take};
+use crate::bank::exemplars::{Traced, magnitude};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// A value that a histogram recorded, and the trace that it came from.
 ///
-/// A snapshot has the latest that is known for each factor of two of the values, from generation to generation; of those
-/// that threads kept since the last complete cut, the largest value's. See
-/// `Histogram::record_with_exemplar` and
-/// `SeriesView::exemplars`.
-///
-/// ```
-/// use std::time::Duration;
-/// use tachometer::{Engine, Exemplar, ManualClock, Registry};
-/// let registry = Registry::new();
-/// let sizes = registry.histogram("request_size", "Size of requests.")?;
-/// sizes.record_with_exemplar(1_500, [7; 16], [1; 8]);
-/// let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-/// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-/// let now = engine.refresh();
-/// let series = now.select("request_size", &[]).next().expect("registered above");
-/// let (trace_id, span_id) = ([7; 16], [1; 8]);
-/// let unix_time = Duration::from_secs(1_700_000_000);
-/// assert_eq!(series.exemplars(), [Exemplar { value: 1_500, trace_id, span_id, unix_time }]);
-/// # Ok::<(), tachometer::Error>(())
-/// ```
+/// A snapshot has the latest exemplar for each factor of two of a histogram's values. If several threads recorded one since the
+/// previous snapshot, it has the one with the largest value. See `Histogram::record_with_exemplar` and `SeriesView::exemplars`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exemplar {
     /// The exact value, in the recorded unit.
@@ -35,29 +16,25 @@ pub struct Exemplar {
     pub trace_id: [u8; 16],
     /// The span.
     pub span_id: [u8; 8],
-    /// The wall's time of the snapshot that had it first, since 1970-01-01 UTC: recording does not look at the clock. Later
-    /// than the record by an interval of the engine at most.
+    /// The Unix time of the first snapshot that had it. Recording does not read the clock, so this can be up to one interval
+    /// later than the observation.
     pub unix_time: Duration,
 }
 
-/// See the module.
 #[derive(Debug, Default)]
-pub struct Exemplars {
-    /// One an octave, ascending.
+pub(super) struct Exemplars {
+    /// Not published yet: one for each factor of two, ascending.
     found: Vec<Traced>,
     latest: Option<Arc<[Exemplar]>>,
 }
 
 impl Exemplars {
-    /// Takes what a shard has for the head at `head` (slot plus bank), in a bank that stands still.
-    #[inline]
-    pub(crate) fn take(&mut self, cells: Cells, head: usize) {
-        take(cells, head, |traced| self.find(traced));
-    }
-
-    /// Of several in one octave the largest stays, whatever the order of the shards.
-    fn find(&mut self, traced: Traced) {
-        match self.found.binary_search_by_key(&octave(traced.value), |found| octave(found.value)) {
+    /// Adds an exemplar. Of several with the same magnitude the largest is kept, so the order of the shards does not matter.
+    pub(super) fn find(&mut self, traced: Traced) {
+        match self
+            .found
+            .binary_search_by_key(&magnitude(traced.value), |found| magnitude(found.value))
+        {
             Ok(at) => self.found[at] = self.found[at].max(traced),
             Err(at) => self.found.insert(at, traced),
         }
@@ -65,11 +42,11 @@ impl Exemplars {
 
     /// The latest of each octave, ascending. What was found since the last call is stamped `now`; if nothing was, this is
     /// the same list as before.
-    pub fn latest(&mut self, now: Duration) -> Option<Arc<[Exemplar]>> {
+    pub(super) fn latest(&mut self, now: Duration) -> Option<Arc<[Exemplar]>> {
         if !self.found.is_empty() {
             let before = self.latest.as_deref().unwrap_or_default();
             let is_found = |old: &&Exemplar| {
-                self.found.iter().any(|new| octave(new.value) == octave(old.value))
+                self.found.iter().any(|new| magnitude(new.value) == magnitude(old.value))
             };
             let kept = before.iter().filter(|old| !is_found(old)).copied();
             let mut all: Vec<Exemplar> =

@@ -1,16 +1,13 @@
-//! The cut: every shard read at one point of the order of records, and the sums of what was read.
+//! The cut: it ends an epoch, waits for its updates, and adds them to the totals of the process.
 
 mod changes;
-pub mod cutter;
-pub mod exemplars;
-mod idle;
-mod lines;
-#[cfg(not(tachometer_loom))]
-mod process;
+mod cutter;
+mod exemplars;
+mod histograms;
 mod scalars;
-pub mod sums;
-mod waiting;
-mod zeroing;
+mod trim;
+mod wait;
 
-#[cfg(not(tachometer_loom))]
-pub use process::{cut_process, reclaim};
+pub use crate::bank::exemplars::magnitude;
+pub use cutter::{Cut, Cutter};
+pub use exemplars::Exemplar;

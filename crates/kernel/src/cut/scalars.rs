@@ -1,79 +1,101 @@
-//! Reading scalars: a bank's cells of several shards become one sum each, and what they gained is told.
+//! The totals of all counters and the values of all gauges.
 
 use super::changes::Changes;
-use super::lines::{Run, range};
-use crate::shard::arena::Arena;
-use crate::shard::entry::Bank;
-use crate::shard::layout::scalar;
-use crate::sync::Ordering;
+use crate::bank::{Read, scalars};
+use crate::shared::Shared;
+use crate::slots::SINK;
+use crate::storage::Cells;
+use crate::storage::layout::LINE;
 
-/// Scalars that are summed over all shards before the next ones: few enough to stay in the processor's first cache.
-const PIECE: usize = 512;
-
-/// Runs whose memory is asked for at once.
-const FETCHED: usize = 64;
-
-/// Where the scalars of a turn are read from.
+/// A slot is either a counter or a gauge, and is zero in the other array.
 #[derive(Debug)]
-pub(super) struct Scalars<'a> {
-    /// Sums over the shards that are not among `arenas`.
-    pub(super) idle: Option<&'a [u64]>,
-    pub(super) arenas: &'a [&'a Arena],
-    /// How many of them, from the first on, stand still: see [`add_run`](crate::shard::arena::Cells::add_run).
-    pub(super) standing: usize,
-    pub(super) bank: Bank,
+pub(super) struct Scalars {
+    counters: Vec<u64>,
+    gauges: Vec<u64>,
+    /// The first slots of the lines whose gauges must be read, and for each line whether it is among them.
+    marked: Vec<u32>,
+    is_marked: Vec<bool>,
+    /// What was added from banks that could not be drained, and is taken back before the next cut.
+    provisional: Vec<(usize, u64)>,
+    pub(super) changes: Changes,
 }
 
-impl Scalars<'_> {
-    /// Sums the scalars of `runs` anew, in their places in `sums`.
-    pub(super) fn read(&self, runs: &[Run], sums: &mut [u64], changes: &mut Changes) {
-        let mut before = [0; PIECE];
-        for runs in runs.chunks(FETCHED) {
-            self.fetch(runs, sums);
-            for run in runs.iter().map(range) {
-                for at in run.clone().step_by(PIECE) {
-                    let piece = at..run.end.min(at + PIECE);
-                    let (sums, before) = (&mut sums[piece.clone()], &mut before[..piece.len()]);
-                    if changes.is_full() {
-                        self.sum(at, sums);
-                        continue;
-                    }
-                    before.copy_from_slice(sums);
-                    self.sum(at, sums);
-                    changes.add(at, before, sums);
+impl Scalars {
+    pub(super) const fn new() -> Self {
+        Scalars {
+            counters: Vec::new(),
+            gauges: Vec::new(),
+            marked: Vec::new(),
+            is_marked: Vec::new(),
+            provisional: Vec::new(),
+            changes: Changes::new(),
+        }
+    }
+
+    pub(super) fn begin_cut(&mut self) {
+        self.changes.begin_cut();
+        for (slot, delta) in std::mem::take(&mut self.provisional) {
+            self.counters[slot] = self.counters[slot].wrapping_sub(delta);
+            self.changes.push(slot);
+        }
+    }
+
+    /// Adds the deltas of a bank that has `open` scalars. Calls `marked` with the first slot of each line that changed.
+    pub(super) fn read(
+        &mut self,
+        bank: Cells,
+        open: usize,
+        how: Read,
+        mut marked: impl FnMut(usize),
+    ) {
+        scalars::read(bank, open, how, |first, deltas| {
+            if first >= self.counters.len() {
+                self.counters.resize(first + LINE, 0);
+                self.gauges.resize(first + LINE, 0);
+                self.is_marked.resize(first / LINE + 1, false);
+            }
+            if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
+                self.marked.push(first as u32);
+            }
+            marked(first);
+            for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
+                self.counters[slot] = self.counters[slot].wrapping_add(delta);
+                self.changes.push(slot);
+                if how == Read::Peek {
+                    self.provisional.push((slot, delta));
+                }
+            }
+        });
+    }
+
+    /// Reads the gauges of the lines that were marked: as of the end of `epoch`, or else their latest values.
+    pub(super) fn read_gauges(&mut self, shared: &Shared, epoch: Option<u64>) {
+        for first in self.marked.drain(..).map(|first| first as usize) {
+            self.is_marked[first / LINE] = false;
+            for slot in (first..first + LINE).filter(|slot| *slot != SINK) {
+                let at_end = |epoch| shared.gauge_at_end(epoch, slot);
+                let value = epoch.map_or_else(|| shared.gauge(slot), at_end);
+                if std::mem::replace(&mut self.gauges[slot], value) != value {
+                    self.changes.push(slot);
                 }
             }
         }
     }
 
-    /// Looks at each run once, so that the processor waits for the memory of all of them together, not of one after the other.
-    fn fetch(&self, runs: &[Run], sums: &[u64]) {
-        let mut seen = 0;
-        for run in runs.iter().map(range) {
-            seen ^= sums[run.start] ^ sums[run.end - 1];
-        }
-        for arena in self.arenas {
-            let open = arena.extent().scalars;
-            for run in runs.iter().map(range).take_while(|run| run.start < open) {
-                // Relaxed: what is seen is not used.
-                seen ^= arena.cells.cell(self.bank + scalar(run.start)).load(Ordering::Relaxed);
-            }
-        }
-        std::hint::black_box(seen);
+    #[inline]
+    pub(super) fn value(&self, slot: usize) -> u64 {
+        self.counters
+            .get(slot)
+            .zip(self.gauges.get(slot))
+            .map_or(0, |(counter, gauge)| counter | gauge)
     }
 
-    /// The sums of the scalars from `first` on.
-    fn sum(&self, first: usize, sums: &mut [u64]) {
-        match self.idle {
-            Some(idle) => sums.copy_from_slice(&idle[first..first + sums.len()]),
-            None => sums.fill(0),
-        }
-        for (nth, arena) in self.arenas.iter().enumerate() {
-            let open = arena.extent().scalars.saturating_sub(first).min(sums.len());
-            if open > 0 {
-                let at = self.bank + scalar(first);
-                arena.cells.add_run(at, &mut sums[..open], nth < self.standing);
-            }
+    /// Makes a retired slot zero.
+    pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
+        if slot < self.counters.len() {
+            (self.counters[slot], self.gauges[slot]) = (0, 0);
+            shared.gauges.take(8 * slot);
+            self.changes.push(slot);
         }
     }
 }

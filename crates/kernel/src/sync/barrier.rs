@@ -1,29 +1,25 @@
-//! The asymmetric barrier: free for the many that record, paid by the one that cuts.
+//! The asymmetric barrier: free for the threads that record, and paid for by the cut.
 //!
-//! A recording thread announces itself with a plain store and then loads the epoch. The cut stores the epoch and then
-//! loads the announcement. For one of the two to see the other (store-buffering, or Dekker's, pattern) both sides need a
-//! full fence between their store and their load. `membarrier(PRIVATE_EXPEDITED)` lets the cut pay for both: it makes
-//! every running thread of the process pass a full barrier at some point between its call and its return, and a thread
-//! that is not running passed one when it was switched out. What remains for the recording side is to keep the compiler
-//! from moving the load above the store: [`light`].
+//! An update announces itself with a plain store and then loads its gate. The cut closes the gate and then loads the announcement.
+//! For one of them to see the other, both need a full fence between the store and the load. With `membarrier`, the cut makes every
+//! thread pass such a fence ([`heavy`]), so an update only has to restrain the compiler ([`light`]).
 //!
-//! Where `membarrier` is missing (another system, a sandbox that forbids it) the process runs in [`Mode::Fence`]: no
-//! thread takes the fast path, and each record passes a real fence in the slow one. The mode is chosen once, before the
-//! first shard exists, and is reported by the engine's own status; it is never silently absent.
+//! Without `membarrier` the process is in [`Mode::Fence`]: gates never open, and every update passes a real fence.
 //!
-//! Under loom both halves are `fence(SeqCst)`, which is what the kernel's barrier amounts to for the threads involved.
-//! What that leaves unproven (that the kernel keeps its word, and the compiler its own) is covered by `tests/stress.rs`.
+//! Under loom both halves are `fence(SeqCst)`. The stress tests cover what that leaves out: the system and the compiler.
 
 use super::weaken::{Site, is_weak};
-#[cfg(not(tachometer_loom))]
-use std::sync::atomic::{AtomicU8, Ordering, compiler_fence};
+use super::{Ordering, fence};
+use crate::platform;
+use std::sync::atomic::AtomicU8;
+use std::time::Duration;
 
-/// How recording threads and the cut are ordered in this process.
+/// How updates and snapshots are ordered in this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// `membarrier(PRIVATE_EXPEDITED)` in the cut, nothing but a compiler fence in a record.
+    /// A snapshot calls `membarrier(PRIVATE_EXPEDITED)`, and an update needs only a compiler fence.
     Membarrier,
-    /// A sequentially consistent fence in every record, which is slower.
+    /// Every update passes a sequentially consistent fence, which is slower.
     Fence,
 }
 
@@ -37,101 +33,84 @@ impl Mode {
     }
 }
 
-/// The recording side: the compiler keeps the announcement before the load of the epoch.
+/// Nothing is known yet.
+const UNKNOWN: u8 = 0;
+/// The process is registered for `membarrier`, but can still choose fences.
+const AVAILABLE: u8 = 1;
+const MEMBARRIER: u8 = 2;
+const FENCE: u8 = 3;
+
+// Relaxed throughout: a change after the first decision is published by the cut's next store to the epoch.
+static MODE: AtomicU8 = AtomicU8::new(if cfg!(tachometer_loom) { MEMBARRIER } else { UNKNOWN });
+
+/// How long the cut waits in place of a `membarrier` that failed. A CPU drains its store buffer within microseconds.
+const STORE_BUFFER_DELAY: Duration = Duration::from_millis(20);
+
+/// The half of a thread whose gate is open.
 #[inline(always)]
-pub fn light() {
-    // SeqCst and compiler-only: the partner is `heavy`, which supplies the processor's half.
+pub(crate) fn light() {
     #[cfg(not(tachometer_loom))]
-    compiler_fence(Ordering::SeqCst);
+    std::sync::atomic::compiler_fence(Ordering::SeqCst);
     #[cfg(tachometer_loom)]
-    loom::sync::atomic::fence(std::sync::atomic::Ordering::SeqCst);
+    fence(Ordering::SeqCst);
 }
 
-/// The cutting side: every thread of the process passes a full barrier before this returns `true`.
+/// The half of a thread that has no open gate to tell it the mode.
+pub(crate) fn light_in_any_mode() {
+    match mode() {
+        Mode::Membarrier => light(),
+        Mode::Fence => fence(Ordering::SeqCst),
+    }
+}
+
+/// The cut's half, called after it has closed all gates.
 ///
-/// `false` when the kernel refuses: it let the process register and withdrew the call later, as a sandbox that closes
-/// after start may do. The cut then says that it is incomplete.
-pub fn heavy() -> bool {
+/// Returns `false`, once, if the system has withdrawn `membarrier`, as a sandbox may. The process is then in [`Mode::Fence`], and
+/// the updates that passed a gate earlier have had [`STORE_BUFFER_DELAY`] to become visible.
+pub(crate) fn heavy() -> bool {
     if is_weak(Site::HeavyBarrier) {
         return true;
     }
-    // SeqCst: orders this thread's store of the epoch before its loads of the state words. In `Mode::Fence` (and under
-    // loom) it is the partner of the fence that each record passes.
-    super::fence(super::Ordering::SeqCst);
-    #[cfg(not(tachometer_loom))]
-    if mode() == Mode::Membarrier {
-        return os::expedited() || os::register();
+    fence(Ordering::SeqCst);
+    if cfg!(tachometer_loom) || mode() == Mode::Fence {
+        return true;
     }
-    true
+    if platform::barrier::run() || platform::barrier::register() {
+        return true;
+    }
+    MODE.store(FENCE, Ordering::Relaxed);
+    std::thread::sleep(STORE_BUFFER_DELAY);
+    false
 }
 
-#[cfg(not(tachometer_loom))]
-static MODE: AtomicU8 = AtomicU8::new(UNDECIDED);
-#[cfg(not(tachometer_loom))]
-const UNDECIDED: u8 = 0;
+/// Registers the process for `membarrier`, which can sleep, without deciding the mode.
+pub(crate) fn prepare() {
+    if MODE.load(Ordering::Relaxed) == UNKNOWN {
+        advance(UNKNOWN, if platform::barrier::register() { AVAILABLE } else { FENCE });
+    }
+}
 
-/// The mode of this process, chosen on the first call: `membarrier` if the kernel lets us register for it.
-#[cfg(not(tachometer_loom))]
+/// The mode of this process. The first call decides it: `membarrier` if the system has it.
 pub fn mode() -> Mode {
-    // Relaxed: the value is decided by one compare-exchange and nothing else is published by it.
-    match MODE.load(Ordering::Relaxed) {
-        1 => Mode::Membarrier,
-        2 => Mode::Fence,
-        _ => decide(if os::register() { Mode::Membarrier } else { Mode::Fence }),
+    loop {
+        match MODE.load(Ordering::Relaxed) {
+            MEMBARRIER => return Mode::Membarrier,
+            FENCE => return Mode::Fence,
+            AVAILABLE => advance(AVAILABLE, MEMBARRIER),
+            _ => prepare(),
+        }
     }
 }
 
-/// Chooses the mode before the first record; `false` if it was already chosen otherwise.
-#[cfg(not(tachometer_loom))]
+/// Chooses the mode before the first update. Returns `false` if it is not available, or another one has been decided.
 pub fn choose(wanted: Mode) -> bool {
-    let possible = wanted == Mode::Fence || os::register();
-    possible && decide(wanted) == wanted
+    if wanted == Mode::Fence {
+        advance(UNKNOWN, FENCE);
+        advance(AVAILABLE, FENCE);
+    }
+    mode() == wanted
 }
 
-#[cfg(not(tachometer_loom))]
-#[cold]
-fn decide(wanted: Mode) -> Mode {
-    let code = if wanted == Mode::Membarrier { 1 } else { 2 };
-    // Relaxed: see `mode`.
-    let was = MODE.compare_exchange(UNDECIDED, code, Ordering::Relaxed, Ordering::Relaxed);
-    match was.unwrap_or_else(|other| other) {
-        UNDECIDED => wanted,
-        1 => Mode::Membarrier,
-        _ => Mode::Fence,
-    }
-}
-
-#[cfg(tachometer_loom)]
-pub fn mode() -> Mode {
-    Mode::Membarrier
-}
-
-#[cfg(all(not(tachometer_loom), target_os = "linux"))]
-mod os {
-    //! The system call.
-
-    fn call(command: libc::c_int) -> bool {
-        // SAFETY: membarrier takes no pointers; an unknown command is answered with an error.
-        unsafe { libc::syscall(libc::SYS_membarrier, command, 0, 0) == 0 }
-    }
-
-    /// Registers the process; a forked child inherits the registration, an exec'd program does not.
-    pub(super) fn register() -> bool {
-        call(libc::MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED) && expedited()
-    }
-
-    pub(super) fn expedited() -> bool {
-        call(libc::MEMBARRIER_CMD_PRIVATE_EXPEDITED)
-    }
-}
-
-#[cfg(all(not(tachometer_loom), not(target_os = "linux")))]
-mod os {
-    //! No `membarrier` here: every process runs in `Mode::Fence`.
-    pub(super) fn register() -> bool {
-        false
-    }
-    pub(super) fn expedited() -> bool {
-        true
-    }
+fn advance(from: u8, to: u8) {
+    let _ = MODE.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed);
 }

@@ -12,46 +12,53 @@ use super::Ordering;
 pub enum Site {
     /// Nothing is weakened.
     None,
-    /// Nothing is weakened, and the announcement is the plain store that it is in production ([`super::overwrite`]): for
-    /// models in which no cut runs meanwhile.
-    PlainAnnouncement,
-    /// The heavy half of the asymmetric barrier, in the cut.
+    /// The cut's half of the asymmetric barrier.
     HeavyBarrier,
-    /// The release store that ends an entry (`shard::entry::leave`).
+    /// Closing the gates before the flip.
+    CloseGates,
+    /// The release store that ends an update or a group.
     Leave,
-    /// The acquire load of the epoch that begins an entry (`shard::entry::enter`).
-    EpochLoad,
-    /// The release store that frees a shard (`shard::list::release`).
+    /// The second load of the epoch when a thread enters its own bank by the slow path.
+    Recheck,
+    /// The release store that returns a drained bank to its thread.
+    FreeBank,
+    /// The release and acquire by which a shard passes to another thread.
     HandOver,
-    /// The bit in a head's mask that publishes an octave's block (`shard::octave`).
-    OctavePublish,
-    /// A guest's second look at the epoch (`shard::guests::enter`).
-    GuestRecheck,
-    /// The release by which a guest counts itself out (`shard::guests::leave`).
-    GuestLeave,
-    /// The check of a series' tenancy inside the entry (`shard::tenancy`).
-    Tenancy,
-    /// The zero by which a slot is taken back from a handle that is kept (`shard::tenancy`).
-    Lease,
-    /// The swap of a snapshot (`aggregate::publish`).
-    Publish,
-    /// The pass through the lock between a publication and its bell (`aggregate::publish`).
-    Bell,
-    /// Zeroing both banks before a slot is given out again.
-    ZeroBothBanks,
     /// The release that links a new shard into the list.
     Register,
-    /// The fence between a new shard's place in the list and its look at the slots to open (`shard::domain::take_shard`).
-    OpenSlots,
-    /// That the cut turns a state word into `IDLE` only if it is still what was read (`shard::entry::observe`).
-    IdleExchange,
-    /// The mark that a record sets of a scalar that is not read by each cut (`shard::marks`).
+    /// A guest's second load of the epoch.
+    GuestRecheck,
+    /// The release by which a guest leaves.
+    GuestLeave,
+    /// The mark that tells the cut which scalars changed.
     Mark,
-    /// The second turn of a cut that follows an incomplete one (`aggregate::cutter`).
-    SecondTurn,
-    /// The release store that gives a handle its slot (`shard::binding`).
+    /// The release store that publishes journal entries.
+    JournalHead,
+    /// The release store that frees journal entries.
+    JournalTail,
+    /// The release that publishes a head or a block of buckets.
+    BlockPublish,
+    /// Saving a gauge's value before the first write of a new epoch.
+    SaveGauge,
+    /// Amending the saved value of a gauge for a group that is being committed.
+    AmendGauge,
+    /// Reporting a group that was open across a flip.
+    Straddle,
+    /// Staging the groups that open during a cut.
+    Stage,
+    /// The extra turn for a shared bank that could not be drained.
+    SharedPending,
+    /// Revoking a lease.
+    Lease,
+    /// The release that publishes an entry of a lookup table.
+    TablePublish,
+    /// The swap of a snapshot.
+    Publish,
+    /// Passing through the lock between publishing a snapshot and waking its waiters.
+    Bell,
+    /// The release store that gives a handle its slot.
     BindingPublish,
-    /// The acquire load by which a record learns its slot (`shard::binding`).
+    /// The acquire load by which an update learns its slot.
     BindingLoad,
 }
 
@@ -80,6 +87,6 @@ pub(crate) fn is_weak(site: Site) -> bool {
 
 /// The ordering `strong`, or `Relaxed` where a canary weakened `site`.
 #[inline(always)]
-pub fn order(site: Site, strong: Ordering) -> Ordering {
+pub(crate) fn order(site: Site, strong: Ordering) -> Ordering {
     if is_weak(site) { Ordering::Relaxed } else { strong }
 }

@@ -1,15 +1,14 @@
 //! Families whose label values are strings known at run time only.
 
 use super::Metric;
-use super::cache::{self, Hit, hash_of};
 use crate::record::counter::Counter;
-use crate::record::gauge::{Gauge, GaugeRef};
+use crate::record::gauge::Gauge;
 use crate::record::handle::HandleSlot;
 use crate::record::histogram::Histogram;
 use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::record::updown::UpDownCounter;
-use crate::registry::members::{Members, Options, Resolved, gauge_slots, key_of};
-use crate::registry::{Buckets, Definition, HeldSlot, Precision, Registry};
+use crate::registry::members::{Members, Options, hash_of};
+use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
 use std::fmt;
@@ -18,16 +17,13 @@ use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_kernel::shard::exemplar::Traced;
-use tachometer_kernel::shard::local::{Access, Record, enter_slow, fast};
-use tachometer_kernel::shard::marks::add_own;
-use tachometer_kernel::shard::{DOMAIN, entry, octave};
+use tachometer_kernel::record::{Access, Entry, GaugeChange, Traced, Update};
 use tachometer_kernel::sync::held::Busy;
 
 /// A family with `N` labels whose values are only known at run time: peers, topics, tenants.
 ///
-/// [`Family::at`] looks the values up in a table of the calling thread. It takes a lock for values that are new to the
-/// thread, and again after any series of the family has expired. A handle from [`Family::handle`] avoids the lookup.
+/// [`Family::at`] looks the values up in a table that all threads share. It takes a lock and allocates only to create a series.
+/// A handle from [`Family::handle`] avoids the lookup.
 ///
 /// A family has a limit of series ([`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT) unless set). Values past
 /// it, and values longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), go to one series labelled
@@ -293,86 +289,48 @@ pub struct Lookup<'a, M: Metric, const N: usize> {
 
 impl<M: Metric, const N: usize> Lookup<'_, M, N> {
     #[inline(always)]
-    fn apply(self, record: impl Fn(usize) -> Record) {
+    fn apply(self, update: impl Fn(u32) -> Update) {
         if let Some(members) = self.family.members_for_record() {
-            self.apply_to(members, record);
+            self.apply_to(members, update);
         }
     }
 
     #[inline(always)]
-    fn apply_to(self, members: &Members, record: impl Fn(usize) -> Record) {
+    fn apply_to(self, members: &Members, update: impl Fn(u32) -> Update) {
         let hash = hash_of(&self.values);
-        if let Some(cells) = fast()
-            && let Some(hit) = cache::find(members.id, hash, &self.values)
+        if let Some(entry) = Entry::try_enter()
+            && let Some(member) = members.get(&entry, hash, &self.values)
+            && entry.try_apply(update(member.lease.peek(&entry)))
         {
-            let bank = entry::enter(cells, &DOMAIN.epoch);
-            // SAFETY: the slot is of the family's kind and shape, and its tenancy was checked inside the entry.
-            let recorded = unsafe {
-                members.tenancy.valid(hit.version)
-                    && match record(hit.slot) {
-                        Record::Add { slot, n } => {
-                            add_own(cells, bank, slot, n);
-                            true
-                        }
-                        Record::Histogram { slot, shape, value, n } => match members.common {
-                            Some(common) => {
-                                octave::record_own(cells, slot + bank, common, value, n)
-                            }
-                            None => octave::record_own(cells, slot + bank, shape, value, n),
-                        },
-                    }
-            };
-            entry::leave(cells, bank);
-            if recorded {
-                return;
+            if M::KIND == Kind::Gauge {
+                member.touch();
             }
+            return;
         }
-        self.record_slow(members, hash, record);
+        self.apply_slowly(members, hash, update);
     }
 
     #[cold]
     #[inline(never)]
-    fn record_slow(self, members: &Members, hash: u64, record: impl Fn(usize) -> Record) {
-        // SAFETY: the slot is of the family's kind and shape, and its tenancy was checked inside the entry.
-        self.within(members, hash, |access, slot| unsafe { access.apply(record(slot)) });
+    fn apply_slowly(self, members: &Members, hash: u64, update: impl Fn(u32) -> Update) {
+        apply_slowly(members, hash, &self.values, &update);
     }
+}
 
-    /// Looks the slot up and writes there, in an entry by the slow path.
-    #[inline(always)]
-    fn within(self, members: &Members, hash: u64, write: impl Fn(Access, usize)) {
-        // What the thread remembers is as good inside a group, in a process of fences, for a thread without a shard.
-        if let Some(hit) = cache::find(members.id, hash, &self.values) {
-            let access = enter_slow();
-            let valid = members.tenancy.valid(hit.version);
-            if valid {
-                write(access, hit.slot);
-            }
-            access.leave();
-            if valid {
-                return;
-            }
-        }
-        let Some(_busy) = Busy::begin() else {
-            // As in `bind_for_record`.
-            let access = enter_slow();
-            write(access, members.overflow().slot());
-            return access.leave();
-        };
-        loop {
-            let Resolved { slot, version, overflow } = members.resolve(&self.values);
-            let access = enter_slow();
-            if members.tenancy.valid(version) || overflow {
-                write(access, slot);
-                access.leave();
-                if !overflow {
-                    let hit = Hit { slot, version };
-                    cache::remember(members.id, hash, &key_of(&self.values), hit, members.limit());
-                }
-                return members.settle();
-            }
-            access.leave();
-        }
+/// Updates the series of `values` by the general path, and creates it if necessary.
+fn apply_slowly(members: &Members, hash: u64, values: &[&str], update: &dyn Fn(u32) -> Update) {
+    let access = Access::enter();
+    if let Some(slot) = members.claim(&access, hash, values) {
+        return access.apply(update(slot));
     }
+    let Some(_busy) = Busy::begin() else {
+        // As in `bind_for_record`.
+        return access.apply(update(members.overflow().slot() as u32));
+    };
+    drop(access);
+    let held = members.resolve(values);
+    Access::enter().apply(update(held.slot() as u32));
+    members.settle();
 }
 
 impl<const N: usize> Lookup<'_, Counter, N> {
@@ -385,7 +343,7 @@ impl<const N: usize> Lookup<'_, Counter, N> {
     /// Adds `n`.
     #[inline(always)]
     pub fn add(self, n: u64) {
-        self.apply(|slot| Record::Add { slot, n });
+        self.apply(|slot| Update::Add { slot, n });
     }
 }
 
@@ -405,7 +363,7 @@ impl<const N: usize> Lookup<'_, UpDownCounter, N> {
     /// Adds `n`, which may be negative.
     #[inline(always)]
     pub fn add(self, n: i64) {
-        self.apply(|slot| Record::Add { slot, n: n as u64 });
+        self.apply(|slot| Update::Add { slot, n: n as u64 });
     }
 }
 
@@ -419,29 +377,21 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     /// Records `value` `n` times.
     #[inline(always)]
     pub fn record_n(self, value: u64, n: u64) {
-        let Some(members) = self.family.members_for_record() else { return };
-        let shape = members.shape();
-        self.apply_to(members, |slot| Record::Histogram { slot, shape, value, n });
+        self.apply(|slot| Update::Record { slot, value, n });
     }
 
     /// Records `value` once, with where it came from; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        let Some(members) = self.family.members_for_record() else { return };
-        self.record_traced(members, |slot| slot, Traced::new(value, trace_id, span_id));
+        let traced = Traced::new(value, trace_id, span_id);
+        self.apply(|slot| Update::Traced { slot, traced });
     }
 
     /// Records a duration; see [`Histogram::record_duration`].
     #[inline(always)]
     pub fn record_duration(self, duration: Duration) {
         let Some(members) = self.family.members_for_record() else { return };
-        let (shape, scale) = (members.shape(), members.scale);
-        let (offset, value) = (scale.slot(0), scale.value(duration));
-        self.apply_to(members, |slot| Record::Histogram {
-            slot: slot + offset,
-            shape,
-            value,
-            n: 1,
-        });
+        let (offset, value) = (members.scale.slot(0), members.scale.value(duration));
+        self.apply_to(members, |slot| Update::Record { slot: slot + offset, value, n: 1 });
     }
 
     /// Records a duration with an exemplar.
@@ -449,42 +399,18 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     pub fn record_duration_with_exemplar(self, duration: Duration, trace: [u8; 16], span: [u8; 8]) {
         let Some(members) = self.family.members_for_record() else { return };
         let traced = Traced::new(members.scale.value(duration), trace, span);
-        self.record_traced(members, |slot| members.scale.slot(slot), traced);
-    }
-
-    /// Records in the slot that `target` returns for the series' slot.
-    fn record_traced(self, members: &Members, target: impl Fn(usize) -> usize, traced: Traced) {
-        let hash = hash_of(&self.values);
-        self.within(members, hash, |access, slot| {
-            let (slot, shape) = (target(slot), members.shape());
-            // SAFETY: the slot is of the family's kind and shape, and its tenancy was checked inside the entry.
-            unsafe {
-                access.apply(Record::Histogram { slot, shape, value: traced.value, n: 1 });
-                access.keep(slot, traced);
-            }
-        });
+        self.apply_to(members, |slot| Update::Traced { slot: members.scale.slot(slot), traced });
     }
 }
 
 impl<const N: usize> Lookup<'_, Gauge, N> {
     /// Sets the value.
     pub fn set(self, value: f64) {
-        self.with(|gauge| gauge.set(value));
+        self.apply(|slot| Update::Gauge { slot, change: GaugeChange::Set(value.to_bits()) });
     }
 
     /// Adds `value`, which may be negative.
     pub fn add(self, value: f64) {
-        self.with(|gauge| gauge.add(value));
-    }
-
-    /// Writes the gauge's cell inside an entry, and counts the touch beside it: a gauge that is set to the same value
-    /// again and again is not idle.
-    fn with(self, write: impl Fn(GaugeRef<'_>)) {
-        self.apply(|slot| {
-            let (slot, updates) = gauge_slots(slot);
-            write(GaugeRef { slot, handle: PhantomData });
-            // Adding zero leaves the gauge's own cell as it is.
-            Record::Add { slot: updates.unwrap_or(slot), n: u64::from(updates.is_some()) }
-        });
+        self.apply(|slot| Update::Gauge { slot, change: GaugeChange::Add(value) });
     }
 }

@@ -2,15 +2,14 @@
 
 use super::{Metric, SeriesAt};
 use crate::declare::Label;
-use crate::record::handle::{Combinations, HandleSlot, Text, discard_route};
+use crate::record::handle::{Combinations, HandleSlot, discard_route};
 use crate::record::ignored::Setter;
 use crate::registry::durations::DurationScale;
-use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry};
+use crate::registry::{Buckets, HeldSlot, Kind, Precision};
 use crate::{Error, Unit};
 use std::fmt;
 use std::marker::PhantomData;
-use tachometer_kernel::shard::binding::Route;
-use tachometer_kernel::shard::layout::{Class, FAR, HEAD_BYTES};
+use tachometer_kernel::binding::Route;
 
 /// A label whose values are a closed set. Written by [`labels!`](crate::labels).
 pub trait LabelEnum: Copy + 'static {
@@ -155,25 +154,20 @@ macro_rules! labels {
 /// through a plain handle.
 pub struct EnumFamily<M: Metric, L: EnumLabels> {
     place: HandleSlot,
-    text: Text,
-    /// What the program says; the registry has the last word.
-    precision: Option<Precision>,
     buckets: Buckets,
     /// Invariant in `L`: a subtype could have more combinations than there are slots.
     types: PhantomData<fn(L, M) -> L>,
 }
 
 impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
-    /// A family for a `static`: registered in [`Registry::global`] on its first use; see
+    /// A family for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use; see
     /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        EnumFamily {
-            place: HandleSlot::unbound(),
-            text: Text::new(name, help),
-            precision: None,
-            buckets: Buckets::Auto,
-            types: PhantomData,
-        }
+        Self::from_slot(HandleSlot::unbound(name, help))
+    }
+
+    const fn from_slot(place: HandleSlot) -> Self {
+        EnumFamily { place, buckets: Buckets::Auto, types: PhantomData }
     }
 
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
@@ -181,9 +175,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
-        if self.place.accepts(Setter::Unit) {
-            self.text.unit = unit;
-        }
+        self.place.set_unit(unit);
         self
     }
 
@@ -192,9 +184,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
     pub const fn precision(mut self, precision: Precision) -> Self {
-        if self.place.accepts(Setter::Precision) {
-            self.precision = Some(precision);
-        }
+        self.place.set_precision(precision);
         self
     }
 
@@ -214,47 +204,37 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// # Errors
     /// The name is invalid, or registered with another definition.
     pub fn register(&self) -> Result<(), Error> {
-        if !self.text.name.is_empty() {
-            Registry::global().bind(&self.definition(), &combinations::<L>())?;
-            self.resolve();
-        }
-        Ok(())
+        self.place.register(M::KIND, &self.buckets, combinations::<L>)
     }
 
     pub(crate) fn from_bound(bound: HeldSlot) -> Self {
-        EnumFamily { place: HandleSlot::bound(bound), ..Self::new("", "") }
-    }
-
-    /// The definition of a `static`.
-    fn definition(&self) -> Definition {
-        let precision = Registry::global().precision_of(M::KIND, self.text.name, self.precision);
-        Definition { precision, buckets: self.buckets, ..self.text.definition(M::KIND) }
+        Self::from_slot(HandleSlot::bound(bound))
     }
 
     /// The route to the first combination, or to a sink for all of them.
     fn resolve(&self) -> Route {
-        self.place.resolve(M::KIND, &self.text, || (self.definition(), combinations::<L>()))
+        self.place.resolve(M::KIND, &self.buckets, combinations::<L>)
     }
 
-    /// Bytes from one series to the next.
+    /// The slots from one series to the next.
     #[inline(always)]
     fn stride(route: Route) -> usize {
         match M::KIND {
-            Kind::Histogram => HEAD_BYTES * DurationScale(route.tag()).width(),
-            _ => Class::Scalar.stride(),
+            Kind::Histogram => DurationScale(route.tag()).width(),
+            _ => 1,
         }
     }
 
     /// The route to the series at `index`, or to a sink if there is none.
     ///
-    /// `extern "C"`: does not unwind, see `shard::local`. Nothing in a registration panics.
+    /// `extern "C"` tells the compiler that it does not unwind. Nothing in a registration panics.
     #[cold]
     #[inline(never)]
     extern "C" fn route_to(&self, index: usize) -> Route {
         match self.resolve() {
             sink if sink.is_sink() => sink,
             first if index < L::COUNT => {
-                first.with_slot(first.slot() + index * Self::stride(first))
+                first.with_slot(first.slot() as usize + index * Self::stride(first))
             }
             _ => discard_route(M::KIND),
         }
@@ -265,15 +245,10 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     pub fn at(&self, labels: L) -> M::Ref<'_> {
         let at = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
         let (first, index) = (self.place.route(), labels.index());
-        let is_fast = match M::KIND {
-            Kind::Histogram => first.is_ready(),
-            // Then no series needs a mark, and a record need not check.
-            _ => first.slot_below(FAR.saturating_sub(L::COUNT * Self::stride(first))).is_some(),
-        };
         // The compiler removes the check of the index for enums that `labels!` declares.
-        match is_fast && index < L::COUNT {
-            true => at(first, index * Self::stride(first)),
-            false => at(self.route_to(index), 0),
+        match first.is_ready() && index < L::COUNT {
+            true => at(first, (index * Self::stride(first)) as u32),
+            false => at(self.route_to(index).without_flags(), 0),
         }
     }
 
@@ -292,7 +267,7 @@ impl<M: Metric, L: EnumLabels> Clone for EnumFamily<M, L> {
     /// The same family; a `static` is registered if it was not.
     fn clone(&self) -> Self {
         self.resolve();
-        EnumFamily { place: self.place.duplicate(), ..*self }
+        EnumFamily { place: self.place.duplicate(), buckets: self.buckets, types: PhantomData }
     }
 }
 

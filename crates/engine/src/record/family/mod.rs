@@ -1,10 +1,9 @@
 //! Families: one metric, many series, told apart by labels.
 //!
 //! [`EnumFamily`] is for label sets that the program knows: Rust enums, a dense index, no hash. [`Family`] is for values
-//! that only the run time knows: looked up in a table of the thread's own, without a lock or an allocation on a hit, with
+//! that only the run time knows: looked up in a shared table, without a lock or an allocation for a known series, with
 //! a limit on the number of series and optional expiry.
 
-pub(crate) mod cache;
 pub(crate) mod dynamic;
 pub(crate) mod enums;
 
@@ -16,7 +15,7 @@ use super::updown::{UpDownCounter, UpDownCounterRef};
 use crate::registry::{HeldSlot, Kind};
 use std::fmt;
 use std::marker::PhantomData;
-use tachometer_kernel::shard::binding::Route;
+use tachometer_kernel::binding::Route;
 
 /// A type of metric that a family can have: [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`].
 ///
@@ -38,8 +37,8 @@ pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
 pub struct SeriesAt<'a> {
     /// The route to the family's first series.
     route: Route,
-    /// The distance from that one, in bytes.
-    offset: usize,
+    /// The distance from that one, in slots.
+    offset: u32,
     family: PhantomData<&'a ()>,
 }
 
@@ -66,7 +65,7 @@ macro_rules! scalar_metric {
             const KIND: Kind = Kind::$handle;
             #[inline(always)]
             fn at(SeriesAt { route, offset, family }: SeriesAt<'_>) -> $reference<'_> {
-                $reference { slot: route.slot() + offset, handle: family }
+                $reference { slot: route.scalar() + offset, handle: family }
             }
             fn handle(place: HandleSlot) -> Self {
                 $handle::from_slot(place)

@@ -11,7 +11,6 @@ use crate::registry::{Inner, Kind};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::shard::layout::scalar_index;
 
 impl Layout {
     /// The layout of `registry` now; `last` if nothing changed since. The caller holds the cutter's lock.
@@ -35,17 +34,16 @@ impl Layout {
 
     /// Numbers the series, and fills the tables by which a snapshot reads their values.
     fn index(&mut self) {
-        let (mut scalars, mut shared, mut others, mut places) = (0, 0, 0, 0);
+        let (mut scalars, mut others, mut places) = (0, 0, 0);
         for (definition, series) in self.series() {
             scalars += usize::from(definition.kind != Kind::Histogram);
             match series.source {
-                ValueSource::Cells(slot) => places = places.max(scalar_index(slot) + 1),
-                ValueSource::Shared(_) | ValueSource::Process(_) => shared += 1,
+                ValueSource::Cells(slot) => places = places.max(slot + 1),
                 _ => others += 1,
             }
         }
         (self.cells, self.places) = (vec![NO_CELL; scalars], vec![NO_CELL; places]);
-        (self.shared, self.others) = (Vec::with_capacity(shared), Vec::with_capacity(others));
+        self.others = Vec::with_capacity(others);
         for (family, FamilyLayout { definition, series, .. }) in (0..).zip(&mut self.families) {
             let count = match definition.kind {
                 Kind::Histogram => &mut self.histograms,
@@ -56,11 +54,8 @@ impl Layout {
                 *count += 1;
                 match one.source {
                     ValueSource::Cells(slot) => {
-                        self.cells[one.value] = scalar_index(slot) as u32;
-                        self.places[scalar_index(slot)] = one.value as u32;
-                    }
-                    ValueSource::Shared(slot) | ValueSource::Process(slot) => {
-                        self.shared.push((one.value as u32, slot as u32));
+                        self.cells[one.value] = slot as u32;
+                        self.places[slot] = one.value as u32;
                     }
                     ValueSource::Head(slot) => {
                         self.others.push(Other { family, at, head: slot as u32 });

@@ -1,6 +1,6 @@
 //! How a family with dynamic labels begins: registered, found as it is, or refused.
 
-use super::{Members, NONE, width};
+use super::{Members, NONE};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::registry::definition::check_label_name;
 use crate::registry::durations::DurationScale;
@@ -10,15 +10,11 @@ use crate::registry::{
 };
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
-use arc_swap::ArcSwapOption;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tachometer_kernel::cut::reclaim;
-use tachometer_kernel::locks;
-use tachometer_kernel::shard::DOMAIN;
-use tachometer_kernel::shard::find::Common;
-use tachometer_kernel::shard::tenancy::Tenancy;
+use tachometer_kernel::locks::{self, reclaim};
+use tachometer_kernel::table::Table;
 
 /// The settings of a metric or family beside its name.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -94,9 +90,7 @@ impl Members {
             let refused = format!("{definition} with labels {keys:?}");
             return Err(Error::Conflict { existing, refused });
         }
-        let shared = DOMAIN.open_shared().ok_or(Error::OutOfAddressSpace)?;
-        let len = width(definition.kind) * DurationScale::of(definition).width();
-        let range = slots.allot(class_of(definition), len, shared)?;
+        let range = slots.allot(class_of(definition), DurationScale::of(definition).width())?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
         let scope = state.labels.intern(registry.scope.clone());
         let family = state.family(definition)?;
@@ -137,7 +131,7 @@ impl Members {
             Err(error) => error,
         };
         // Refused: all its records go to one place, shown beside the reason.
-        let bound = registry.reject(definition, width(definition.kind), error);
+        let bound = registry.reject(definition, 1, error);
         let mut members =
             Members::new(registry, registry.scope.clone(), owned(keys), options, bound);
         members.refused = true;
@@ -153,24 +147,21 @@ impl Members {
         overflow: HeldSlot,
     ) -> Members {
         let definition = overflow.definition().clone();
-        let (id, first) = locks::numbers().take();
         Members {
-            id,
-            tenancy: Tenancy::new(first),
+            table: Table::new(),
             definition: definition.clone(),
             keys,
             scope,
-            shape: definition.precision.shape(),
-            common: Common::of(definition.precision.shape()),
             scale: DurationScale::of(&definition),
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
             registry: Arc::downgrade(&registry.inner),
-            frozen: ArcSwapOption::empty(),
+            is_full: AtomicBool::new(false),
+            is_overflow_shown: AtomicBool::new(false),
             departures: AtomicU64::new(NONE),
             unsettled: AtomicBool::new(false),
             warned: AtomicBool::new(false),
-            table: Mutex::default(),
+            tenants: Mutex::default(),
             overflow,
             refused: false,
         }

@@ -1,0 +1,215 @@
+//! What a handle knows besides its route, packed into 20 bytes.
+//!
+//! An update reads only the route. In an application with many handles the cost is the cache lines that the routes are spread over, so
+//! everything else is kept as small as possible.
+
+use super::ignored::{IgnoredSetters, Setter};
+use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
+use crate::registry::{HeldSlot, Precision, Unit};
+use std::mem::ManuallyDrop;
+use std::panic::Location;
+
+/// Some of the bits of [`Details`].
+#[derive(Clone, Copy)]
+struct Field {
+    shift: u32,
+    width: u32,
+}
+
+impl Field {
+    const fn max(self) -> u32 {
+        (1 << self.width) - 1
+    }
+}
+
+const NAME_LEN: Field = Field { shift: 0, width: 10 };
+const HELP_LEN: Field = Field { shift: 10, width: 13 };
+const UNIT: Field = Field { shift: 23, width: 3 };
+/// Significant figures, or zero for the registry's default.
+const FIGURES: Field = Field { shift: 26, width: 2 };
+const IGNORED: Field = Field { shift: 28, width: 3 };
+const IS_HELD: Field = Field { shift: 31, width: 1 };
+
+// Text that is cut to fit is still too long for the registry.
+const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
+const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
+
+const UNITS: [Unit; 6] =
+    [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
+
+const fn index_of(unit: Unit) -> u32 {
+    match unit {
+        Unit::None => 0,
+        Unit::Nanoseconds => 1,
+        Unit::Seconds => 2,
+        Unit::Bytes => 3,
+        Unit::Ratio => 4,
+        Unit::Billionths => 5,
+    }
+}
+
+/// The declaration of a `static` handle or the [`HeldSlot`] of any other, and the setters that were ignored.
+#[repr(C, packed(4))]
+pub(super) struct Details {
+    bits: u32,
+    /// If [`IS_HELD`], an owned [`HeldSlot::into_raw`]. Otherwise a `&'static str` of [`NAME_LEN`] bytes.
+    first: *const u8,
+    /// If any setter is [`IGNORED`], the `&'static Location` of the last one. Otherwise a `&'static str` of [`HELP_LEN`] bytes.
+    second: *const u8,
+}
+
+// SAFETY: the pointers stand for `&'static` references and a `HeldSlot`, all of which are `Send` and `Sync`.
+unsafe impl Send for Details {}
+// SAFETY: as above.
+unsafe impl Sync for Details {}
+
+/// The length of the longest prefix of `text` that fits `field`.
+const fn fitting_len(text: &str, field: Field) -> u32 {
+    let mut len = if text.len() < field.max() as usize { text.len() } else { field.max() as usize };
+    while !text.is_char_boundary(len) {
+        len -= 1;
+    }
+    len as u32
+}
+
+impl Details {
+    pub(super) const fn declared(name: &'static str, help: &'static str) -> Details {
+        let mut details = Details { bits: 0, first: name.as_ptr(), second: help.as_ptr() };
+        details.set(NAME_LEN, fitting_len(name, NAME_LEN));
+        details.set(HELP_LEN, fitting_len(help, HELP_LEN));
+        details
+    }
+
+    pub(super) fn holding(held: HeldSlot) -> Details {
+        Details { bits: 1 << IS_HELD.shift, first: held.into_raw().cast(), second: "".as_ptr() }
+    }
+
+    const fn get(&self, field: Field) -> u32 {
+        self.bits >> field.shift & field.max()
+    }
+
+    const fn set(&mut self, field: Field, value: u32) {
+        self.bits =
+            self.bits & !(field.max() << field.shift) | (value & field.max()) << field.shift;
+    }
+
+    pub(super) const fn set_unit(&mut self, unit: Unit) {
+        self.set(UNIT, index_of(unit));
+    }
+
+    pub(super) const fn set_precision(&mut self, precision: Precision) {
+        self.set(FIGURES, precision.figures() as u32);
+    }
+
+    /// Notes that `setter`, one of the first three, had no effect. The help text is forgotten.
+    #[track_caller]
+    pub(super) const fn ignore(&mut self, setter: Setter) {
+        assert!((setter as u32) < IGNORED.width);
+        self.set(IGNORED, self.get(IGNORED) | 1 << setter as u32);
+        self.second = std::ptr::from_ref(Location::caller()).cast();
+    }
+
+    pub(super) fn unit(&self) -> Unit {
+        UNITS[self.get(UNIT) as usize]
+    }
+
+    pub(super) fn precision(&self) -> Option<Precision> {
+        let all = [None, Some(Precision::One), Some(Precision::Two), Some(Precision::Three)];
+        all[self.get(FIGURES) as usize]
+    }
+
+    pub(super) fn ignored(&self) -> IgnoredSetters {
+        match self.get(IGNORED) {
+            0 => IgnoredSetters::NONE,
+            // SAFETY: see `second`.
+            setters => IgnoredSetters::new(setters as u8, unsafe { &*self.second.cast() }),
+        }
+    }
+
+    /// The declared name; empty for a handle from a registry.
+    pub(super) fn name(&self) -> &'static str {
+        // SAFETY: see `first`. With a held slot the length is zero, and the pointer is not null.
+        unsafe { text(self.first, self.get(NAME_LEN)) }
+    }
+
+    /// The declared help text, unless a setter was ignored.
+    pub(super) fn help(&self) -> Option<&'static str> {
+        // SAFETY: see `second`.
+        (self.get(IGNORED) == 0).then(|| unsafe { text(self.second, self.get(HELP_LEN)) })
+    }
+
+    /// Another hold on the slot, if this has one.
+    pub(super) fn held(&self) -> Option<HeldSlot> {
+        // SAFETY: see `first`. The value that is made from the pointer is not dropped.
+        let borrow = || ManuallyDrop::new(unsafe { HeldSlot::from_raw(self.first.cast()) });
+        (self.get(IS_HELD) == 1).then(|| HeldSlot::clone(&borrow()))
+    }
+}
+
+/// # Safety
+/// `start` is not null, and begins `len` bytes of static UTF-8.
+unsafe fn text(start: *const u8, len: u32) -> &'static str {
+    // SAFETY: the caller's.
+    unsafe { std::str::from_utf8_unchecked(std::slice::from_raw_parts(start, len as usize)) }
+}
+
+impl Clone for Details {
+    fn clone(&self) -> Details {
+        let first = self.held().map_or(self.first, |held| held.into_raw().cast());
+        Details { bits: self.bits, first, second: self.second }
+    }
+}
+
+impl Drop for Details {
+    fn drop(&mut self) {
+        if self.get(IS_HELD) == 1 {
+            // SAFETY: see `first`. It is not used again.
+            drop(unsafe { HeldSlot::from_raw(self.first.cast()) });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Counter, Histogram, Kind, Registry};
+
+    #[test]
+    fn handles_are_small() {
+        assert_eq!((size_of::<Counter>(), size_of::<Histogram>()), (24, 40));
+    }
+
+    #[test]
+    fn fields_do_not_overlap() {
+        for unit in UNITS {
+            let mut details = Details::declared("name", "Help.");
+            assert_eq!(details.precision(), None);
+            details.set_precision(Precision::Three);
+            details.set_unit(unit);
+            assert_eq!((details.name(), details.help()), ("name", Some("Help.")));
+            details.ignore(Setter::Buckets);
+            assert_eq!((details.unit(), details.precision()), (unit, Some(Precision::Three)));
+            assert_eq!((details.name(), details.help()), ("name", None));
+            assert!(details.held().is_none() && !details.ignored().is_empty());
+        }
+    }
+
+    #[test]
+    fn long_text_is_cut_between_characters() {
+        let text = "é".repeat(5_000).leak();
+        let details = Details::declared(text, text);
+        assert_eq!((details.name(), details.help()), (&text[..1_022], Some(&text[..8_190])));
+    }
+
+    #[test]
+    fn each_clone_holds_the_slot() {
+        let registry = Registry::new();
+        let held = registry.metric("level", "Level.").bound(Kind::Gauge).unwrap();
+        let details = Details::holding(held.clone());
+        let clone = details.clone();
+        drop(details);
+        assert!(held.has_other_holders());
+        drop(clone);
+        assert!(!held.has_other_holders());
+    }
+}

@@ -1,0 +1,34 @@
+//! Prepares a thread, so that its updates have no first-use costs.
+
+use super::clock;
+use crate::Error;
+use tachometer_kernel::locks;
+use tachometer_kernel::record::Access;
+
+/// Prepares the calling thread to record.
+///
+/// After this call, updating a registered series on this thread takes no lock, does not allocate and makes no system call. That
+/// includes timers, groups, and lookups of label values that a [`Family`](crate::Family) already has. Without the call, a thread's
+/// first update reserves its shard with a few system calls.
+///
+/// Register `static` handles first, with their `register` method: the first use of an unregistered handle registers it, which locks
+/// and allocates. Calling this again is harmless, and makes the memory of newer series resident.
+///
+/// ```
+/// use tachometer::Counter;
+/// static STEPS: Counter = Counter::new("steps_total", "Consensus steps.");
+/// STEPS.register()?;
+/// tachometer::prepare_thread()?;
+/// STEPS.inc();
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// # Errors
+/// Returns an error if the process has no address space left, or [`MAX_SHARDS`](crate::limits::MAX_SHARDS) threads already record.
+/// The thread can still record, through storage that all threads share.
+pub fn prepare_thread() -> Result<(), Error> {
+    clock::calibrate();
+    locks::setup().prepare_thread()?;
+    drop(Access::enter());
+    Ok(())
+}

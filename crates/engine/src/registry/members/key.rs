@@ -1,0 +1,98 @@
+//! The key of a member: its label values, each followed by 0xFF. UTF-8 has no such byte, so different values have different keys.
+
+use foldhash::fast::FixedState;
+use std::hash::{BuildHasher, Hasher};
+
+const SEPARATOR: u8 = 0xFF;
+
+/// The key of `values`.
+pub(super) fn key_of<S: AsRef<str>>(values: &[S]) -> Box<[u8]> {
+    let mut key = Vec::with_capacity(values.iter().map(|v| v.as_ref().len() + 1).sum());
+    for value in values {
+        key.extend_from_slice(value.as_ref().as_bytes());
+        key.push(SEPARATOR);
+    }
+    key.into()
+}
+
+/// The value of the label at `nth`, out of a member's key.
+pub(super) fn nth_value(key: &[u8], nth: usize) -> Option<&[u8]> {
+    // Each value ends with a byte that no text has.
+    key.split(|&byte| byte == SEPARATOR).nth(nth)
+}
+
+/// Whether `key` is that of `values`.
+#[inline(always)]
+pub(super) fn is_key(mut key: &[u8], values: &[&str]) -> bool {
+    for value in values {
+        let value = value.as_bytes();
+        match key.split_at_checked(value.len()) {
+            Some((own, [SEPARATOR, rest @ ..])) if is_same(own, value) => key = rest,
+            _ => return false,
+        }
+    }
+    key.is_empty()
+}
+
+/// Whether two texts of the same length are equal: up to sixteen bytes without a call, by their first and last bytes, which
+/// may overlap.
+#[inline(always)]
+fn is_same(a: &[u8], b: &[u8]) -> bool {
+    let ends_by = |same: [bool; 2]| same == [true; 2];
+    match a.len() {
+        17.. => a == b,
+        8.. => ends_by([
+            a.first_chunk::<8>() == b.first_chunk(),
+            a.last_chunk::<8>() == b.last_chunk(),
+        ]),
+        4.. => ends_by([
+            a.first_chunk::<4>() == b.first_chunk(),
+            a.last_chunk::<4>() == b.last_chunk(),
+        ]),
+        _ => a.iter().eq(b),
+    }
+}
+
+/// Nothing is secret in it, and tables are bounded: one seed is enough.
+const HASHER: FixedState = FixedState::with_seed(0x7461_6368_6F6D_6574);
+
+/// The hash of `values`. Each goes in with its length, as `write` has it: no separator is needed.
+#[inline(always)]
+pub(crate) fn hash_of(values: &[&str]) -> u64 {
+    let mut hasher = HASHER.build_hasher();
+    values.iter().for_each(|value| hasher.write(value.as_bytes()));
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_tell_values_apart_where_joining_would_not() {
+        assert!(is_key(&key_of(&["ab", "c"]), &["ab", "c"]));
+        assert!(!is_key(&key_of(&["ab", "c"]), &["a", "bc"]));
+        assert!(!is_key(&key_of(&["a", ""]), &["a"]));
+        assert!(!is_key(&key_of(&["a"]), &["a", ""]));
+    }
+
+    #[test]
+    fn short_and_long_texts_are_compared_to_their_last_byte() {
+        for length in 0..40 {
+            let text = vec![b'x'; length];
+            assert!(is_same(&text, &text.clone()));
+            for at in 0..length {
+                let mut other = text.clone();
+                other[at] = b'y';
+                assert!(!is_same(&text, &other), "byte {at} of {length}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_label_is_found_in_a_members_key() {
+        let key = key_of(&["a", "", "bc"]);
+        let values: Vec<_> = (0..3).map(|nth| nth_value(&key, nth).unwrap()).collect();
+        assert_eq!(values, [&b"a"[..], b"", b"bc"]);
+    }
+}

@@ -1,0 +1,78 @@
+//! The last exemplar that a thread recorded in each factor of two of a histogram's values.
+//!
+//! They form a list that begins in the histogram's head. The cut reads them only when it drains a bank, so it never sees half of one.
+//! Shared banks have none.
+
+use super::pool::{EXEMPLARS, Pool, follow};
+use crate::storage::Cells;
+
+const NEXT: usize = 0;
+const VALUE: usize = 8;
+/// Two words, which are zero once the cut has taken the exemplar.
+const TRACE: usize = 16;
+const SPAN: usize = 32;
+const BYTES: usize = 40;
+
+/// A value and the trace that it came from. The IDs are big-endian.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Traced {
+    pub value: u64,
+    pub trace: [u64; 2],
+    pub span: u64,
+}
+
+impl Traced {
+    pub fn new(value: u64, trace: [u8; 16], span: [u8; 8]) -> Self {
+        let trace = u128::from_be_bytes(trace);
+        Traced {
+            value,
+            trace: [(trace >> 64) as u64, trace as u64],
+            span: u64::from_be_bytes(span),
+        }
+    }
+
+    /// Whether there is a trace. An ID of all zeros is invalid (<https://www.w3.org/TR/trace-context/#trace-id>).
+    pub(crate) fn has_trace(self) -> bool {
+        self.trace != [0; 2]
+    }
+}
+
+/// The factor of two that a value is in. Zero goes with one.
+pub fn magnitude(value: u64) -> u32 {
+    (value | 1).ilog2()
+}
+
+fn list(bank: Cells, head: Cells) -> impl Iterator<Item = Cells> {
+    let at = move |link| (link != 0).then(|| follow(bank, link));
+    std::iter::successors(at(head.load(EXEMPLARS)), move |entry| at(entry.load(NEXT)))
+}
+
+/// Keeps an exemplar in the calling thread's own bank. Returns `None` if the pool has no room.
+pub(crate) fn keep(pool: Pool<'_>, slot: usize, traced: Traced) -> Option<()> {
+    let head = pool.head(slot)?;
+    let is_same = |entry: &Cells| magnitude(entry.load(VALUE)) == magnitude(traced.value);
+    let entry = list(pool.bank, head).find(is_same).or_else(|| {
+        let link = pool.allocate(BYTES)?;
+        follow(pool.bank, link).store(NEXT, head.load(EXEMPLARS));
+        head.store(EXEMPLARS, link);
+        Some(follow(pool.bank, link))
+    })?;
+    entry.store(VALUE, traced.value);
+    entry.store(TRACE, traced.trace[0]);
+    entry.store(TRACE + 8, traced.trace[1]);
+    entry.store(SPAN, traced.span);
+    Some(())
+}
+
+/// Takes the exemplars of a bank that no thread writes.
+pub(crate) fn drain(pool: Pool<'_>, mut each: impl FnMut(usize, Traced)) {
+    for (slot, head) in pool.heads() {
+        for entry in list(pool.bank, head) {
+            let trace = [entry.take(TRACE), entry.take(TRACE + 8)];
+            let traced = Traced { value: entry.load(VALUE), trace, span: entry.load(SPAN) };
+            if traced.has_trace() {
+                each(slot, traced);
+            }
+        }
+    }
+}

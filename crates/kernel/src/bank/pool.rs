@@ -1,0 +1,109 @@
+//! A bank's pool, and the *heads* in it through which a histogram finds its buckets and exemplars.
+//!
+//! Parts of the pool refer to each other by *links*, which are offsets from [`EMPTY`]. Allocation is lock-free, because several
+//! threads use the pool of a shared bank. A part is filled before its link is released, and links are acquired.
+
+use crate::storage::Cells;
+use crate::storage::arena::Arena;
+use crate::storage::layout::{
+    EMPTY, FIRST_HEAD, HEAD_BYTES, POOL_EXHAUSTED, POOL_UNIT, POOL_USED, head,
+};
+use crate::sync::weaken::{Site, order};
+use crate::sync::{AtomicU64, Ordering};
+
+/// Head: the link to the head that was allocated before it.
+const NEXT: usize = 0;
+/// Head: the histogram's slot.
+const SLOT: usize = 8;
+/// Head: the link to its newest exemplar.
+pub(super) const EXEMPLARS: usize = 16;
+
+/// The part that `link` leads to.
+#[inline(always)]
+pub(super) fn follow(bank: Cells, link: u64) -> Cells {
+    bank.at(EMPTY + link as usize)
+}
+
+/// Loads a link that another thread may have published.
+pub(super) fn acquire(word: &AtomicU64) -> u64 {
+    word.load(order(Site::BlockPublish, Ordering::Acquire))
+}
+
+/// Publishes `link` unless another thread was first. Returns the link that is published.
+pub(super) fn publish(word: &AtomicU64, link: u64) -> u64 {
+    let success = order(Site::BlockPublish, Ordering::Release);
+    word.compare_exchange(0, link, success, Ordering::Acquire).err().unwrap_or(link)
+}
+
+/// One bank of an arena.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pool<'a> {
+    pub(crate) arena: &'a Arena,
+    pub(crate) bank: Cells,
+}
+
+impl Pool<'_> {
+    /// Allocates zeroed bytes from what is open.
+    pub(super) fn allocate(self, bytes: usize) -> Option<u64> {
+        let (bytes, open) = (bytes.next_multiple_of(POOL_UNIT) as u64, self.arena.pool() as u64);
+        let grow = |used| Some(used + bytes).filter(|end| *end <= open);
+        let used =
+            self.bank.word(POOL_USED).fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow);
+        if used.is_err() {
+            self.bank.store(POOL_EXHAUSTED, 1);
+        }
+        Some((self.arena.plan.pool_start() - EMPTY) as u64 + used.ok()?)
+    }
+
+    /// The head of a histogram whose slot is open, allocated now if it has none.
+    pub(super) fn head(self, slot: usize) -> Option<Cells> {
+        let entry = self.bank.word(head(slot));
+        let link = match acquire(entry) {
+            0 => {
+                // It is listed before other threads can use it, so that the cut finds it even if this thread gets stuck.
+                let link = self.allocate(HEAD_BYTES)?;
+                let head = follow(self.bank, link);
+                head.store(SLOT, slot as u64);
+                let release = order(Site::BlockPublish, Ordering::Release);
+                let _ =
+                    self.bank.word(FIRST_HEAD).fetch_update(release, Ordering::Relaxed, |next| {
+                        head.store(NEXT, next);
+                        Some(link)
+                    });
+                publish(entry, link)
+            }
+            link => link,
+        };
+        Some(follow(self.bank, link))
+    }
+
+    /// All heads, with their slots.
+    pub(super) fn heads(self) -> impl Iterator<Item = (usize, Cells)> {
+        let mut link = acquire(self.bank.word(FIRST_HEAD));
+        std::iter::from_fn(move || {
+            let head = (link != 0).then(|| follow(self.bank, link))?;
+            link = head.load(NEXT);
+            Some((head.load(SLOT) as usize, head))
+        })
+    }
+
+    /// The bytes that are in use.
+    pub(crate) fn used(self) -> usize {
+        self.bank.load(POOL_USED) as usize
+    }
+
+    /// Whether an allocation has failed since the last call. No thread may be writing the bank.
+    pub(crate) fn take_exhausted(self) -> bool {
+        self.bank.take(POOL_EXHAUSTED) != 0
+    }
+
+    /// Frees everything. No thread may be writing the bank.
+    pub(crate) fn clear(self) {
+        self.heads().for_each(|(slot, _)| self.bank.store(head(slot), 0));
+        self.bank.take(FIRST_HEAD);
+        let start = self.arena.plan.pool_start();
+        for offset in (start..start + self.bank.take(POOL_USED) as usize).step_by(8) {
+            self.bank.take(offset);
+        }
+    }
+}

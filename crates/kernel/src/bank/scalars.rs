@@ -1,0 +1,48 @@
+//! Counter deltas, and the marks that tell the cut which lines of scalars to read.
+
+use super::Read;
+use crate::storage::Cells;
+use crate::storage::layout::{LINE, MARK_BYTES, cell, mark};
+use crate::sync::Ordering;
+use crate::sync::weaken::{Site, is_weak};
+
+/// Adds to a counter in the calling thread's own bank.
+#[inline(always)]
+pub(crate) fn add(bank: Cells, slot: usize, n: u64) {
+    bank.bump(cell(slot), n);
+    set_mark(bank, slot);
+}
+
+/// Adds to a counter in a shared bank.
+pub(crate) fn add_shared(bank: Cells, slot: usize, n: u64) {
+    bank.word(cell(slot)).fetch_add(n, Ordering::Relaxed);
+    set_mark(bank, slot);
+}
+
+/// Notes that a counter or a gauge has changed.
+#[inline(always)]
+pub(crate) fn set_mark(bank: Cells, slot: usize) {
+    if !is_weak(Site::Mark) {
+        bank.set_mark(mark(slot));
+    }
+}
+
+/// Calls `line` with the first slot and the deltas of each marked line among the first `scalars`.
+#[inline]
+pub(crate) fn read(
+    bank: Cells,
+    scalars: usize,
+    how: Read,
+    mut line: impl FnMut(usize, [u64; LINE]),
+) {
+    let get = |offset| if how == Read::Drain { bank.take(offset) } else { bank.load(offset) };
+    for first in (0..scalars).step_by(LINE * 8 / MARK_BYTES) {
+        let marks = get(mark(first));
+        let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
+        while marks != 0 {
+            let first = first + marks.trailing_zeros() as usize / 8 * LINE;
+            line(first, std::array::from_fn(|at| get(cell(first + at))));
+            marks &= marks - 1;
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Tells a handle where to record.
+//!
+//! A `static` handle is registered by the first thread that uses it, while other threads may be using it too. Its [`Binding`] holds a
+//! [`Route`]: one word with the slot and everything else that an update must know.
+//!
+//! The registration opens the slot's memory and then releases the route, and an update acquires it. So a thread that sees a slot also
+//! sees that it is open, and the shape of its histogram. Registrations may race, because they get the same slot.
+
+use crate::limits::MAX_SCALARS;
+use crate::sync::weaken::{Site, order};
+use crate::sync::{AtomicU32, Ordering};
+
+/// The bits below this hold the slot. Each flag puts a route above every gate.
+const SLOT_END: u32 = 1 << 20;
+/// The slot is a sink, which has no neighbours.
+const SINK: u32 = SLOT_END;
+/// The next use must take the slow path; see [`Binding::divert`].
+const DIVERTED: u32 = 1 << 21;
+const UNBOUND: u32 = 1 << 22;
+const TAG_SHIFT: u32 = 24;
+const _: () = assert!(MAX_SCALARS <= SLOT_END as usize);
+
+/// A slot, some flags and a tag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(transparent)]
+pub struct Route(u32);
+
+impl Route {
+    /// The route of a handle that is not registered yet.
+    pub const UNBOUND: Route = Route(UNBOUND);
+
+    /// The `tag` is the caller's. That of a scalar is zero.
+    pub const fn new(slot: usize, tag: u8) -> Route {
+        Route((tag as u32) << TAG_SHIFT).with_slot(slot)
+    }
+
+    /// The same route, marked as leading to a sink.
+    pub const fn into_sink(self) -> Route {
+        Route(self.0 | SINK)
+    }
+
+    /// The same kind of route to another slot.
+    #[inline(always)]
+    pub const fn with_slot(self, slot: usize) -> Route {
+        Route(self.0 / SLOT_END * SLOT_END + slot as u32 % SLOT_END)
+    }
+
+    /// The slot of a bound route.
+    #[inline(always)]
+    pub const fn slot(self) -> u32 {
+        self.0 % SLOT_END
+    }
+
+    /// What to pass to a scalar's fast path: the slot if the route [is ready](Route::is_ready), and otherwise more than any slot.
+    #[inline(always)]
+    pub const fn scalar(self) -> u32 {
+        self.0
+    }
+
+    /// The same for a histogram.
+    #[inline(always)]
+    pub const fn histogram(self) -> u32 {
+        self.0 % (1 << TAG_SHIFT)
+    }
+
+    /// Whether the route is bound, is not diverted, and does not lead to a sink.
+    #[inline(always)]
+    pub const fn is_ready(self) -> bool {
+        self.0 & (SINK | DIVERTED | UNBOUND) == 0
+    }
+
+    pub const fn is_bound(self) -> bool {
+        self.0 & UNBOUND == 0
+    }
+
+    pub const fn is_sink(self) -> bool {
+        self.0 & SINK != 0
+    }
+
+    pub const fn is_diverted(self) -> bool {
+        self.0 & DIVERTED != 0
+    }
+
+    /// A bound route as one that [is ready](Route::is_ready), for a caller that will not look at the slot's neighbours.
+    #[inline(always)]
+    pub const fn without_flags(self) -> Route {
+        Route(self.0 & !(SINK | DIVERTED))
+    }
+
+    /// The route without its diversion.
+    pub const fn resumed(self) -> Route {
+        Route(self.0 & !DIVERTED)
+    }
+
+    #[inline(always)]
+    pub const fn tag(self) -> u8 {
+        (self.0 >> TAG_SHIFT) as u8
+    }
+}
+
+/// A handle's [`Route`], shared between threads.
+#[derive(Debug)]
+pub struct Binding(AtomicU32);
+
+impl Binding {
+    #[cfg(not(tachometer_loom))]
+    pub const fn new(route: Route) -> Binding {
+        Binding(AtomicU32::new(route.0))
+    }
+
+    #[cfg(tachometer_loom)]
+    pub fn new(route: Route) -> Binding {
+        Binding(AtomicU32::new(route.0))
+    }
+
+    #[inline(always)]
+    pub fn load(&self) -> Route {
+        Route(self.0.load(order(Site::BindingLoad, Ordering::Acquire)))
+    }
+
+    /// Publishes the route of a slot whose registration is complete.
+    pub fn publish(&self, route: Route) {
+        self.0.store(route.0, order(Site::BindingPublish, Ordering::Release));
+    }
+
+    /// Makes the route fail every fast path until [`Binding::resume`]. Returns `false`, and does nothing, if it is unbound.
+    ///
+    /// This lets a `const fn` leave work for the handle's next use at no cost to other handles.
+    #[cfg(not(tachometer_loom))]
+    pub const fn divert(&mut self) -> bool {
+        // `get_mut` is not `const`.
+        let route = Route(std::mem::replace(&mut self.0, AtomicU32::new(UNBOUND)).into_inner());
+        if route.is_bound() {
+            self.0 = AtomicU32::new(route.0 | DIVERTED);
+        }
+        route.is_bound()
+    }
+
+    /// Ends the diversion of a bound route. Returns `true` to exactly one of the threads that call it.
+    pub fn resume(&self) -> bool {
+        // Relaxed: `divert` had exclusive access, so the registration happens before every thread that can get here.
+        self.0.fetch_and(!DIVERTED, Ordering::Relaxed) & DIVERTED != 0
+    }
+}

@@ -1,0 +1,181 @@
+//! The cumulative counts of all histograms. There is one copy, which snapshots share and which is cloned when it next changes.
+
+use super::exemplars::{Exemplar, Exemplars};
+use crate::bank::{Pool, Read, buckets, exemplars, journal};
+use crate::domain::domain;
+use crate::histogram::{Counts, Extremes};
+use crate::storage::Cells;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Journal values wait in one list for this many histograms, so that appending stays within the CPU's cache.
+const BIN: usize = 64;
+/// A list is sorted into its histograms when it has this many values, and at each cut.
+const BIN_VALUES: usize = 8_192;
+
+#[derive(Debug, Default)]
+struct Histogram {
+    counts: Option<Arc<Counts>>,
+    /// The extremes since the histogram's engine last asked.
+    recent: Extremes,
+    version: u64,
+    exemplars: Option<Box<Exemplars>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Histograms {
+    all: Vec<Histogram>,
+    /// Each element is a value times [`BIN`], plus the position of its histogram in the bin.
+    bins: Vec<Vec<u64>>,
+    scratch: Vec<u64>,
+    /// The counts from before banks that could not be drained were added. They are restored before anything else is added.
+    provisional: Vec<(usize, Option<Arc<Counts>>)>,
+    /// The version of whatever changes before the end of the next cut.
+    pub(super) version: u64,
+}
+
+impl Histograms {
+    pub(super) const fn new(version: u64) -> Self {
+        Histograms {
+            all: Vec::new(),
+            bins: Vec::new(),
+            scratch: Vec::new(),
+            provisional: Vec::new(),
+            version,
+        }
+    }
+
+    fn get(&mut self, slot: usize) -> &mut Histogram {
+        if slot >= self.all.len() {
+            self.all.resize_with(slot + 1, Histogram::default);
+        }
+        &mut self.all[slot]
+    }
+
+    /// The counts of a histogram that is about to get values within `extremes`.
+    fn change(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
+        let version = self.version;
+        let histogram = self.get(slot);
+        histogram.version = version;
+        histogram.recent.widen(extremes);
+        let empty = || Arc::new(Counts::new(domain().shape(slot)));
+        Arc::make_mut(histogram.counts.get_or_insert_with(empty))
+    }
+
+    /// Takes back what the last cut added provisionally.
+    pub(super) fn roll_back(&mut self) {
+        while let Some((slot, counts)) = self.provisional.pop() {
+            (self.all[slot].counts, self.all[slot].version) = (counts, self.version);
+        }
+    }
+
+    /// Reads the new entries of a journal. Returns their size in bytes.
+    pub(super) fn read_journal(&mut self, bank: Cells) -> usize {
+        journal::read(bank, |slot, value, n| {
+            let Some(scaled) = value.checked_mul(BIN as u64).filter(|_| n == 1) else {
+                return self
+                    .change(slot, Extremes { max: value, not_min: !value })
+                    .record_n(value, n);
+            };
+            if slot / BIN >= self.bins.len() {
+                self.bins.resize_with(slot / BIN + 1, Vec::new);
+            }
+            let bin = &mut self.bins[slot / BIN];
+            bin.push(scaled + (slot % BIN) as u64);
+            if bin.len() == BIN_VALUES {
+                self.sort(slot / BIN);
+            }
+        })
+    }
+
+    /// Adds the values that are waiting. Frees the lists that were not used since the last call.
+    pub(super) fn flush(&mut self) {
+        for index in 0..self.bins.len() {
+            match self.bins[index].is_empty() {
+                true => self.bins[index] = Vec::new(),
+                false => self.sort(index),
+            }
+        }
+    }
+
+    /// Empties a bin with a counting sort.
+    #[inline(never)]
+    fn sort(&mut self, index: usize) {
+        let (mut sorted, bin) = (std::mem::take(&mut self.scratch), &mut self.bins[index]);
+        let mut next = [0; BIN];
+        bin.iter().for_each(|&word| next[word as usize % BIN] += 1);
+        next.iter_mut().fold(0, |start, next| start + std::mem::replace(next, start));
+        sorted.resize(bin.len(), 0);
+        for word in bin.drain(..) {
+            let at = &mut next[word as usize % BIN];
+            sorted[*at] = word / BIN as u64;
+            *at += 1;
+        }
+        let mut start = 0;
+        for (slot, end) in (index * BIN..).zip(next) {
+            let values = &sorted[std::mem::replace(&mut start, end)..end];
+            if !values.is_empty() {
+                let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
+                let (max, min) = values.iter().fold((0, u64::MAX), widen);
+                self.change(slot, Extremes { max, not_min: !min }).record_all(values);
+            }
+        }
+        self.scratch = sorted;
+    }
+
+    /// Reads the buckets of a pool, and if it is drained its exemplars. Returns the number of blocks and of values.
+    ///
+    /// Peeking comes last in a cut, after [`Histograms::flush`].
+    pub(super) fn read_pool(&mut self, pool: Pool<'_>, how: Read) -> (u64, u64) {
+        let mut scratch = std::mem::take(&mut self.scratch);
+        let read = buckets::read(pool, how, &mut scratch, |block| {
+            if block.buckets.iter().all(|count| *count == 0) {
+                return;
+            }
+            if how == Read::Peek && self.provisional.last().is_none_or(|last| last.0 != block.slot)
+            {
+                let counts = self.get(block.slot).counts.clone();
+                self.provisional.push((block.slot, counts));
+            }
+            let counts = self.change(block.slot, block.extremes);
+            counts.add_block(
+                block.lowest,
+                block.buckets,
+                block.sum,
+                block.extremes,
+                how == Read::Drain,
+            );
+        });
+        self.scratch = scratch;
+        if how == Read::Drain {
+            exemplars::drain(pool, |slot, traced| {
+                self.get(slot).exemplars.get_or_insert_default().find(traced);
+            });
+        }
+        read
+    }
+
+    /// Forgets a retired histogram.
+    pub(super) fn reset(&mut self, slot: usize) {
+        if let Some(histogram) = self.all.get_mut(slot) {
+            *histogram = Histogram { version: self.version, ..Histogram::default() };
+        }
+    }
+
+    pub(super) fn counts(&self, slot: usize) -> Option<&Arc<Counts>> {
+        self.all.get(slot)?.counts.as_ref()
+    }
+
+    #[inline]
+    pub(super) fn version_of(&self, slot: usize) -> u64 {
+        self.all.get(slot).map_or(0, |histogram| histogram.version)
+    }
+
+    pub(super) fn take_recent(&mut self, slot: usize) -> Extremes {
+        self.all.get_mut(slot).map(|one| std::mem::take(&mut one.recent)).unwrap_or_default()
+    }
+
+    pub(super) fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
+        self.all.get_mut(slot)?.exemplars.as_mut()?.latest(now)
+    }
+}

@@ -1,0 +1,85 @@
+//! Returns the memory of banks that are no longer used to the system.
+
+use super::wait::Stamped;
+use crate::bank::Pool;
+use crate::shard::TRIMMING;
+use crate::shared::Shared;
+use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, MARKS};
+use std::collections::BTreeMap;
+
+/// A busy thread uses each of its banks in every other cut.
+const IDLE_CUTS: u64 = 2;
+/// The part of a live thread's journal that is not worth returning.
+const KEPT_JOURNAL_BYTES: usize = 16 << 10;
+
+#[derive(Debug)]
+struct Used {
+    bank: Stamped,
+    /// The cut that drained it last.
+    cut: u64,
+    /// Whether it has used its pool, or more of its journal than is kept, since it was last trimmed.
+    is_large: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Trimmer {
+    banks: BTreeMap<(usize, usize), Used>,
+    /// Whether each shared pool has been used since it was last trimmed.
+    shared: [bool; 2],
+}
+
+impl Trimmer {
+    pub(super) const fn new() -> Self {
+        Trimmer { banks: BTreeMap::new(), shared: [false; 2] }
+    }
+
+    /// Notes what was read from a bank during or before `cut`.
+    pub(super) fn note(
+        &mut self,
+        bank: Stamped,
+        cut: u64,
+        journal_bytes: usize,
+        pool_bytes: usize,
+    ) {
+        let used = self.banks.entry(bank.key()).or_insert(Used { bank, cut, is_large: false });
+        used.cut = cut;
+        used.is_large |= journal_bytes > KEPT_JOURNAL_BYTES || pool_bytes > 0;
+    }
+
+    /// Trims the free banks that have been idle: everything if their thread has ended, and otherwise their histogram storage.
+    pub(super) fn trim(&mut self, cut: u64) {
+        self.banks.retain(|_, used| {
+            let Stamped { shard, index } = used.bank;
+            let is_owned = shard.is_owned();
+            let is_due = cut - used.cut >= IDLE_CUTS && (used.is_large || !is_owned);
+            if !(is_due && shard.take_bank(index, TRIMMING)) {
+                return true;
+            }
+            let (arena, bank) = (&shard.arena, used.bank.cells());
+            Pool { arena, bank }.clear();
+            let pool = arena.plan.pool_start()..arena.plan.pool_start() + arena.pool();
+            if is_owned {
+                let kept = shard.prefaulted_journal().max(KEPT_JOURNAL_BYTES);
+                bank.release(JOURNAL + kept..JOURNAL + JOURNAL_BYTES);
+                bank.release(pool);
+            } else {
+                bank.release(MARKS..pool.end);
+                shard.sampling.release(0..8 * arena.histograms());
+            }
+            shard.free_bank(index);
+            used.is_large = false;
+            is_owned
+        });
+    }
+
+    /// Empties the shared pool of an epoch that has been drained. Its memory is returned if that epoch did not use it.
+    pub(super) fn clear_shared(&mut self, shared: &Shared, epoch: u64) {
+        let pool = shared.pool(epoch);
+        let is_used = pool.used() > 0;
+        pool.clear();
+        if std::mem::replace(&mut self.shared[epoch as usize % 2], is_used) && !is_used {
+            let start = shared.arena.plan.pool_start();
+            pool.bank.release(start..start + shared.arena.pool());
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Waiting for the updates of the old epoch, and telling a stuck thread from one that was only preempted.
+
+use crate::domain::domain;
+use crate::limits::MAX_PREEMPTION;
+use crate::platform::thread::{self, Activity};
+use crate::shard::{FREE, Shard};
+use crate::shared::Visit;
+use crate::storage::Cells;
+use crate::storage::layout::{STATE, UPDATING};
+use crate::sync::{Ordering, relax};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+const SPINS: u32 = 64;
+const SHORTEST_SLEEP: Duration = Duration::from_micros(20);
+const LONGEST_SLEEP: Duration = Duration::from_millis(1);
+/// A thread that has used less CPU time may have spent it on being scheduled.
+const LEAST_CPU_TIME: Duration = Duration::from_millis(10);
+
+/// A bank that holds updates.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stamped {
+    pub(super) shard: &'static Shard,
+    pub(super) index: usize,
+}
+
+impl Stamped {
+    /// The banks of `epoch` and of earlier ones.
+    pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = Stamped> {
+        let all =
+            domain().shards.iter().flat_map(|shard| [0, 1].map(|index| Stamped { shard, index }));
+        all.filter(move |bank| (FREE + 1..=epoch).contains(&bank.shard.stamp(bank.index)))
+    }
+
+    pub(super) fn cells(self) -> Cells {
+        self.shard.arena.banks[self.index]
+    }
+
+    pub(super) fn key(self) -> (usize, usize) {
+        (self.shard.index, self.index)
+    }
+}
+
+/// Who did not leave the old epoch.
+#[derive(Debug, Default)]
+pub(super) struct Stuck {
+    /// With their states.
+    pub(super) banks: Vec<(Stamped, u64)>,
+    pub(super) guests: Option<Visit>,
+}
+
+impl Stuck {
+    pub(super) fn len(&self) -> usize {
+        self.banks.len() + usize::from(self.guests.is_some())
+    }
+
+    /// Forgets those that have left. Acquires what they have written.
+    fn look(&mut self, epoch: u64) -> bool {
+        self.banks.retain_mut(|(bank, state)| {
+            *state = bank.cells().word(STATE).load(Ordering::Acquire);
+            *state != 0
+        });
+        self.guests = self.guests.and_then(|_| domain().guests.inside(epoch));
+        self.len() > 0
+    }
+}
+
+/// How long cuts have been waiting for one thread.
+#[derive(Debug)]
+struct Patience {
+    since: Instant,
+    /// Its CPU time when the timeout was first exceeded.
+    cpu_time: Option<Duration>,
+}
+
+impl Patience {
+    fn is_over(&mut self, timeout: Duration, activity: impl FnOnce() -> Activity) -> bool {
+        let Some(overdue) = self.since.elapsed().checked_sub(timeout) else { return false };
+        timeout.is_zero()
+            || overdue >= MAX_PREEMPTION
+            || match activity() {
+                Activity::Runnable(now) => {
+                    now.saturating_sub(*self.cpu_time.get_or_insert(now))
+                        >= timeout.max(LEAST_CPU_TIME)
+                }
+                Activity::Blocked => true,
+                Activity::Unknown => false,
+            }
+    }
+}
+
+/// Without the scheduler's word, only a group can be stuck, because only a group runs the application's code.
+fn or_guess(activity: Activity, is_group: bool) -> Activity {
+    if activity == Activity::Unknown && is_group { Activity::Blocked } else { activity }
+}
+
+/// Remembers the threads that cuts have given up on, so that the next cut does not wait for them again.
+#[derive(Debug)]
+pub(super) struct Waiter {
+    banks: BTreeMap<(usize, usize), Patience>,
+    guests: [Option<Patience>; 2],
+}
+
+impl Waiter {
+    pub(super) const fn new() -> Self {
+        Waiter { banks: BTreeMap::new(), guests: [None, None] }
+    }
+
+    /// Waits until every thread has left `banks` and every guest has left `epoch`, or is stuck.
+    pub(super) fn wait(&mut self, banks: &[Stamped], epoch: u64, timeout: Duration) -> Stuck {
+        let banks = banks.iter().map(|&bank| (bank, UPDATING)).collect();
+        let mut stuck = Stuck { banks, guests: Some(Visit::Update) };
+        let (began, mut spins, mut sleep) = (Instant::now(), 0, SHORTEST_SLEEP);
+        while stuck.look(epoch) {
+            if cfg!(tachometer_loom) && timeout.is_zero() {
+                break;
+            }
+            // A model has no clock: it waits for ever or not at all.
+            if spins < SPINS || cfg!(tachometer_loom) {
+                spins += 1;
+                relax();
+            } else if self.are_all_stuck(&stuck, epoch, began, timeout) {
+                // A thread may have left before it went to sleep.
+                stuck.look(epoch);
+                break;
+            } else {
+                std::thread::sleep(sleep);
+                sleep = (2 * sleep).min(LONGEST_SLEEP);
+            }
+        }
+        self.banks.retain(|key, _| stuck.banks.iter().any(|(bank, _)| bank.key() == *key));
+        if stuck.guests.is_none() {
+            self.guests[epoch as usize % 2] = None;
+        }
+        stuck
+    }
+
+    fn are_all_stuck(
+        &mut self,
+        stuck: &Stuck,
+        epoch: u64,
+        since: Instant,
+        timeout: Duration,
+    ) -> bool {
+        let new = || Patience { since, cpu_time: None };
+        let are_banks_stuck = stuck.banks.iter().all(|&(bank, state)| {
+            let owner = bank.shard.owner();
+            // The calling thread cannot close its own group while it waits.
+            (cfg!(target_os = "linux") && owner == thread::id())
+                || (self.banks.entry(bank.key()).or_insert_with(new))
+                    .is_over(timeout, || or_guess(thread::activity(owner), state != UPDATING))
+        });
+        are_banks_stuck
+            && stuck.guests.is_none_or(|visit| {
+                let patience = self.guests[epoch as usize % 2].get_or_insert_with(new);
+                patience.is_over(timeout, || or_guess(Activity::Unknown, visit == Visit::Group))
+            })
+    }
+}

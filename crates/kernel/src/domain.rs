@@ -1,0 +1,203 @@
+//! The state that all registries and engines of a process share.
+
+use crate::epoch::EpochCell;
+use crate::histogram::Shape;
+use crate::limits::MAX_HISTOGRAMS;
+use crate::shard::{Shard, Shards};
+use crate::shared::{Guests, Shared, Statistic};
+use crate::sizes;
+use crate::storage::layout::Extent;
+use crate::sync::{AtomicPtr, AtomicU64, AtomicUsize, Ordering, fence};
+use crossbeam_utils::CachePadded;
+use std::ptr::null_mut;
+use std::sync::atomic::{AtomicBool, AtomicU8};
+
+/// What a shard's pools have open to begin with. The cut opens more when they run out.
+const POOL_BYTES: usize = 256 << 10;
+const POOL_BYTES_PER_HISTOGRAM: usize = 512;
+/// The most that the shared pools have open in advance, unless a thread was prepared explicitly. A later `mlockall` makes it resident.
+const SHARED_POOL_BYTES: usize = 16 << 20;
+
+#[derive(Debug)]
+pub(crate) struct Domain {
+    pub(crate) epoch: CachePadded<EpochCell>,
+    pub(crate) shards: Shards,
+    pub(crate) guests: CachePadded<Guests>,
+    shared: AtomicPtr<Shared>,
+    /// The slots that arenas should have open.
+    scalars: AtomicUsize,
+    histograms: AtomicUsize,
+    /// Whether the shared pools must have room for every bucket of every histogram.
+    pub(crate) opens_worst_case: AtomicBool,
+    /// Whether any thread has made an update.
+    pub(crate) has_recorded: AtomicBool,
+    /// The significant figures of each histogram. A slot keeps them when it is reused.
+    figures: [AtomicU8; MAX_HISTOGRAMS],
+}
+
+macro_rules! empty_domain {
+    () => {
+        Domain {
+            epoch: CachePadded::new(EpochCell(AtomicU64::new(0))),
+            shards: Shards(AtomicPtr::new(null_mut())),
+            guests: CachePadded::new(Guests([AtomicU64::new(0), AtomicU64::new(0)])),
+            shared: AtomicPtr::new(null_mut()),
+            scalars: AtomicUsize::new(0),
+            histograms: AtomicUsize::new(0),
+            opens_worst_case: AtomicBool::new(false),
+            has_recorded: AtomicBool::new(false),
+            figures: [const { AtomicU8::new(0) }; MAX_HISTOGRAMS],
+        }
+    };
+}
+
+#[cfg(not(tachometer_loom))]
+#[inline(always)]
+pub(crate) fn domain() -> &'static Domain {
+    static DOMAIN: Domain = empty_domain!();
+    &DOMAIN
+}
+
+#[cfg(tachometer_loom)]
+thread_local!(static DOMAIN: std::cell::Cell<Option<&'static Domain>> = const { std::cell::Cell::new(None) });
+
+#[cfg(tachometer_loom)]
+pub(crate) fn domain() -> &'static Domain {
+    DOMAIN.get().expect("the execution has begun")
+}
+
+/// Gives the execution of a model an empty process.
+#[cfg(tachometer_loom)]
+pub fn begin_execution() {
+    crate::storage::modelled::begin();
+    DOMAIN.set(Some(crate::storage::modelled::keep(empty_domain!())));
+}
+
+impl Domain {
+    /// The shared storage, which the first registration creates.
+    #[inline]
+    pub(crate) fn shared(&self) -> Option<&'static Shared> {
+        // SAFETY: null, or released by `create_shared` and never freed.
+        unsafe { self.shared.load(Ordering::Acquire).as_ref() }
+    }
+
+    /// The shared storage, created now if necessary. Registrations call this one at a time.
+    pub(crate) fn create_shared(&self) -> Option<&'static Shared> {
+        self.shared().or_else(|| {
+            let shared = sizes::shared_plans().find_map(Shared::create)?;
+            self.shared.store(shared, Ordering::Release);
+            Some(shared)
+        })
+    }
+
+    /// A shard for `thread`. Returns `None` at the limit, or if there is no memory.
+    pub(crate) fn take_shard(&self, thread: u32) -> Option<&'static Shard> {
+        let shard = self.shards.iter().find(|shard| shard.claim(thread)).or_else(|| {
+            let existing = self.shards.len();
+            let shard =
+                self.shards.add(thread, sizes::shard_plan(existing), sizes::max_shards())?;
+            if existing >= sizes::MEDIUM_SHARDS {
+                shard.arena.open_all();
+            }
+            Some(shard)
+        })?;
+        // With the fence in `open_slots`: either that finds this shard in the list, or this finds its slots.
+        fence(Ordering::SeqCst);
+        open_shard(shard, self.extent());
+        Some(shard)
+    }
+
+    /// The slots that are open.
+    pub(crate) fn extent(&self) -> Extent {
+        let [scalars, histograms] =
+            [&self.scalars, &self.histograms].map(|size| size.load(Ordering::Acquire));
+        Extent { scalars, histograms }
+    }
+
+    /// Opens `needed` slots everywhere, and the shared pools for histograms that can take `worst_bytes` of one.
+    ///
+    /// Returns `false` if the shared storage cannot be opened. A shard that cannot be opened uses the shared banks instead.
+    /// Registrations call this one at a time.
+    pub(crate) fn open_slots(&self, shared: &Shared, needed: Extent, worst_bytes: usize) -> bool {
+        // Sizes grow by a quarter, so that a million series do not need a million system calls.
+        let grow = |open: usize, needed: usize, step: usize| match needed <= open {
+            true => open,
+            false => (needed + needed / 4).next_multiple_of(step),
+        };
+        // The margin is for blocks that are wasted when threads race to allocate the same one.
+        let pool = match self.opens_worst_case.load(Ordering::Relaxed) {
+            true => grow(shared.arena.pool(), worst_bytes + worst_bytes / 4, 1 << 16),
+            false => grow(shared.arena.pool(), worst_bytes, 1 << 16).min(SHARED_POOL_BYTES),
+        };
+        let (open, capacity) = (self.extent(), shared.arena.plan.capacity);
+        let wanted = Extent {
+            scalars: grow(open.scalars, needed.scalars, 512).min(capacity.scalars),
+            histograms: grow(open.histograms, needed.histograms, 64).min(capacity.histograms),
+        };
+        if !(shared.arena.open_pool(pool) && shared.arena.open_slots(wanted)) {
+            return false;
+        }
+        if wanted != open {
+            shared.gauges.prefault(8 * open.scalars..8 * wanted.scalars);
+            // Release: a thread that opens these slots in its shard may also use them in the shared storage.
+            self.scalars.store(wanted.scalars, Ordering::Release);
+            self.histograms.store(wanted.histograms, Ordering::Release);
+            fence(Ordering::SeqCst);
+            self.shards.iter().for_each(|shard| open_shard(shard, wanted));
+        }
+        true
+    }
+
+    /// The shape of a histogram whose slot is open. The route that leads a thread to the slot also publishes this.
+    pub(crate) fn shape(&self, slot: usize) -> Shape {
+        Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1))
+    }
+
+    pub(crate) fn set_figures(&self, slot: usize, figures: u8) {
+        self.figures[slot].store(figures, Ordering::Relaxed);
+    }
+}
+
+fn open_shard(shard: &Shard, extent: Extent) {
+    shard.arena.open_slots(extent);
+    if extent.histograms > 0 {
+        shard.arena.open_pool(POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * extent.histograms);
+    }
+}
+
+/// Counts one event.
+pub fn count(statistic: Statistic) {
+    if let Some(shared) = domain().shared() {
+        shared.count(statistic, 1);
+    }
+}
+
+/// The current value of a statistic.
+pub fn statistic(statistic: Statistic) -> u64 {
+    domain().shared().map_or(0, |shared| shared.statistic(statistic))
+}
+
+/// Whether any thread has made an update. After that, the process's settings are final.
+pub fn has_recorded() -> bool {
+    domain().has_recorded.load(Ordering::Relaxed)
+}
+
+/// The shards of the process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    pub shards: usize,
+    /// The shards that a thread owns now.
+    pub owned: usize,
+    /// The address space of all shards.
+    pub reserved_bytes: usize,
+}
+
+impl Usage {
+    pub fn now() -> Usage {
+        domain().shards.iter().fold(Usage::default(), |usage, shard| Usage {
+            shards: usage.shards + 1,
+            owned: usage.owned + usize::from(shard.is_owned()),
+            reserved_bytes: usage.reserved_bytes + shard.arena.plan.bytes(),
+        })
+    }
+}

@@ -1,0 +1,55 @@
+//! The epoch: one word that says which snapshot an update belongs to, and what the cut is doing.
+
+use crate::sync::{AtomicU64, Ordering};
+
+/// The cut is closing the gates, so none may open.
+const CLOSING: u64 = 1;
+/// The cut has flipped and has not read the gauges yet, or may flip again.
+const CUTTING: u64 = 2;
+const NUMBER_SHIFT: u32 = 2;
+
+/// A value of the word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Epoch(u64);
+
+impl Epoch {
+    /// Begins at 1 and rises with each flip.
+    pub(crate) fn number(self) -> u64 {
+        (self.0 >> NUMBER_SHIFT) + 1
+    }
+
+    pub(crate) fn is_closing(self) -> bool {
+        self.0 & CLOSING != 0
+    }
+
+    pub(crate) fn is_cutting(self) -> bool {
+        self.0 & CUTTING != 0
+    }
+
+    pub(crate) fn closing(self) -> Epoch {
+        Epoch(self.0 | CLOSING)
+    }
+
+    pub(crate) fn flipped(self) -> Epoch {
+        Epoch(self.number() << NUMBER_SHIFT | CUTTING)
+    }
+
+    pub(crate) fn finished(self) -> Epoch {
+        Epoch(self.0 & !CUTTING)
+    }
+}
+
+/// The word. Only the cut stores it.
+#[derive(Debug)]
+pub(crate) struct EpochCell(pub(crate) AtomicU64);
+
+impl EpochCell {
+    /// Acquires what the cut did before it stored this value: closing the gates, or reading the gauges.
+    pub(crate) fn load(&self) -> Epoch {
+        Epoch(self.0.load(Ordering::Acquire))
+    }
+
+    pub(crate) fn store(&self, epoch: Epoch) {
+        self.0.store(epoch.0, Ordering::Release);
+    }
+}

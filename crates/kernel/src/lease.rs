@@ -1,0 +1,65 @@
+//! A slot that can be taken back from the threads that use it, without a lock and without losing an update.
+//!
+//! ```text
+//!         revoke            end
+//! live  ───────▶  revoked  ─────▶  ended
+//!       ◀───────
+//!         claim
+//! ```
+//!
+//! A thread reads the lease inside its update. To expire a series, the aggregator revokes the lease, makes a cut, and ends the lease if
+//! that cut is [settled](crate::cut::Cut::is_settled) and shows no change.
+//!
+//! An update that found the lease live did not see the flip, which follows the revocation, so it is in the cut. Any other update finds
+//! the lease revoked, and then either its claim or the aggregator's end succeeds, but not both.
+
+use crate::record::Inside;
+use crate::sync::weaken::{Site, is_weak};
+use crate::sync::{AtomicU32, Ordering};
+
+/// Like [`ENDED`], this puts the word above every gate.
+const REVOKED: u32 = 1 << 24;
+const ENDED: u32 = 1 << 25;
+
+#[derive(Debug)]
+pub struct Lease(AtomicU32);
+
+impl Lease {
+    pub fn new(slot: u32) -> Self {
+        Lease(AtomicU32::new(slot))
+    }
+
+    /// What to pass to a fast path: the slot if the lease is live, and otherwise more than any slot.
+    #[inline(always)]
+    pub fn peek(&self, _: &impl Inside) -> u32 {
+        // Acquires a slot from `renew`, like a binding.
+        self.0.load(Ordering::Acquire)
+    }
+
+    /// The slot, unless the lease has ended. A revoked lease becomes live again.
+    #[inline]
+    pub fn claim(&self) -> Option<u32> {
+        let revive = |word| (word & (REVOKED | ENDED) == REVOKED).then_some(word & !REVOKED);
+        let (Ok(word) | Err(word)) =
+            self.0.fetch_update(Ordering::Acquire, Ordering::Acquire, revive);
+        (word & ENDED == 0).then_some(word & !REVOKED)
+    }
+
+    /// Begins to take the slot back. The next flip publishes this.
+    pub fn revoke(&self) {
+        if !is_weak(Site::Lease) {
+            self.0.fetch_or(REVOKED, Ordering::Relaxed);
+        }
+    }
+
+    /// Ends the lease. Returns `false` if it was claimed since it was revoked.
+    pub fn end(&self) -> bool {
+        let end = |word| (word & REVOKED != 0 || is_weak(Site::Lease)).then_some(word | ENDED);
+        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, end).is_ok()
+    }
+
+    /// Makes the lease live, with the same slot or with a new one.
+    pub fn renew(&self, slot: u32) {
+        self.0.store(slot, Ordering::Release);
+    }
+}

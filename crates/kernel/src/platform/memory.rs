@@ -1,0 +1,145 @@
+//! Address space that is reserved once and *opened*, that is made writable, as it is needed.
+//!
+//! Closed pages count neither under strict overcommit nor under `mlockall`. On Unix, every function here is async-signal-safe.
+
+pub(crate) use system::*;
+
+#[cfg(unix)]
+mod system {
+    use std::ops::Range;
+    use std::ptr::NonNull;
+
+    /// Reserves closed address space, which reads as zero once it is opened.
+    pub(crate) fn reserve(bytes: usize) -> Option<NonNull<u8>> {
+        // SAFETY: a mapping at an address of the kernel's choice replaces nothing.
+        unsafe { map(std::ptr::null_mut(), bytes, 0) }
+    }
+
+    /// Ends a reservation.
+    ///
+    /// # Safety
+    /// The arguments are those of one call of [`reserve`], and the memory is not used again.
+    pub(crate) unsafe fn unreserve(base: NonNull<u8>, bytes: usize) {
+        // SAFETY: the caller's contract.
+        unsafe { libc::munmap(base.as_ptr().cast(), bytes) };
+    }
+
+    /// Opens every page that overlaps `range`. Returns `false` if the system has no memory.
+    ///
+    /// # Safety
+    /// `base` is page-aligned, and the range lies in a reservation.
+    pub(crate) unsafe fn open(base: NonNull<u8>, range: Range<usize>) -> bool {
+        let page = page_bytes();
+        let (start, end) = (range.start / page * page, range.end.next_multiple_of(page));
+        let access = libc::PROT_READ | libc::PROT_WRITE;
+        // SAFETY: pages of our own mapping, whose length the kernel has rounded up too.
+        unsafe { libc::mprotect(base.as_ptr().add(start).cast(), end - start, access) == 0 }
+    }
+
+    /// Offers the pages that lie entirely within `range` back to the system. They stay open, and keep their content or become zero.
+    ///
+    /// # Safety
+    /// As for [`open`]. Nothing relies on non-zero content there.
+    pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
+        let page = page_bytes();
+        let (start, end) = (range.start.next_multiple_of(page), range.end / page * page);
+        let bytes = end.saturating_sub(start);
+        // SAFETY: the caller's contract. Locked pages are refused, which is harmless.
+        unsafe { libc::madvise(base.as_ptr().add(start).cast(), bytes, libc::MADV_DONTNEED) };
+    }
+
+    /// Spares `fork` the work of copying a range, which the child must [`reset`] before it uses it.
+    ///
+    /// # Safety
+    /// As for [`open`].
+    pub(crate) unsafe fn exclude_from_forks(base: NonNull<u8>, bytes: usize) {
+        #[cfg(target_os = "linux")]
+        // SAFETY: advice on our own mapping. Old kernels refuse it, which is harmless.
+        unsafe {
+            libc::madvise(base.as_ptr().cast(), bytes, libc::MADV_WIPEONFORK);
+        }
+        #[cfg(not(target_os = "linux"))]
+        let _ = (base, bytes);
+    }
+
+    /// Makes a range closed and zero again.
+    ///
+    /// # Safety
+    /// As for [`open`]. No thread uses the range until it is opened again.
+    pub(crate) unsafe fn reset(base: NonNull<u8>, bytes: usize) {
+        // SAFETY: the caller's contract.
+        unsafe {
+            map(base.as_ptr(), bytes, libc::MAP_FIXED);
+            exclude_from_forks(base, bytes);
+        }
+    }
+
+    /// The process's limit on address space (`ulimit -v`), if it has one.
+    pub(crate) fn address_space_limit() -> Option<usize> {
+        let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+        // SAFETY: writes only to `limit`.
+        let is_known = unsafe { libc::getrlimit(libc::RLIMIT_AS, &mut limit) } == 0;
+        (is_known && limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur as usize)
+    }
+
+    fn page_bytes() -> usize {
+        // SAFETY: takes no pointers.
+        unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
+    }
+
+    /// # Safety
+    /// With `MAP_FIXED` in `flags`, the range is ours and not in use.
+    unsafe fn map(at: *mut u8, bytes: usize, flags: i32) -> Option<NonNull<u8>> {
+        let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+        // SAFETY: the caller's contract.
+        let base = unsafe { libc::mmap(at.cast(), bytes, libc::PROT_NONE, flags, -1, 0) };
+        if base == libc::MAP_FAILED {
+            return None;
+        }
+        // SAFETY: our own mapping. After `mlockall(MCL_FUTURE)`, opening a page would otherwise make it resident.
+        unsafe { libc::munlock(base, bytes) };
+        #[cfg(target_os = "linux")]
+        // SAFETY: advice on our own mapping. A huge page would cost a thread with one counter 2 MiB, and debuggers write
+        // closed pages to core dumps.
+        unsafe {
+            libc::madvise(base, bytes, libc::MADV_NOHUGEPAGE);
+            libc::madvise(base, bytes, libc::MADV_DONTDUMP);
+        }
+        NonNull::new(base.cast())
+    }
+}
+
+#[cfg(not(unix))]
+mod system {
+    use std::alloc::{GlobalAlloc, Layout, System};
+    use std::ops::Range;
+    use std::ptr::NonNull;
+
+    pub(crate) fn reserve(bytes: usize) -> Option<NonNull<u8>> {
+        // SAFETY: the size is not zero.
+        NonNull::new(unsafe { System.alloc_zeroed(Layout::from_size_align(bytes, 4096).ok()?) })
+    }
+
+    pub(crate) unsafe fn unreserve(base: NonNull<u8>, bytes: usize) {
+        // SAFETY: allocated by `reserve` with this layout.
+        unsafe { System.dealloc(base.as_ptr(), Layout::from_size_align_unchecked(bytes, 4096)) };
+    }
+
+    pub(crate) unsafe fn open(_: NonNull<u8>, _: Range<usize>) -> bool {
+        true
+    }
+
+    pub(crate) unsafe fn release(_: NonNull<u8>, _: Range<usize>) {}
+
+    pub(crate) unsafe fn exclude_from_forks(_: NonNull<u8>, _: usize) {}
+
+    pub(crate) unsafe fn reset(base: NonNull<u8>, bytes: usize) {
+        // SAFETY: the range is ours and not in use.
+        unsafe { base.write_bytes(0, bytes) };
+    }
+
+    /// Reserved memory counts in full here, so the smallest sizes are used.
+    pub(crate) fn address_space_limit() -> Option<usize> {
+        Some(0)
+    }
+}

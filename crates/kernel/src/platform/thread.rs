@@ -1,0 +1,126 @@
+//! The identity, the scheduler state and the end of threads.
+
+use std::time::Duration;
+
+/// The system's ID of the calling thread; 1 where it has none that fits.
+pub(crate) fn id() -> u32 {
+    #[cfg(target_os = "linux")]
+    // SAFETY: takes no arguments.
+    return unsafe { libc::syscall(libc::SYS_gettid) } as u32;
+    #[cfg(not(target_os = "linux"))]
+    1
+}
+
+/// What the scheduler knows about a thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Activity {
+    /// It runs, waits for a CPU or waits for a page, and has used this much CPU time.
+    Runnable(Duration),
+    /// It sleeps, is stopped or has ended.
+    Blocked,
+    Unknown,
+}
+
+/// The activity of a thread of this process.
+#[cfg(target_os = "linux")]
+pub(crate) fn activity(thread: u32) -> Activity {
+    // The ID of a thread's CPU clock, as `pthread_getcpuclockid` computes it.
+    let clock = (!thread << 3 | 6) as libc::clockid_t;
+    let Some(cpu_time) = super::clock::read(clock) else { return Activity::Blocked };
+    let Ok(stat) = std::fs::read(format!("/proc/self/task/{thread}/stat")) else {
+        return Activity::Unknown;
+    };
+    // The state follows the thread's name, which is in parentheses and can contain any byte.
+    match stat.rsplit(|&byte| byte == b')').next() {
+        Some([b' ', b'R' | b'D', ..]) => Activity::Runnable(cpu_time),
+        _ => Activity::Blocked,
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn activity(_: u32) -> Activity {
+    Activity::Unknown
+}
+
+/// Calls `hook` when the calling thread ends. Returns `false` if that cannot be arranged.
+///
+/// A thread-local destructor would allocate when it is registered, which a signal handler must not do. A key does not, if it is
+/// among the first 32 of the process.
+#[cfg(unix)]
+pub(crate) fn on_exit(hook: fn()) -> bool {
+    // SAFETY: the key is valid, and its destructor expects a `fn()`.
+    exit_key().is_some_and(|key| unsafe { libc::pthread_setspecific(key, hook as *const _) } == 0)
+}
+
+/// Does the work that the first call of [`on_exit`] would otherwise do.
+#[cfg(unix)]
+pub(crate) fn prepare_exit_hooks() {
+    exit_key();
+}
+
+#[cfg(unix)]
+fn exit_key() -> Option<libc::pthread_key_t> {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    unsafe extern "C" fn run(hook: *mut libc::c_void) {
+        // SAFETY: only `on_exit` sets the key.
+        let hook = unsafe { std::mem::transmute::<*mut libc::c_void, fn()>(hook) };
+        hook();
+    }
+
+    const NONE: usize = usize::MAX;
+    static KEY: AtomicUsize = AtomicUsize::new(NONE);
+    if KEY.load(Ordering::Acquire) == NONE {
+        let mut key = 0;
+        // SAFETY: writes only to `key`.
+        if unsafe { libc::pthread_key_create(&mut key, Some(run)) } != 0 {
+            return None;
+        }
+        // Threads that race here each create a key. Any of them works.
+        KEY.store(key as usize, Ordering::Release);
+        keep_loaded(run as *const libc::c_void);
+    }
+    Some(KEY.load(Ordering::Acquire) as libc::pthread_key_t)
+}
+
+/// Prevents `dlclose` from unloading the shared library that contains `code`, which threads call when they end.
+#[cfg(unix)]
+fn keep_loaded(code: *const libc::c_void) {
+    #[cfg(all(target_os = "linux", target_env = "gnu", not(target_feature = "crt-static")))]
+    // SAFETY: `dladdr` fills the structure with a valid name, and `RTLD_NOLOAD` runs no code.
+    unsafe {
+        let [mut library, mut program]: [libc::Dl_info; 2] = std::mem::zeroed();
+        libc::dladdr(libc::getauxval(libc::AT_PHDR) as *const _, &mut program);
+        if libc::dladdr(code, &mut library) != 0 && library.dli_fbase != program.dli_fbase {
+            let flags = libc::RTLD_LAZY | libc::RTLD_NOLOAD | libc::RTLD_NODELETE;
+            libc::dlopen(library.dli_fname, flags);
+        }
+    }
+    let _ = code;
+}
+
+#[cfg(not(unix))]
+pub(crate) fn on_exit(hook: fn()) -> bool {
+    struct Hook(std::cell::Cell<fn()>);
+    impl Drop for Hook {
+        fn drop(&mut self) {
+            self.0.get()();
+        }
+    }
+    thread_local!(static HOOK: Hook = const { Hook(std::cell::Cell::new(|| ())) });
+    HOOK.try_with(|known| known.0.set(hook)).is_ok()
+}
+
+#[cfg(not(unix))]
+pub(crate) fn prepare_exit_hooks() {}
+
+/// Has `fork` call `prepare` before it, and `parent` or `child` after it. `child` must be async-signal-safe.
+pub(crate) fn on_fork(prepare: extern "C" fn(), parent: extern "C" fn(), child: extern "C" fn()) {
+    #[cfg(unix)]
+    // SAFETY: the handlers are safe functions.
+    unsafe {
+        libc::pthread_atfork(Some(prepare), Some(parent), Some(child));
+    }
+    #[cfg(not(unix))]
+    let _ = (prepare, parent, child);
+}

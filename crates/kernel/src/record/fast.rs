@@ -1,0 +1,170 @@
+//! The fast paths, which are inlined into the application.
+//!
+//! Each takes a slot, and returns `false` without an effect unless that is below the bank's gate. So one comparison rules out a handle
+//! that is not registered, a thread without a shard, an open group, an interrupted update, and a cut in progress.
+
+use super::access::{Access, Target};
+use super::local::{LOCAL, current_bank, leave};
+use crate::bank::{buckets, journal, scalars};
+use crate::limits::BATCH_VALUES;
+use crate::shared::change_gauge;
+use crate::storage::Cells;
+use crate::storage::layout::{
+    FIRST_HEAD, GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, UPDATING,
+};
+use crate::sync::barrier;
+use crate::update::{GaugeChange, Update};
+use std::marker::PhantomData;
+
+/// Announces an update. Returns the bank and the slot if the update may proceed, and otherwise takes the announcement back.
+#[inline(always)]
+fn enter(gate: usize, slot: u32) -> Option<(Cells, usize)> {
+    let bank = current_bank();
+    let state = bank.load(STATE);
+    let slot = u64::from(slot) | state;
+    bank.store(STATE, UPDATING);
+    barrier::light();
+    if bank.is_above(gate, slot) {
+        return Some((bank, slot as usize));
+    }
+    leave(bank, state);
+    None
+}
+
+/// Adds to a counter.
+#[inline(always)]
+pub fn try_add(slot: u32, n: u64) -> bool {
+    let Some((bank, slot)) = enter(SCALAR_GATE, slot) else { return false };
+    scalars::add(bank, slot, n);
+    leave(bank, 0);
+    true
+}
+
+/// Changes a gauge.
+#[inline(always)]
+pub fn try_change_gauge(slot: u32, change: GaugeChange) -> bool {
+    let Some((bank, slot)) = enter(GAUGE_GATE, slot) else { return false };
+    change_gauge(bank.gauges(), slot, change);
+    scalars::set_mark(bank, slot);
+    leave(bank, 0);
+    true
+}
+
+/// Records a value `n` times in a histogram.
+#[inline(always)]
+pub fn try_record(slot: u32, value: u64, n: u64) -> bool {
+    let Some((bank, slot)) = enter(HISTOGRAM_GATE, slot) else { return false };
+    record(bank, slot, value, n, 0);
+    true
+}
+
+/// Records in the current bank, which the thread has entered through its histogram gate, and then sets its state.
+#[inline(always)]
+pub(super) fn record(bank: Cells, slot: usize, value: u64, n: u64, state: u64) {
+    if record_quickly(bank, slot, value, n) {
+        return leave(bank, state);
+    }
+    // The last thing that the caller does, so its fast path need not save registers.
+    record_slowly(slot, value, n, state);
+}
+
+#[inline(always)]
+fn record_quickly(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
+    if bank.read_own(FIRST_HEAD) != 0 {
+        let block = buckets::own_block(buckets::own_head(bank, slot), value);
+        if buckets::try_record(bank, block, value, n) {
+            return true;
+        }
+        if block != 0 {
+            return false;
+        }
+    }
+    n == 1 && journal::try_append(bank, slot, value)
+}
+
+/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
+#[cold]
+#[inline(never)]
+extern "C" fn record_slowly(slot: usize, value: u64, n: u64, state: u64) {
+    write(Update::Record { slot: slot as u32, value, n });
+    leave(current_bank(), state);
+}
+
+/// Makes any update in the current bank, which the thread has entered.
+fn write(update: Update) {
+    if let Some(seat) = LOCAL.with(|local| local.seat()) {
+        Target { seat: Some(seat), epoch: seat.epoch() }.write(update, false);
+    }
+}
+
+/// Records each of `values` once, [`BATCH_VALUES`] in one update.
+pub fn record_all(slot: u32, values: &[u64]) {
+    for values in values.chunks(BATCH_VALUES) {
+        let Some((bank, index)) = enter(HISTOGRAM_GATE, slot) else {
+            let access = Access::enter();
+            values.iter().for_each(|&value| access.apply(Update::Record { slot, value, n: 1 }));
+            continue;
+        };
+        record_batch(bank, index, values);
+        leave(bank, 0);
+    }
+}
+
+pub(super) fn record_batch(bank: Cells, slot: usize, values: &[u64]) {
+    let mut head = buckets::own_head(bank, slot);
+    for &value in values {
+        let block = buckets::own_block(head, value);
+        if !(buckets::try_record(bank, block, value, 1)
+            || block == 0 && journal::try_append(bank, slot, value))
+        {
+            write(Update::Record { slot: slot as u32, value, n: 1 });
+            head = buckets::own_head(bank, slot);
+        }
+    }
+}
+
+/// An update in progress on the fast path, whose slot is looked up only now. The cut waits until it is dropped.
+#[derive(Debug)]
+pub struct Entry {
+    bank: Cells,
+    not_send: PhantomData<*const ()>,
+}
+
+impl Entry {
+    /// Begins an update. Returns `None` if the thread must use an [`Access`].
+    #[inline(always)]
+    pub fn try_enter() -> Option<Entry> {
+        enter(SCALAR_GATE, 0).map(|(bank, _)| Entry { bank, not_send: PhantomData })
+    }
+
+    /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].
+    #[inline(always)]
+    pub fn try_apply(&self, update: Update) -> bool {
+        let bank = self.bank;
+        let is_open = |gate, slot: u32| bank.is_above(gate, slot.into());
+        match update {
+            Update::Add { slot, n } if is_open(SCALAR_GATE, slot) => {
+                scalars::add(bank, slot as usize, n);
+            }
+            Update::Gauge { slot, change } if is_open(GAUGE_GATE, slot) => {
+                change_gauge(bank.gauges(), slot as usize, change);
+                scalars::set_mark(bank, slot as usize);
+            }
+            Update::Record { slot, value, n } if is_open(HISTOGRAM_GATE, slot) => {
+                if !record_quickly(bank, slot as usize, value, n) {
+                    record_slowly(slot as usize, value, n, UPDATING);
+                }
+            }
+            Update::Traced { slot, .. } if is_open(HISTOGRAM_GATE, slot) => write(update),
+            _ => return false,
+        }
+        true
+    }
+}
+
+impl Drop for Entry {
+    #[inline(always)]
+    fn drop(&mut self) {
+        leave(self.bank, 0);
+    }
+}

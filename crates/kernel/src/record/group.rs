@@ -1,0 +1,178 @@
+//! Groups: several updates that are in a snapshot together or not at all.
+//!
+//! A group is normally one long update of the current bank. If it is still open when the epoch flips, it may have received messages
+//! from the new epoch, so it reports the bank as torn and the cut flips again.
+//!
+//! With threads that are nearly always inside groups, that could go on for ever. So a group that opens during a cut is *staged*: its
+//! updates are held back, and written as one update when it closes, to the epoch of that moment.
+
+use super::access::{Access, Exit, Target};
+use super::fast;
+use super::local::{LOCAL, Local, Ownership, Seat, current_bank, leave};
+use crate::bank::scalars;
+use crate::domain::domain;
+use crate::shared::Visit;
+use crate::storage::Cells;
+use crate::storage::layout::{
+    DEFERRED, GAUGE_GATE, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, TORN, UPDATING,
+};
+use crate::sync::weaken::{Site, is_weak};
+use crate::sync::{Ordering, barrier, fence};
+use std::marker::PhantomData;
+use std::sync::atomic::compiler_fence;
+
+/// An open group. Any update that the thread makes by the general path joins it.
+#[derive(Debug)]
+#[repr(transparent)]
+pub struct Group {
+    /// The bank that it may write directly while the gates are open. Nested, staged and guest groups have a closed one.
+    bank: Cells,
+    not_send: PhantomData<*const ()>,
+}
+
+impl Group {
+    #[inline(always)]
+    pub fn open() -> Group {
+        let bank = current_bank();
+        if bank.load(STATE) == 0 {
+            bank.store(STATE, GROUPED);
+            barrier::light();
+            if bank.is_above(GAUGE_GATE, 0) {
+                return Group { bank, not_send: PhantomData };
+            }
+            leave(bank, 0);
+        }
+        open_slowly()
+    }
+
+    /// Adds to a counter. Returns `false` without an effect if the update must take the general path.
+    #[inline(always)]
+    pub fn try_add(&self, slot: u32, n: u64) -> bool {
+        let is_open = self.bank.is_above(SCALAR_GATE, slot.into());
+        if is_open {
+            scalars::add(self.bank, slot as usize, n);
+        }
+        is_open
+    }
+
+    /// Records a value `n` times in a histogram, like [`Group::try_add`].
+    #[inline(always)]
+    pub fn try_record(&self, slot: u32, value: u64, n: u64) -> bool {
+        let is_open = self.announce_histogram(slot);
+        if is_open {
+            fast::record(self.bank, slot as usize, value, n, GROUPED);
+        }
+        is_open
+    }
+
+    /// Records each of `values` once in a histogram, like [`Group::try_add`].
+    pub fn try_record_all(&self, slot: u32, values: &[u64]) -> bool {
+        let is_open = self.announce_histogram(slot);
+        if is_open {
+            fast::record_batch(self.bank, slot as usize, values);
+            leave(self.bank, GROUPED);
+        }
+        is_open
+    }
+
+    #[inline(always)]
+    fn announce_histogram(&self, slot: u32) -> bool {
+        let is_open = self.bank.is_above(HISTOGRAM_GATE, slot.into());
+        if is_open {
+            // Keeps a signal handler away from the journal.
+            self.bank.store(STATE, UPDATING);
+            compiler_fence(Ordering::SeqCst);
+        }
+        is_open
+    }
+
+    /// Closes the group. Nested groups can be closed in any order; the last one ends them all.
+    ///
+    /// # Safety
+    /// It is called once for each group, and not while the thread has an [`Access`].
+    #[inline(always)]
+    pub unsafe fn close(&self) {
+        // If the gate is still open, nothing that the group has seen comes after the flip.
+        compiler_fence(Ordering::SeqCst);
+        match self.bank.is_above(GAUGE_GATE, 0) {
+            true => leave(self.bank, 0),
+            false => close_slowly(),
+        }
+    }
+}
+
+// `extern "C"` tells the compiler that these do not unwind, so a caller need not keep its group in memory.
+
+#[cold]
+#[inline(never)]
+extern "C" fn open_slowly() -> Group {
+    let access = Access::enter_for(Visit::Group);
+    let Target { seat, epoch } = access.target;
+    let mut bank = Cells::closed();
+    LOCAL.with(|local| match (access.exit.get(), seat) {
+        (Exit::State(0), Some(_)) if access.is_cutting && !is_weak(Site::Stage) => {
+            access.exit.set(Exit::State(STAGED));
+        }
+        (Exit::State(0), Some(seat)) => {
+            access.exit.set(Exit::State(GROUPED));
+            bank = seat.bank;
+        }
+        (_, Some(seat)) => {
+            local.nested.set(local.nested.get() + 1);
+            // The outermost group must now close by the slow path, which counts.
+            seat.bank.store(GAUGE_GATE, 0);
+        }
+        (_, None) => {
+            access.exit.set(Exit::Nothing);
+            local.guest_groups.set((local.guest_groups.get().0 + 1, epoch));
+        }
+    });
+    Group { bank, not_send: PhantomData }
+}
+
+#[cold]
+#[inline(never)]
+extern "C" fn close_slowly() {
+    LOCAL.with(|local| {
+        if let (depth @ 1.., epoch) = local.guest_groups.get() {
+            local.guest_groups.set((depth - 1, epoch));
+            if depth == 1 {
+                report_if_torn(Target { seat: None, epoch });
+                domain().guests.leave(epoch, Visit::Group);
+            }
+        } else if let Some(nested) = local.nested.get().checked_sub(1) {
+            local.nested.set(nested);
+        } else if let Some(seat) = local.seat() {
+            close_outermost(local, seat);
+        }
+    });
+}
+
+fn close_outermost(local: &Local, seat: Seat) {
+    let (state, target) = (seat.bank.load(STATE), Target { seat: Some(seat), epoch: seat.epoch() });
+    seat.bank.store(STATE, UPDATING);
+    if state == GROUPED {
+        report_if_torn(target);
+    } else if !has_flipped(target) {
+        target.write_staged(seat, true);
+    } else {
+        target.report(DEFERRED);
+        Access::enter_epoch(Visit::Update).target.write_staged(seat, true);
+    }
+    leave(seat.bank, 0);
+    if let Ownership::Orphan(shard) = local.ownership.get() {
+        local.release(shard);
+    }
+}
+
+fn report_if_torn(target: Target) {
+    if has_flipped(target) && !is_weak(Site::Straddle) {
+        target.report(TORN);
+    }
+}
+
+/// If not, whoever sees the flip also sees everything that the thread has written so far.
+fn has_flipped(target: Target) -> bool {
+    fence(Ordering::SeqCst);
+    domain().epoch.load().number() != target.epoch
+}

@@ -1,0 +1,213 @@
+//! The calling thread's state: its shard, its current bank and its open groups.
+//!
+//! It has no destructor, so it can be used at any time: in the allocator, in a signal handler, or while the thread ends.
+
+use crate::domain::domain;
+use crate::epoch::Epoch;
+use crate::platform;
+use crate::shard::{Shard, close_gates};
+use crate::storage::Cells;
+use crate::storage::layout::{Extent, GAUGE_GATE, HISTOGRAM_GATE, SCALAR_GATE, STATE, UPDATING};
+use crate::sync::barrier::{Mode, mode};
+use crate::sync::weaken::{Site, is_weak, order};
+use crate::sync::{AtomicU64, Ordering, fence};
+use std::cell::Cell;
+use std::sync::atomic::compiler_fence;
+
+/// The updates that a thread without a shard makes before it asks for one again.
+const RETRY_AFTER: u32 = 1024;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ownership {
+    /// It has no shard, and asks for one after this many updates.
+    Wanted(u32),
+    Owns(&'static Shard),
+    /// It has ended with a group open, and releases its shard when that closes.
+    Orphan(&'static Shard),
+    Ended,
+}
+
+#[derive(Debug)]
+pub(super) struct Local {
+    /// The bank that it entered last, or one whose gates never open.
+    pub(super) bank: Cell<Cells>,
+    pub(super) ownership: Cell<Ownership>,
+    /// Whether it is choosing a shard or a bank, which a signal handler must not interfere with.
+    is_choosing: Cell<bool>,
+    /// The groups that are open inside the outermost one.
+    pub(super) nested: Cell<u32>,
+    /// How many groups it has open as a guest, and in which epoch.
+    pub(super) guest_groups: Cell<(u32, u64)>,
+}
+
+macro_rules! new_local {
+    () => {
+        Local {
+            bank: Cell::new(Cells::closed()),
+            ownership: Cell::new(Ownership::Wanted(0)),
+            is_choosing: Cell::new(false),
+            nested: Cell::new(0),
+            guest_groups: Cell::new((0, 0)),
+        }
+    };
+}
+
+#[cfg(not(tachometer_loom))]
+thread_local!(pub(super) static LOCAL: Local = const { new_local!() });
+#[cfg(tachometer_loom)]
+loom::thread_local!(pub(super) static LOCAL: Local = new_local!());
+
+#[inline(always)]
+pub(super) fn current_bank() -> Cells {
+    LOCAL.with(|local| local.bank.get())
+}
+
+/// Sets the state after an update or a group, and releases what it wrote to the cut.
+#[inline(always)]
+pub(super) fn leave(bank: Cells, state: u64) {
+    bank.word(STATE).store(state, order(Site::Leave, Ordering::Release));
+}
+
+/// The slots that a thread may use in its shard.
+pub(super) fn usable(shard: &Shard) -> Extent {
+    let open = domain().extent();
+    Extent {
+        scalars: open.scalars.min(shard.arena.scalars()),
+        histograms: open.histograms.min(shard.arena.histograms()),
+    }
+}
+
+/// A bank that the thread has entered.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seat {
+    pub(super) shard: &'static Shard,
+    pub(super) bank: Cells,
+}
+
+impl Seat {
+    /// The number of the bank's epoch.
+    pub(super) fn epoch(self) -> u64 {
+        self.shard.stamp(self.shard.index_of(self.bank))
+    }
+}
+
+impl Local {
+    /// The shard and the current bank, if the thread has both.
+    pub(super) fn seat(&self) -> Option<Seat> {
+        let bank = self.bank.get();
+        match self.ownership.get() {
+            Ownership::Owns(shard) | Ownership::Orphan(shard) if bank != Cells::closed() => {
+                Some(Seat { shard, bank })
+            }
+            _ => None,
+        }
+    }
+
+    /// Runs `choose`, unless this is a signal handler that has interrupted another call.
+    pub(super) fn exclusively<T>(&self, choose: impl FnOnce() -> Option<T>) -> Option<T> {
+        if self.is_choosing.replace(true) {
+            return None;
+        }
+        compiler_fence(Ordering::SeqCst);
+        let chosen = choose();
+        compiler_fence(Ordering::SeqCst);
+        self.is_choosing.set(false);
+        chosen
+    }
+
+    /// The thread's shard, taken now if it has none. That makes system calls, but neither allocates nor locks.
+    pub(super) fn shard(&self) -> Option<&'static Shard> {
+        match self.ownership.get() {
+            Ownership::Owns(shard) | Ownership::Orphan(shard) => return Some(shard),
+            Ownership::Ended => return None,
+            Ownership::Wanted(0) => self.ownership.set(Ownership::Wanted(RETRY_AFTER)),
+            Ownership::Wanted(left) => {
+                self.ownership.set(Ownership::Wanted(left - 1));
+                return None;
+            }
+        }
+        // Without the hook, the shard would never be released.
+        if !(cfg!(tachometer_loom) || platform::thread::on_exit(end_thread)) {
+            return None;
+        }
+        let shard = domain().take_shard(platform::thread::id())?;
+        self.ownership.set(Ownership::Owns(shard));
+        Some(shard)
+    }
+
+    /// Enters the bank of the current epoch, and opens the gates that the epoch allows.
+    ///
+    /// Returns `None` if the thread has no shard, or if both banks hold earlier epochs because a cut gave up on this thread.
+    pub(super) fn enter(&self) -> Option<(Seat, Epoch)> {
+        self.exclusively(|| {
+            let shard = self.shard()?;
+            loop {
+                let epoch = domain().epoch.load();
+                // The same bank again, if it is free, keeps the other one's pages out of memory.
+                let current = shard.index_of(self.bank.get());
+                let banks = || [current, 1 - current].into_iter();
+                let index = banks()
+                    .find(|&bank| shard.stamp(bank) == epoch.number())
+                    .or_else(|| banks().find(|&bank| shard.take_bank(bank, epoch.number())))?;
+                let bank = shard.arena.banks[index];
+                bank.store(STATE, UPDATING);
+                compiler_fence(Ordering::SeqCst);
+                self.bank.set(bank);
+                open_gates(shard, bank, epoch);
+                // With the cut's fences: either it sees the stamp, the state and the gates, or this sees what it has stored.
+                fence(Ordering::SeqCst);
+                if domain().epoch.load() == epoch || is_weak(Site::Recheck) {
+                    return Some((Seat { shard, bank }, epoch));
+                }
+                close_gates(bank);
+                leave(bank, 0);
+            }
+        })
+    }
+
+    /// Gives the shard to the next thread.
+    pub(super) fn release(&self, shard: &Shard) {
+        self.ownership.set(Ownership::Ended);
+        self.bank.set(Cells::closed());
+        compiler_fence(Ordering::SeqCst);
+        shard.release();
+    }
+}
+
+fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
+    if mode() == Mode::Fence || epoch.is_closing() {
+        return;
+    }
+    let Some(shared) = domain().shared() else { return };
+    let Extent { scalars, histograms } = usable(shard);
+    bank.store(SCALAR_GATE, scalars as u64);
+    bank.store(HISTOGRAM_GATE, histograms as u64);
+    if !epoch.is_cutting() {
+        bank.set_gauges(shared.gauges);
+        bank.store(GAUGE_GATE, scalars as u64);
+    }
+}
+
+/// Runs when a thread that has asked for a shard ends.
+pub fn end_thread() {
+    LOCAL.with(|local| {
+        let Ownership::Owns(shard) = local.ownership.get() else {
+            return local.ownership.set(Ownership::Ended);
+        };
+        match local.seat().filter(|seat| seat.bank.load(STATE) != 0) {
+            None => local.release(shard),
+            Some(seat) => {
+                local.ownership.set(Ownership::Orphan(shard));
+                seat.bank.store(GAUGE_GATE, 0);
+            }
+        }
+    });
+}
+
+/// A word that the calling thread has to itself for the sampled timers of a histogram. It can become zero at any time.
+#[inline]
+pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
+    let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
+    let slot = slot as usize;
+    (slot < shard.arena.histograms()).then(|| shard.sampling.word(8 * slot))
+}

@@ -1,0 +1,33 @@
+//! Recording: how a thread enters a bank, updates it, and leaves.
+//!
+//! [`fast`] has the inlined paths, [`access`] the general one, [`group`] several updates as one, and [`local`] the thread's own state.
+//! The protocol and its proof are in the documentation of [the crate](crate).
+//!
+//! Slots are bounds-checked, so no slot can corrupt memory. The caller is responsible for passing the slot of the right series.
+
+mod access;
+mod fast;
+mod fork;
+mod group;
+mod local;
+mod prepare;
+
+pub use crate::update::{GaugeChange, Traced, Update};
+pub use access::{Access, apply, gauge};
+pub use fast::{Entry, record_all, try_add, try_change_gauge, try_record};
+pub use group::Group;
+#[cfg(tachometer_loom)]
+pub use local::end_thread;
+pub use local::sampling_word;
+pub(crate) use prepare::prepare_thread;
+
+/// Proof that the thread is inside an update, which every cut waits for. What it reads meanwhile is not freed.
+pub trait Inside: sealed::Sealed {}
+impl Inside for Entry {}
+impl Inside for Access {}
+
+mod sealed {
+    pub trait Sealed {}
+    impl Sealed for super::Entry {}
+    impl Sealed for super::Access {}
+}

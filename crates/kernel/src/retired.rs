@@ -1,0 +1,29 @@
+//! Slots and memory that no new update can reach, and that wait for a cut to outlast the updates in progress.
+
+use crate::slots::Range;
+use crate::sync::fork_lock::ForkLock;
+use std::any::Any;
+
+#[derive(Debug, Default)]
+pub(crate) struct Retired {
+    pub(crate) slots: Vec<Range>,
+    pub(crate) memory: Vec<Box<dyn Any + Send>>,
+}
+
+impl Retired {
+    pub(crate) const fn new() -> Retired {
+        Retired { slots: Vec::new(), memory: Vec::new() }
+    }
+}
+
+pub(crate) static RETIRED: ForkLock<Retired> = ForkLock::new(Retired::new());
+
+/// Gives up a range of slots that no update which begins from now on will use.
+pub fn retire(range: Range) {
+    RETIRED.lock().slots.push(range);
+}
+
+/// Drops `memory` once the updates that are in progress have ended.
+pub(crate) fn drop_later(memory: Box<dyn Any + Send>) {
+    RETIRED.lock().memory.push(memory);
+}

@@ -1,0 +1,209 @@
+//! A thread's shard, and the list of all shards.
+//!
+//! A shard outlives its thread and passes to the next one, so the list only grows, up to the most threads that were alive at once.
+//!
+//! Each of its two banks has a *stamp*: [`FREE`], or the number of the epoch whose updates it holds. The thread stamps a free bank,
+//! and the cut frees it after draining it.
+
+use crate::limits::MAX_STAGED_UPDATES;
+use crate::storage::Cells;
+use crate::storage::arena::{Arena, Plan};
+use crate::storage::layout::{
+    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell, mark,
+};
+use crate::sync::weaken::{Site, order};
+use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use crate::update::Update;
+use std::cell::Cell;
+use std::ops::Range;
+
+/// The stamp of an empty bank.
+pub(crate) const FREE: u64 = 0;
+/// The stamp of an empty bank whose memory the cut is returning to the system.
+pub(crate) const TRIMMING: u64 = u64::MAX;
+/// In place of a thread's ID.
+const NOBODY: u32 = 0;
+
+#[derive(Debug)]
+pub(crate) struct Shard {
+    pub(crate) arena: Arena,
+    /// A word for each histogram, for sampled timers.
+    pub(crate) sampling: Cells,
+    /// Its position in the order of creation.
+    pub(crate) index: usize,
+    next: Option<&'static Shard>,
+    owner: AtomicU32,
+    stamps: [AtomicU64; 2],
+    /// The bytes of each journal that were made resident for the current owner.
+    prefaulted_journal: AtomicUsize,
+    pub(crate) staging: Staging,
+}
+
+// SAFETY: `staging` is used only by the owner, and ownership passes with release and acquire. The rest is immutable or atomic.
+unsafe impl Sync for Shard {}
+
+impl Shard {
+    /// The column of [`Shard::sampling`].
+    pub(crate) const COLUMNS: Extent = Extent { scalars: 0, histograms: 1 };
+
+    /// The ID of the thread that owns it, or zero.
+    pub(crate) fn owner(&self) -> u32 {
+        self.owner.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_owned(&self) -> bool {
+        self.owner() != NOBODY
+    }
+
+    pub(crate) fn claim(&self, thread: u32) -> bool {
+        let acquire = order(Site::HandOver, Ordering::Acquire);
+        !self.is_owned()
+            && self.owner.compare_exchange(NOBODY, thread, acquire, Ordering::Relaxed).is_ok()
+    }
+
+    /// Passes the shard to the next thread, which continues in the same banks.
+    pub(crate) fn release(&self) {
+        self.prefaulted_journal.store(0, Ordering::Relaxed);
+        self.owner.store(NOBODY, order(Site::HandOver, Ordering::Release));
+    }
+
+    pub(crate) fn stamp(&self, bank: usize) -> u64 {
+        self.stamps[bank].load(Ordering::Relaxed)
+    }
+
+    /// Stamps a bank if it is free.
+    pub(crate) fn take_bank(&self, bank: usize, stamp: u64) -> bool {
+        let acquire = order(Site::FreeBank, Ordering::Acquire);
+        self.stamps[bank].compare_exchange(FREE, stamp, acquire, Ordering::Relaxed).is_ok()
+    }
+
+    /// Returns a bank that the cut has emptied.
+    pub(crate) fn free_bank(&self, bank: usize) {
+        self.stamps[bank].store(FREE, order(Site::FreeBank, Ordering::Release));
+    }
+
+    /// The index of one of its banks.
+    pub(crate) fn index_of(&self, bank: Cells) -> usize {
+        usize::from(bank == self.arena.banks[1])
+    }
+
+    /// Makes some scalars and the start of the journals resident, so that the owner's updates do not cause page faults.
+    pub(crate) fn prefault(&self, scalars: Range<usize>, journal_bytes: usize) {
+        let Range { start, end } = scalars.start..scalars.end.min(self.arena.scalars());
+        let has_journal = self.arena.plan.has_journal && self.arena.histograms() > 0;
+        let journal_bytes = if has_journal { journal_bytes.min(JOURNAL_BYTES) } else { 0 };
+        let done = self.prefaulted_journal.fetch_max(journal_bytes, Ordering::Relaxed);
+        for bank in self.arena.banks {
+            if start < end {
+                bank.prefault(mark(start) / 8 * 8..mark(end - 1) / 8 * 8 + 8);
+                bank.prefault(cell(start)..cell(end));
+            }
+            bank.prefault(JOURNAL + done..JOURNAL + journal_bytes);
+        }
+    }
+
+    /// The bytes at the start of each journal that should stay resident.
+    pub(crate) fn prefaulted_journal(&self) -> usize {
+        self.prefaulted_journal.load(Ordering::Relaxed)
+    }
+
+    /// Empties and releases the shard, in a forked child.
+    pub(crate) fn wipe(&self) {
+        self.arena.wipe();
+        self.staging.clear();
+        (0..2).for_each(|bank| self.free_bank(bank));
+        self.release();
+    }
+}
+
+/// Sends all further updates of a bank to the slow path.
+pub(crate) fn close_gates(bank: Cells) {
+    for gate in [SCALAR_GATE, GAUGE_GATE, HISTOGRAM_GATE] {
+        bank.store(gate, 0);
+    }
+}
+
+/// The updates of a staged group.
+#[derive(Debug)]
+pub(crate) struct Staging {
+    len: Cell<usize>,
+    updates: [Cell<Update>; MAX_STAGED_UPDATES],
+}
+
+impl Staging {
+    /// Holds an update back. Returns `false` if there is no room.
+    pub(crate) fn push(&self, update: Update) -> bool {
+        if let Update::Add { slot, n } = update {
+            for staged in &self.updates[..self.len.get()] {
+                if let Update::Add { slot: other, n: earlier } = staged.get()
+                    && other == slot
+                {
+                    staged.set(Update::Add { slot, n: earlier.wrapping_add(n) });
+                    return true;
+                }
+            }
+        }
+        let Some(free) = self.updates.get(self.len.get()) else { return false };
+        free.set(update);
+        self.len.set(self.len.get() + 1);
+        true
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Update> + '_ {
+        self.updates[..self.len.get()].iter().map(Cell::get)
+    }
+
+    pub(crate) fn clear(&self) {
+        self.len.set(0);
+    }
+}
+
+/// All shards, newest first.
+#[derive(Debug)]
+pub(crate) struct Shards(pub(crate) AtomicPtr<Shard>);
+
+impl Shards {
+    /// Creates a shard for `thread`. Returns `None` if there are `limit` shards, or there is no memory.
+    pub(crate) fn add(&self, thread: u32, plan: Plan, limit: usize) -> Option<&'static Shard> {
+        if self.len() >= limit {
+            return None;
+        }
+        let nothing = Update::Add { slot: 0, n: 0 };
+        let shard = Arena::create(plan, |arena| Shard {
+            sampling: arena.column(0),
+            arena,
+            index: 0,
+            next: None,
+            owner: AtomicU32::new(thread),
+            stamps: [FREE; 2].map(AtomicU64::new),
+            prefaulted_journal: AtomicUsize::new(0),
+            staging: Staging {
+                len: Cell::new(0),
+                updates: [nothing; MAX_STAGED_UPDATES].map(Cell::new),
+            },
+        })?;
+        loop {
+            shard.next = self.iter().next();
+            shard.index = shard.next.map_or(0, |next| next.index + 1);
+            if shard.index >= limit {
+                // Other threads were first. The reservation stays behind, at most once for each thread that raced.
+                return None;
+            }
+            let next = shard.next.map_or(std::ptr::null(), std::ptr::from_ref).cast_mut();
+            let release = order(Site::Register, Ordering::Release);
+            if self.0.compare_exchange(next, shard, release, Ordering::Relaxed).is_ok() {
+                return Some(shard);
+            }
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.iter().next().map_or(0, |newest| newest.index + 1)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &'static Shard> + use<> {
+        // SAFETY: null, or a shard that `add` has released and that is never freed.
+        let newest = unsafe { self.0.load(Ordering::Acquire).as_ref() };
+        std::iter::successors(newest, |shard| shard.next)
+    }
+}

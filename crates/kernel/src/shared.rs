@@ -1,0 +1,249 @@
+//! What all threads share: the gauges, two banks for updates that have no room in a shard, and some statistics.
+//!
+//! # Guests
+//!
+//! A thread that cannot use a bank of its own is a *guest*: it has no shard, or it is a signal handler that interrupted an update.
+//! A guest counts itself in for the epoch's parity, passes a fence, and checks that the epoch has not changed. The cut flips, passes a
+//! fence, and waits for the old parity's count to reach zero. So either the guest sees the flip and tries again, or the cut waits
+//! for it.
+//!
+//! # Gauges
+//!
+//! A gauge is one word, which always has the program's latest value. The cut needs the value as of the flip. So until the cut has read
+//! the gauges, a writer of the new epoch first *saves* the current value, unless one is saved already, and then releases its own. The
+//! cut acquires the current value and then prefers a saved one. Hence it never sees a write of the new epoch.
+//!
+//! A write of the old epoch can arrive after the save, and is then left to the next snapshot. Nothing in this snapshot depends on it:
+//! any later update has a closed gate, and its fence makes either the write visible to the saver or the flip visible to itself. Only
+//! a group must have all of its writes in one snapshot, so it *amends* the saved value.
+
+use crate::bank::{Pool, buckets, scalars};
+use crate::epoch::EpochCell;
+use crate::histogram::Shape;
+use crate::storage::Cells;
+use crate::storage::arena::{Arena, Plan};
+use crate::storage::layout::Extent;
+use crate::sync::weaken::{Site, is_weak, order};
+use crate::sync::{AtomicU64, Ordering, fence};
+use crate::update::GaugeChange;
+
+/// Something that the core counts for the whole process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statistic {
+    /// Updates that went to a shared bank.
+    OverflowRecords,
+    /// Updates that went to the overflow series of a family.
+    OverflowSeries,
+    /// Exemplars for which there was no room.
+    DroppedExemplars,
+    /// Histogram values for which the system had no memory.
+    LostRecords,
+}
+
+/// A saved gauge is stored XORed with this, so that zero means that none is saved. It is a NaN; another NaN is saved in its place.
+const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
+
+fn encode(bits: u64) -> u64 {
+    UNSAVED ^ if bits == UNSAVED { f64::NAN.to_bits() } else { bits }
+}
+
+fn parity(epoch: u64) -> usize {
+    epoch as usize % 2
+}
+
+/// Changes a gauge's word, and releases whatever was saved before.
+#[inline(always)]
+pub(crate) fn change_gauge(gauges: Cells, slot: usize, change: GaugeChange) {
+    let word = gauges.word(8 * slot);
+    match change {
+        GaugeChange::Set(bits) => word.store(bits, Ordering::Release),
+        GaugeChange::Add(_) => {
+            let _ =
+                word.fetch_update(Ordering::AcqRel, Ordering::Relaxed, |b| Some(change.apply(b)));
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Shared {
+    pub(crate) arena: Arena,
+    pub(crate) gauges: Cells,
+    statistics: [AtomicU64; 4],
+}
+
+impl Shared {
+    /// The gauges, and their saved values for each parity.
+    pub(crate) const COLUMNS: Extent = Extent { scalars: 3, histograms: 0 };
+
+    pub(crate) fn create(plan: Plan) -> Option<&'static mut Shared> {
+        Arena::create(plan, |arena| Shared {
+            gauges: arena.column(0),
+            statistics: [0; 4].map(AtomicU64::new),
+            arena,
+        })
+    }
+
+    pub(crate) fn count(&self, statistic: Statistic, n: u64) {
+        self.statistics[statistic as usize].fetch_add(n, Ordering::Relaxed);
+    }
+
+    pub(crate) fn statistic(&self, statistic: Statistic) -> u64 {
+        self.statistics[statistic as usize].load(Ordering::Relaxed)
+    }
+
+    /// The bank of an epoch.
+    pub(crate) fn pool(&self, epoch: u64) -> Pool<'_> {
+        Pool { arena: &self.arena, bank: self.arena.banks[parity(epoch)] }
+    }
+
+    pub(crate) fn add(&self, epoch: u64, slot: usize, n: u64) {
+        if slot < self.arena.scalars() {
+            self.count(Statistic::OverflowRecords, 1);
+            scalars::add_shared(self.pool(epoch).bank, slot, n);
+        }
+    }
+
+    pub(crate) fn record(&self, epoch: u64, slot: usize, shape: Shape, value: u64, n: u64) {
+        if slot >= self.arena.histograms() {
+            return;
+        }
+        self.count(Statistic::OverflowRecords, 1);
+        loop {
+            let open = self.arena.pool();
+            if buckets::record_shared(self.pool(epoch), slot, shape, value, n) {
+                return;
+            }
+            // The last resort, and the only system call of an update: see `Domain::open_slots`.
+            if open == self.arena.plan.pool || !self.arena.open_pool(2 * open + (1 << 20)) {
+                return self.count(Statistic::LostRecords, n);
+            }
+        }
+    }
+
+    /// The latest value of a gauge.
+    pub(crate) fn gauge(&self, slot: usize) -> u64 {
+        if slot < self.arena.scalars() { self.gauges.load(8 * slot) } else { 0 }
+    }
+
+    fn saved(&self, epoch: u64, slot: usize) -> &AtomicU64 {
+        self.arena.column(1 + parity(epoch)).word(8 * slot)
+    }
+
+    /// Saves the value that a gauge had when `epoch` began. Returns `false` if it was saved already.
+    fn save(&self, epoch: u64, slot: usize) -> bool {
+        let saved = self.saved(epoch, slot);
+        if saved.load(Ordering::Acquire) != 0 || is_weak(Site::SaveGauge) {
+            return false;
+        }
+        // The mark makes the next cut read the gauge again, and forget what is saved.
+        scalars::set_mark(self.pool(epoch).bank, slot);
+        let value = encode(self.gauges.word(8 * slot).load(Ordering::Acquire));
+        saved.compare_exchange(0, value, Ordering::AcqRel, Ordering::Acquire).is_ok()
+    }
+
+    /// Changes an open gauge for a thread that is inside `epoch`.
+    ///
+    /// If `is_grouped`, the change must be in that epoch's snapshot. Returns `false` if it is unknown whether it will be.
+    pub(crate) fn change_gauge(
+        &self,
+        (cell, epoch): (&EpochCell, u64),
+        slot: usize,
+        change: GaugeChange,
+        is_grouped: bool,
+    ) -> bool {
+        let before = cell.load();
+        if before.is_cutting() {
+            self.save(before.number(), slot);
+        }
+        change_gauge(self.gauges, slot, change);
+        if !is_grouped || is_weak(Site::AmendGauge) {
+            return true;
+        }
+        fence(Ordering::SeqCst);
+        let after = cell.load();
+        if after.number() == epoch || !after.is_cutting() {
+            return true;
+        }
+        if before.number() != after.number() {
+            // The flip came in the middle. Another writer may have saved the value from before or from after this change.
+            if self.save(after.number(), slot) {
+                return true;
+            }
+            if let GaugeChange::Add(_) = change {
+                return false;
+            }
+        }
+        let amend = |saved| Some(encode(change.apply(saved ^ UNSAVED)));
+        let saved = self.saved(after.number(), slot);
+        saved.fetch_update(Ordering::AcqRel, Ordering::Acquire, amend).is_ok()
+    }
+
+    /// The value of an open gauge at the end of `epoch`, for the cut that has just left it.
+    pub(crate) fn gauge_at_end(&self, epoch: u64, slot: usize) -> u64 {
+        let latest = self.gauges.word(8 * slot).load(Ordering::Acquire);
+        match self.saved(epoch + 1, slot).load(Ordering::Relaxed) {
+            0 => latest,
+            saved => saved ^ UNSAVED,
+        }
+    }
+
+    /// Forgets what was saved when `epoch` began. No thread may be inside that epoch, or an earlier one.
+    pub(crate) fn forget_saved(&self, epoch: u64, slot: usize) {
+        self.arena.column(1 + parity(epoch)).take(8 * slot);
+    }
+
+    /// Makes everything zero, in a forked child.
+    pub(crate) fn wipe(&self) {
+        self.arena.wipe();
+        self.statistics.iter().for_each(|count| count.store(0, Ordering::Relaxed));
+    }
+}
+
+/// The guests that are inside an epoch, by parity. Open groups also count in the upper half.
+#[derive(Debug)]
+pub(crate) struct Guests(pub(crate) [AtomicU64; 2]);
+
+/// What a guest adds to the count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u64)]
+pub(crate) enum Visit {
+    Update = 1,
+    Group = 1 << 32,
+}
+
+impl Guests {
+    /// Enters the current epoch and returns its number.
+    pub(crate) fn enter(&self, cell: &EpochCell, visit: Visit) -> u64 {
+        loop {
+            let epoch = cell.load().number();
+            self.join(epoch, visit);
+            fence(Ordering::SeqCst);
+            if cell.load().number() == epoch || is_weak(Site::GuestRecheck) {
+                return epoch;
+            }
+            self.leave(epoch, visit);
+        }
+    }
+
+    pub(crate) fn join(&self, epoch: u64, visit: Visit) {
+        self.0[parity(epoch)].fetch_add(visit as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn leave(&self, epoch: u64, visit: Visit) {
+        self.0[parity(epoch)].fetch_sub(visit as u64, order(Site::GuestLeave, Ordering::Release));
+    }
+
+    /// Whether guests are inside an epoch of this parity: [`Visit::Group`] if any has a group open.
+    pub(crate) fn inside(&self, epoch: u64) -> Option<Visit> {
+        match self.0[parity(epoch)].load(Ordering::Acquire) {
+            0 => None,
+            count if count < Visit::Group as u64 => Some(Visit::Update),
+            _ => Some(Visit::Group),
+        }
+    }
+
+    /// Forgets the parent's guests, in a forked child.
+    pub(crate) fn clear(&self) {
+        self.0.iter().for_each(|count| count.store(0, Ordering::Relaxed));
+    }
+}

@@ -1,0 +1,75 @@
+//! How much address space shards and the shared storage reserve.
+
+use crate::limits::{ARENA_BYTES, MAX_SHARDS, SHARED_ARENA_BYTES};
+use crate::platform::memory::address_space_limit;
+use crate::shard::Shard;
+use crate::shared::Shared;
+use crate::storage::arena::Plan;
+use crate::storage::layout::Extent;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// The smallest shard. It has room for counters only.
+pub const MIN_ARENA_BYTES: usize =
+    Plan { capacity: Extent::SMALL, columns: Shard::COLUMNS, pool: 0, has_journal: false }.bytes();
+
+/// The smallest shard that has room for [`Extent::LARGE`], and the largest after the first [`LARGE_SHARDS`].
+const MEDIUM_BYTES: usize = 32 << 20;
+const LARGE_SHARDS: usize = 64;
+/// The smallest shard that is chosen automatically, and the largest after the first [`MEDIUM_SHARDS`].
+const SMALL_BYTES: usize = 8 << 20;
+/// These are opened as needed, which takes about twenty of the mappings that a process may have. Later shards are opened whole.
+pub(crate) const MEDIUM_SHARDS: usize = 1_024;
+
+// Relaxed: settings are made before other threads use them, and each shard keeps its own plan.
+static CONFIGURED_BYTES: AtomicUsize = AtomicUsize::new(0);
+static SHARD_LIMIT: AtomicUsize = AtomicUsize::new(MAX_SHARDS);
+
+/// The address space of the largest shard: as configured, or a thousandth of the process's limit.
+pub fn arena_bytes() -> usize {
+    match CONFIGURED_BYTES.load(Ordering::Relaxed) {
+        0 => address_space_limit()
+            .map_or(ARENA_BYTES, |limit| (limit >> 10).clamp(SMALL_BYTES, ARENA_BYTES)),
+        bytes => bytes,
+    }
+}
+
+/// The most shards that there may be.
+pub fn max_shards() -> usize {
+    SHARD_LIMIT.load(Ordering::Relaxed)
+}
+
+/// Sets the size and the number of the shards that are created from now on.
+pub fn configure(bytes: Option<usize>, shards: usize) {
+    if let Some(bytes) = bytes {
+        CONFIGURED_BYTES.store(bytes.clamp(MIN_ARENA_BYTES, ARENA_BYTES), Ordering::Relaxed);
+    }
+    SHARD_LIMIT.store(shards.min(MAX_SHARDS), Ordering::Relaxed);
+}
+
+fn capacity(arena_bytes: usize) -> Extent {
+    if arena_bytes < MEDIUM_BYTES { Extent::SMALL } else { Extent::LARGE }
+}
+
+/// The plan of the shard that follows `existing` ones. All shards and the shared storage fit in half of a 39-bit address space.
+pub(crate) fn shard_plan(existing: usize) -> Plan {
+    let bytes = arena_bytes().min(match existing {
+        0..LARGE_SHARDS => ARENA_BYTES,
+        LARGE_SHARDS..MEDIUM_SHARDS => MEDIUM_BYTES,
+        _ => SMALL_BYTES,
+    });
+    let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
+    Plan { has_journal: bytes > MIN_ARENA_BYTES, ..plan }
+}
+
+/// The plans to try for the shared storage, largest first. Its capacity is that of the process.
+pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
+    let part = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
+    let largest = match cfg!(tachometer_loom) {
+        true => 2 * arena_bytes(),
+        false => address_space_limit().map_or(SHARED_ARENA_BYTES, part),
+    };
+    let capacity = capacity(arena_bytes());
+    let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
+    let plans = sizes.map(move |bytes| Plan::within(bytes, capacity, Shared::COLUMNS));
+    plans.take_while(|plan| plan.pool > 0)
+}

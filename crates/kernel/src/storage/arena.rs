@@ -1,0 +1,163 @@
+//! A reservation with two banks, and how much of it is open.
+//!
+//! Memory is opened before anything can refer to it, so an update never has to ask the system. The parts of an arena only grow, and
+//! opening is idempotent, so several threads may grow it at once.
+
+use super::Cells;
+use super::layout::{
+    ALIGNMENT, Extent, JOURNAL, JOURNAL_BYTES, LINE, MARKS, POOL_UNIT, cell, head, mark,
+};
+use crate::sync::{AtomicUsize, Ordering};
+
+/// The sizes of an arena's parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Plan {
+    /// The slots that it has room for.
+    pub(crate) capacity: Extent,
+    /// Arrays beside the banks, with a word for each scalar or for each histogram.
+    pub(crate) columns: Extent,
+    /// Bytes of each bank's pool.
+    pub(crate) pool: usize,
+    pub(crate) has_journal: bool,
+}
+
+impl Plan {
+    /// The plan that gives the pools whatever the other parts leave of `bytes`.
+    pub(crate) fn within(bytes: usize, capacity: Extent, columns: Extent) -> Plan {
+        let bare = Plan { capacity, columns, pool: 0, has_journal: false };
+        Plan { pool: bytes.saturating_sub(bare.bytes()) / 2 / POOL_UNIT * POOL_UNIT, ..bare }
+    }
+
+    /// The address space to reserve.
+    pub(crate) const fn bytes(self) -> usize {
+        self.column(self.columns.scalars + self.columns.histograms)
+    }
+
+    pub(crate) const fn pool_start(self) -> usize {
+        cell(self.capacity.scalars)
+    }
+
+    /// The offset of a bank. Before the first is room for the structure that owns the arena.
+    const fn bank(self, index: usize) -> usize {
+        ALIGNMENT + index * (self.pool_start() + self.pool).next_multiple_of(ALIGNMENT)
+    }
+
+    const fn column(self, index: usize) -> usize {
+        let words = match self.columns.scalars {
+            0 => self.capacity.histograms,
+            _ => self.capacity.scalars,
+        };
+        self.bank(2) + index * (8 * words).next_multiple_of(ALIGNMENT)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Arena {
+    base: Cells,
+    pub(crate) plan: Plan,
+    pub(crate) banks: [Cells; 2],
+    // What is open. Stores release and loads acquire, so whoever sees a size may access that much.
+    scalars: AtomicUsize,
+    histograms: AtomicUsize,
+    pool: AtomicUsize,
+}
+
+impl Arena {
+    /// Reserves an arena and moves its `owner` into it, so that nothing is allocated. Returns `None` if there is no memory.
+    pub(crate) fn create<T: 'static>(
+        plan: Plan,
+        owner: impl FnOnce(Arena) -> T,
+    ) -> Option<&'static mut T> {
+        const { assert!(size_of::<T>() <= 4096 || cfg!(tachometer_loom)) };
+        let base = Cells::reserve(plan.bytes())?;
+        let banks = [0, 1].map(|index| base.at(plan.bank(index)));
+        let [scalars, histograms, pool] = [0; 3].map(AtomicUsize::new);
+        let arena = Arena { base, plan, banks, scalars, histograms, pool };
+        if !(base.open(0..size_of::<T>()) && arena.open_headers()) {
+            base.unreserve(plan.bytes());
+            return None;
+        }
+        banks[0].exclude_from_forks(plan.bytes() - plan.bank(0));
+        Some(base.place(owner(arena)))
+    }
+
+    fn open_headers(&self) -> bool {
+        self.banks.iter().all(|bank| bank.open(0..MARKS))
+    }
+
+    /// One of the arrays beside the banks.
+    pub(crate) fn column(&self, index: usize) -> Cells {
+        self.base.at(self.plan.column(index))
+    }
+
+    /// The scalars that are open.
+    #[inline]
+    pub(crate) fn scalars(&self) -> usize {
+        self.scalars.load(Ordering::Acquire)
+    }
+
+    /// The histograms that are open. If there are any, so is the journal.
+    #[inline]
+    pub(crate) fn histograms(&self) -> usize {
+        self.histograms.load(Ordering::Acquire)
+    }
+
+    /// The bytes of each pool that are open.
+    pub(crate) fn pool(&self) -> usize {
+        self.pool.load(Ordering::Acquire)
+    }
+
+    /// Opens the first slots of each class, as far as there is room. Returns `false` if the system has no memory.
+    pub(crate) fn open_slots(&self, wanted: Extent) -> bool {
+        let Plan { capacity, columns, has_journal, .. } = self.plan;
+        let in_columns =
+            |count, from, to| (0..count).all(|at| self.column(at).open(8 * from..8 * to));
+        let scalars = wanted.scalars.next_multiple_of(LINE).min(capacity.scalars);
+        let histograms = wanted.histograms.min(capacity.histograms);
+        let journal = JOURNAL..JOURNAL + usize::from(has_journal) * JOURNAL_BYTES;
+        self.grow(&self.scalars, scalars, |bank, from| {
+            bank.open(mark(from)..mark(scalars))
+                && bank.open(cell(from)..cell(scalars))
+                && in_columns(columns.scalars, from, scalars)
+        }) && self.grow(&self.histograms, histograms, |bank, from| {
+            bank.open(head(from)..head(histograms))
+                && bank.open(journal.clone())
+                && in_columns(columns.histograms, from, histograms)
+        })
+    }
+
+    /// Opens `bytes` of each pool, as far as there is room. Returns `false` if the system has no memory.
+    pub(crate) fn open_pool(&self, bytes: usize) -> bool {
+        let (start, bytes) = (self.plan.pool_start(), bytes.min(self.plan.pool));
+        self.grow(&self.pool, bytes, |bank, from| bank.open(start + from..start + bytes))
+    }
+
+    /// Opens everything, which needs only one of the mappings that the system allows a process.
+    pub(crate) fn open_all(&self) -> bool {
+        self.base.open(0..self.plan.bytes())
+            && self.open_slots(self.plan.capacity)
+            && self.open_pool(self.plan.pool)
+    }
+
+    fn grow(&self, size: &AtomicUsize, to: usize, open: impl Fn(Cells, usize) -> bool) -> bool {
+        let from = size.load(Ordering::Acquire);
+        if from >= to {
+            return true;
+        }
+        let is_open = self.banks.iter().all(|&bank| open(bank, from));
+        if is_open {
+            size.fetch_max(to, Ordering::Release);
+        }
+        is_open
+    }
+
+    /// Makes banks and columns zero, in a forked child that has one thread.
+    pub(crate) fn wipe(&self) {
+        let [scalars, histograms, pool] = [&self.scalars, &self.histograms, &self.pool]
+            .map(|size| size.swap(0, Ordering::Relaxed));
+        self.banks[0].reset(self.plan.bytes() - self.plan.bank(0));
+        self.open_headers();
+        self.open_slots(Extent { scalars, histograms });
+        self.open_pool(pool);
+    }
+}

@@ -1,0 +1,125 @@
+//! A pointer into an arena.
+
+use super::layout::GAUGES;
+use crate::platform::memory;
+use std::ops::Range;
+use std::ptr::NonNull;
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+
+/// A position in an arena, whose words are addressed by byte offsets from it.
+///
+/// The crate keeps this invariant: every offset that is accessed is aligned and open. It is a header word, the cell of a slot that was
+/// compared with a gate or with the arena's extent, or part of an allocation from the bank's pool. Arenas are never unmapped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(transparent)]
+pub(crate) struct Cells(NonNull<u8>);
+
+// SAFETY: the memory is never unmapped, and all shared access is atomic.
+unsafe impl Send for Cells {}
+// SAFETY: as above.
+unsafe impl Sync for Cells {}
+
+static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
+
+impl Cells {
+    /// A bank that consists of a header whose gates never open.
+    pub(crate) const fn closed() -> Cells {
+        // SAFETY: the address of a static is not null.
+        Cells(unsafe { NonNull::new_unchecked((&raw const CLOSED).cast_mut().cast()) })
+    }
+
+    /// Reserves closed address space.
+    pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
+        memory::reserve(bytes).map(Cells)
+    }
+
+    /// Ends a reservation of `bytes` that was never shared.
+    pub(crate) fn unreserve(self, bytes: usize) {
+        // SAFETY: callers pass what `reserve` returned, and keep no copy.
+        unsafe { memory::unreserve(self.0, bytes) };
+    }
+
+    /// Moves `value` to the open start of a reservation, for the rest of the process.
+    pub(crate) fn place<T>(self, value: T) -> &'static mut T {
+        // SAFETY: the caller has opened enough page-aligned bytes that nothing else uses.
+        unsafe {
+            self.0.cast().write(value);
+            self.0.cast().as_mut()
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn at(self, offset: usize) -> Cells {
+        // SAFETY: within the reservation, by the type's invariant.
+        Cells(unsafe { self.0.add(offset) })
+    }
+
+    #[inline(always)]
+    pub(crate) fn word(self, offset: usize) -> &'static AtomicU64 {
+        debug_assert!(offset.is_multiple_of(8));
+        // SAFETY: the type's invariant.
+        unsafe { self.0.add(offset).cast().as_ref() }
+    }
+
+    /// Reads a word as plain memory, which the compiler can use as an operand. Only for words of a bank that the calling thread has
+    /// entered, and that no other thread writes meanwhile.
+    #[inline(always)]
+    pub(crate) fn read_own(self, offset: usize) -> u64 {
+        // SAFETY: the type's invariant, and there is no concurrent write.
+        unsafe { self.0.add(offset).cast().read() }
+    }
+
+    /// Sets one byte. Marks are read as words.
+    #[inline(always)]
+    pub(crate) fn set_mark(self, offset: usize) {
+        // SAFETY: the type's invariant, for any alignment.
+        unsafe { self.0.add(offset).cast::<AtomicU8>().as_ref() }.store(1, Ordering::Relaxed);
+    }
+
+    /// Notes in a bank's header where the gauges are, which saves a gauge update one cache line.
+    pub(crate) fn set_gauges(self, gauges: Cells) {
+        self.store(GAUGES, gauges.0.as_ptr().expose_provenance() as u64);
+    }
+
+    /// What [`Cells::set_gauges`] has noted. That happens before the gauge gate opens.
+    #[inline(always)]
+    pub(crate) fn gauges(self) -> Cells {
+        let pointer = std::ptr::with_exposed_provenance_mut(self.read_own(GAUGES) as usize);
+        // SAFETY: the address of a `Cells`.
+        Cells(unsafe { NonNull::new_unchecked(pointer) })
+    }
+
+    /// Makes the pages of an open range resident without changing them.
+    pub(crate) fn prefault(self, range: Range<usize>) {
+        let last = range.end.checked_sub(8).filter(|last| *last > range.start);
+        for offset in range.step_by(4096).chain(last) {
+            let _ = self.word(offset).compare_exchange(0, 0, Ordering::Relaxed, Ordering::Relaxed);
+        }
+    }
+
+    // The remaining methods need a page-aligned position and a range within its reservation.
+
+    /// Opens a range. Returns `false` if the system has no memory.
+    pub(crate) fn open(self, range: Range<usize>) -> bool {
+        // SAFETY: see above.
+        range.is_empty() || unsafe { memory::open(self.0, range) }
+    }
+
+    /// Gives the memory of a range whose content is not needed back to the system.
+    pub(crate) fn release(self, range: Range<usize>) {
+        // SAFETY: see above.
+        unsafe { memory::release(self.0, range) };
+    }
+
+    /// Spares `fork` the work of copying these bytes.
+    pub(crate) fn exclude_from_forks(self, bytes: usize) {
+        // SAFETY: see above.
+        unsafe { memory::exclude_from_forks(self.0, bytes) };
+    }
+
+    /// Makes these bytes closed and zero, in a forked child that has one thread.
+    pub(crate) fn reset(self, bytes: usize) {
+        // SAFETY: see above. The caller opens the range again.
+        unsafe { memory::reset(self.0, bytes) };
+    }
+}

@@ -1,0 +1,112 @@
+//! The layout of a bank, in bytes. All zeros are an empty bank.
+//!
+//! ```text
+//! 0        header: the state, the gates and the journal's position share the first cache line
+//! EMPTY    never written: what a link of zero leads to
+//! MARKS    one byte for each line of scalars
+//! HEADS    one link for each histogram
+//! JOURNAL  a ring of histogram values
+//! CELLS    one word for each scalar
+//! pool     heads, blocks of buckets and exemplars
+//! ```
+
+use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
+
+const MODEL: bool = cfg!(tachometer_loom);
+
+/// What the thread is doing in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
+pub(crate) const STATE: usize = 0;
+/// Counters below this slot may use the fast path. Zero closes a gate.
+pub(crate) const SCALAR_GATE: usize = 8;
+/// The same for gauges. Groups use the fast path while this gate is open.
+pub(crate) const GAUGE_GATE: usize = 16;
+/// The same for histograms.
+pub(crate) const HISTOGRAM_GATE: usize = 24;
+/// Where the thread writes its next journal entry, relative to [`JOURNAL`].
+pub(crate) const JOURNAL_HEAD: usize = 32;
+/// How far it may write before it must look at the tail again.
+pub(crate) const JOURNAL_END: usize = 40;
+/// The link to the newest head in the pool.
+pub(crate) const FIRST_HEAD: usize = 48;
+/// The address of the gauges.
+pub(crate) const GAUGES: usize = 56;
+/// How far the aggregator has read the journal.
+pub(crate) const JOURNAL_TAIL: usize = 64;
+/// The bytes of the pool that are in use.
+pub(crate) const POOL_USED: usize = 72;
+/// Not zero if an allocation from the pool has failed.
+pub(crate) const POOL_EXHAUSTED: usize = 80;
+/// [`TORN`] and [`DEFERRED`].
+pub(crate) const OVERLAP: usize = 88;
+
+// States are above every route and gate, so that one comparison checks both the slot and the state.
+
+/// The thread is in the middle of an update.
+pub(crate) const UPDATING: u64 = 1 << 30;
+/// It has a group open whose updates go straight to this bank.
+pub(crate) const GROUPED: u64 = 1 << 29;
+/// It has a group open whose updates are held back until it closes.
+pub(crate) const STAGED: u64 = 1 << 28;
+
+/// A group wrote this bank both before and after the flip.
+pub(crate) const TORN: u64 = 1;
+/// A staged group was open across the flip, and belongs to the next epoch.
+pub(crate) const DEFERRED: u64 = 2;
+
+/// The positions that a value's highest bit can have.
+pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
+/// A head in the pool has this many bytes before its directory.
+pub(crate) const DIRECTORY: usize = if MODEL { 24 } else { 64 };
+pub(crate) const HEAD_BYTES: usize = DIRECTORY + 8 * POSITIONS;
+/// Allocations from the pool are multiples of this.
+pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
+/// Links are relative to this offset. It looks like a head without blocks, and like a block that accepts no value.
+pub(crate) const EMPTY: usize = if MODEL { 96 } else { 128 };
+
+/// Scalars that share a mark: one cache line of cells.
+pub(crate) const LINE: usize = if MODEL { 2 } else { 8 };
+pub(crate) const MARK_BYTES: usize = if MODEL { 8 } else { 1 };
+pub(crate) const MARKS: usize = EMPTY + HEAD_BYTES;
+
+/// A multiple of every page size.
+pub(crate) const ALIGNMENT: usize = if MODEL { 8 } else { 64 << 10 };
+// Parts begin at different offsets within a page, so that their first words do not compete for one set of the CPU's cache.
+const STAGGER: usize = if MODEL { 0 } else { 1024 };
+
+pub(crate) const HEADS: usize = mark(MAX_SCALARS).next_multiple_of(ALIGNMENT) + STAGGER;
+pub(crate) const JOURNAL: usize = HEADS + 8 * MAX_HISTOGRAMS + STAGGER;
+pub(crate) const JOURNAL_BYTES: usize = if MODEL { 32 } else { 512 << 10 };
+pub(crate) const CELLS: usize = JOURNAL + JOURNAL_BYTES + STAGGER;
+
+/// The offset of a scalar's mark.
+#[inline(always)]
+pub(crate) const fn mark(slot: usize) -> usize {
+    MARKS + slot / LINE * MARK_BYTES
+}
+
+/// The offset of a scalar's cell.
+#[inline(always)]
+pub(crate) const fn cell(slot: usize) -> usize {
+    CELLS + 8 * slot
+}
+
+/// The offset of the link to a histogram's head.
+#[inline(always)]
+pub(crate) const fn head(slot: usize) -> usize {
+    HEADS + 8 * slot
+}
+
+/// A number of slots of each class.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Extent {
+    pub(crate) scalars: usize,
+    pub(crate) histograms: usize,
+}
+
+impl Extent {
+    /// The slots of a process that has enough address space.
+    pub(crate) const LARGE: Extent = Extent { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
+    /// The slots of a process that does not.
+    pub(crate) const SMALL: Extent =
+        if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
+}

@@ -1,0 +1,53 @@
+//! The memory that threads record in.
+//!
+//! [`Cells`] does the pointer arithmetic, [`layout`] says what is where, and an [`arena`] is a reservation with two banks.
+
+pub(crate) mod arena;
+#[cfg(not(tachometer_loom))]
+mod cells;
+pub(crate) mod layout;
+#[cfg(tachometer_loom)]
+pub(crate) mod modelled;
+
+use crate::sync::Ordering;
+#[cfg(not(tachometer_loom))]
+pub(crate) use cells::Cells;
+#[cfg(tachometer_loom)]
+pub(crate) use modelled::Cells;
+
+impl Cells {
+    /// A relaxed load.
+    #[inline(always)]
+    pub(crate) fn load(self, offset: usize) -> u64 {
+        self.word(offset).load(Ordering::Relaxed)
+    }
+
+    /// Whether a gate, or any other word, is above `value`. A relaxed load.
+    #[inline(always)]
+    pub(crate) fn is_above(self, offset: usize, value: u64) -> bool {
+        self.load(offset) > value
+    }
+
+    /// A relaxed store.
+    #[inline(always)]
+    pub(crate) fn store(self, offset: usize, value: u64) {
+        self.word(offset).store(value, Ordering::Relaxed);
+    }
+
+    /// Adds to a word that no other thread writes now. This compiles to one instruction without a lock prefix.
+    #[inline(always)]
+    pub(crate) fn bump(self, offset: usize, n: u64) {
+        self.store(offset, self.load(offset).wrapping_add(n));
+    }
+
+    /// Returns a word that no other thread writes now, and leaves zero. A word that is zero is not written, so its page need not be
+    /// resident.
+    #[inline(always)]
+    pub(crate) fn take(self, offset: usize) -> u64 {
+        let value = self.load(offset);
+        if value != 0 {
+            self.store(offset, 0);
+        }
+        value
+    }
+}

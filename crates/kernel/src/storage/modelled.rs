@@ -1,0 +1,91 @@
+//! [`Cells`] under loom, whose atomics cannot be laid over bytes. Each word is an object, and every access is bounds-checked.
+
+use super::layout::HISTOGRAM_GATE;
+use crate::sync::AtomicU64;
+use std::any::Any;
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+
+thread_local! {
+    // Loom runs all threads of a model on one thread of the system.
+    static KEPT: RefCell<Vec<Box<dyn Any>>> = const { RefCell::new(Vec::new()) };
+    static CLOSED: Cell<Option<Cells>> = const { Cell::new(None) };
+    static GAUGES: Cell<Option<Cells>> = const { Cell::new(None) };
+}
+
+/// Frees the memory of the previous execution.
+pub(crate) fn begin() {
+    KEPT.take();
+    CLOSED.set(Cells::reserve(HISTOGRAM_GATE + 8));
+}
+
+/// Keeps a value until the next execution begins.
+pub(crate) fn keep<T: 'static>(value: T) -> &'static mut T {
+    let pointer = Box::into_raw(Box::new(value));
+    // SAFETY: the box is not used until it is dropped, when nothing of this execution is left.
+    unsafe {
+        KEPT.with_borrow_mut(|all| all.push(Box::from_raw(pointer)));
+        &mut *pointer
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Cells(&'static [AtomicU64]);
+
+impl PartialEq for Cells {
+    fn eq(&self, other: &Cells) -> bool {
+        std::ptr::eq(self.0, other.0)
+    }
+}
+
+impl Cells {
+    pub(crate) fn closed() -> Cells {
+        CLOSED.get().expect("the execution has begun")
+    }
+
+    pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
+        Some(Cells(keep((0..bytes / 8).map(|_| AtomicU64::new(0)).collect::<Vec<_>>())))
+    }
+
+    pub(crate) fn place<T: 'static>(self, value: T) -> &'static mut T {
+        keep(value)
+    }
+
+    pub(crate) fn at(self, offset: usize) -> Cells {
+        Cells(&self.0[offset / 8..])
+    }
+
+    pub(crate) fn word(self, offset: usize) -> &'static AtomicU64 {
+        &self.0[offset / 8]
+    }
+
+    pub(crate) fn read_own(self, offset: usize) -> u64 {
+        self.load(offset)
+    }
+
+    pub(crate) fn set_mark(self, offset: usize) {
+        self.store(offset, 1);
+    }
+
+    pub(crate) fn set_gauges(self, gauges: Cells) {
+        GAUGES.set(Some(gauges));
+    }
+
+    pub(crate) fn gauges(self) -> Cells {
+        GAUGES.get().expect("the gate is open")
+    }
+
+    pub(crate) fn open(self, _: Range<usize>) -> bool {
+        true
+    }
+
+    pub(crate) fn unreserve(self, _: usize) {}
+
+    pub(crate) fn prefault(self, _: Range<usize>) {}
+
+    pub(crate) fn release(self, _: Range<usize>) {}
+
+    pub(crate) fn exclude_from_forks(self, _: usize) {}
+
+    pub(crate) fn reset(self, _: usize) {}
+}

@@ -1,0 +1,161 @@
+//! A hash table that updates read without a lock, an allocation or a store: the series of a family by their labels.
+//!
+//! It uses open addressing and is at most half full. Writers take a mutex and release each entry, and each larger array, when it is
+//! complete. Readers are [inside an update](Inside), so what a writer removes is dropped only after a cut has waited for them.
+
+use crate::record::Inside;
+use crate::retired::drop_later;
+use crate::sync::held::lock;
+use crate::sync::weaken::{Site, order};
+use crate::sync::{AtomicPtr, Ordering};
+use std::marker::PhantomData;
+use std::ptr::null_mut;
+use std::sync::{Arc, Mutex};
+
+/// An entry of a [`Table`].
+pub trait Hashed: Send + Sync + 'static {
+    fn hash(&self) -> u64;
+}
+
+/// Each pointer is null, [`removed`], or from `Arc::into_raw`. The table's current array owns those references.
+type Array<V> = Box<[AtomicPtr<V>]>;
+
+/// In place of an entry that was removed, so that searches go on past it.
+fn removed<V>() -> *mut V {
+    std::ptr::without_provenance_mut(1)
+}
+
+#[derive(Debug)]
+pub struct Table<V> {
+    array: AtomicPtr<Array<V>>,
+    /// The pointers of the array that are not null.
+    used: Mutex<usize>,
+    entries: PhantomData<Arc<V>>,
+}
+
+impl<V> Table<V> {
+    pub fn new() -> Self {
+        Table { array: AtomicPtr::new(null_mut()), used: Mutex::new(0), entries: PhantomData }
+    }
+
+    /// The caller is inside an update or holds the mutex, for as long as it uses the result.
+    #[inline(always)]
+    fn array(&self) -> &[AtomicPtr<V>] {
+        // SAFETY: null, or a box that was released and is dropped only by `drop_later` or with the table.
+        unsafe { self.array.load(Ordering::Acquire).as_ref() }.map_or(&[], |array| array)
+    }
+
+    /// The entries. The caller holds the mutex.
+    fn entries(&self) -> impl Iterator<Item = *mut V> {
+        let all = self.array().iter().map(|place| place.load(Ordering::Relaxed));
+        all.filter(|entry| entry.addr() > removed::<V>().addr())
+    }
+}
+
+impl<V: Hashed> Table<V> {
+    /// The place and the pointer of an entry, under the same condition as [`Table::array`].
+    #[inline(always)]
+    fn search(&self, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<(&AtomicPtr<V>, *mut V)> {
+        let array = self.array();
+        let mut at = hash as usize;
+        loop {
+            let place = array.get(at & array.len().wrapping_sub(1))?;
+            let pointer = place.load(order(Site::TablePublish, Ordering::Acquire));
+            if pointer != removed() {
+                // SAFETY: null, or an entry that was released and is dropped only by `drop_later` or with the table.
+                let entry = unsafe { pointer.as_ref() }?;
+                if entry.hash() == hash && is_it(entry) {
+                    return Some((place, pointer));
+                }
+            }
+            at = at.wrapping_add(1);
+        }
+    }
+
+    /// Finds an entry for an update.
+    #[inline(always)]
+    pub fn get<'a>(
+        &'a self,
+        _: &'a impl Inside,
+        hash: u64,
+        is_it: impl Fn(&V) -> bool,
+    ) -> Option<&'a V> {
+        // SAFETY: as in `search`.
+        self.search(hash, is_it).map(|(_, entry)| unsafe { &*entry })
+    }
+
+    /// Finds an entry, under the mutex.
+    pub fn find(&self, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<Arc<V>> {
+        let _used = lock(&self.used);
+        let (_, entry) = self.search(hash, is_it)?;
+        // SAFETY: the array owns a reference, and keeps it while the mutex is held.
+        unsafe {
+            Arc::increment_strong_count(entry);
+            Some(Arc::from_raw(entry))
+        }
+    }
+
+    /// Adds an entry whose key the table does not have.
+    pub fn insert(&self, entry: Arc<V>) {
+        let mut used = lock(&self.used);
+        if 2 * (*used + 1) > self.array().len() {
+            *used = self.entries().count();
+            self.rebuild((3 * (*used + 1)).next_power_of_two());
+        }
+        place(self.array(), entry.hash(), Arc::into_raw(entry).cast_mut());
+        *used += 1;
+    }
+
+    fn rebuild(&self, len: usize) {
+        let array: Array<V> = (0..len).map(|_| AtomicPtr::new(null_mut())).collect();
+        // SAFETY: the mutex is held.
+        self.entries().for_each(|entry| place(&array, unsafe { &*entry }.hash(), entry));
+        let old = self.array.swap(Box::into_raw(Box::new(array)), Ordering::Release);
+        if !old.is_null() {
+            drop_later(Box::new(OldArray(old)));
+        }
+    }
+
+    /// Removes an entry, if the table has it.
+    pub fn remove(&self, entry: &V) {
+        let _used = lock(&self.used);
+        if let Some((place, entry)) = self.search(entry.hash(), |other| std::ptr::eq(other, entry))
+        {
+            place.store(removed(), Ordering::Relaxed);
+            // SAFETY: takes over the array's reference.
+            drop_later(Box::new(unsafe { Arc::from_raw(entry) }));
+        }
+    }
+}
+
+/// Stores an entry in the first empty place from its hash on.
+fn place<V>(array: &[AtomicPtr<V>], hash: u64, entry: *mut V) {
+    let (before, from) = array.split_at(hash as usize % array.len());
+    let empty = from.iter().chain(before).find(|place| place.load(Ordering::Relaxed).is_null());
+    let release = order(Site::TablePublish, Ordering::Release);
+    empty.expect("the array is at most half full").store(entry, release);
+}
+
+/// An array that readers may still be using. It does not own its entries.
+struct OldArray<V>(*mut Array<V>);
+
+// SAFETY: it only frees an array of atomics.
+unsafe impl<V> Send for OldArray<V> {}
+
+impl<V> Drop for OldArray<V> {
+    fn drop(&mut self) {
+        // SAFETY: from `Box::into_raw`, and no reader is left.
+        drop(unsafe { Box::from_raw(self.0) });
+    }
+}
+
+impl<V> Drop for Table<V> {
+    fn drop(&mut self) {
+        // SAFETY: readers borrow the table, so there are none. The array owns these references.
+        self.entries().for_each(|entry| drop(unsafe { Arc::from_raw(entry) }));
+        let array = self.array.load(Ordering::Relaxed);
+        if !array.is_null() {
+            drop(OldArray(array));
+        }
+    }
+}

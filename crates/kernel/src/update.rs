@@ -1,0 +1,35 @@
+//! An update of one series, as the slow path takes it.
+
+pub use crate::bank::exemplars::Traced;
+
+/// What to do to the series in a slot.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Update {
+    /// Adds to a counter, wrapping.
+    Add { slot: u32, n: u64 },
+    /// Changes a gauge.
+    Gauge { slot: u32, change: GaugeChange },
+    /// Records a value `n` times in a histogram.
+    Record { slot: u32, value: u64, n: u64 },
+    /// Records a value once in a histogram, and keeps its trace.
+    Traced { slot: u32, traced: Traced },
+}
+
+/// A change to the 64 bits of a gauge.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum GaugeChange {
+    Set(u64),
+    /// Adds to the bits of an `f64`.
+    Add(f64),
+}
+
+impl GaugeChange {
+    /// The bits after the change.
+    #[inline(always)]
+    pub(crate) fn apply(self, bits: u64) -> u64 {
+        match self {
+            GaugeChange::Set(bits) => bits,
+            GaugeChange::Add(value) => (f64::from_bits(bits) + value).to_bits(),
+        }
+    }
+}
