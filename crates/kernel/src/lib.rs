@@ -77,6 +77,8 @@ pub mod slots;
 mod storage;
 pub mod sync;
 pub mod table;
+#[cfg(all(test, target_os = "linux", not(any(miri, tachometer_loom))))]
+mod tests;
 mod update;
 
 #[cfg(tachometer_loom)]

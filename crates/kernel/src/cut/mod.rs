@@ -5,6 +5,8 @@ mod cutter;
 mod exemplars;
 mod histograms;
 mod scalars;
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests;
 mod trim;
 mod wait;
 

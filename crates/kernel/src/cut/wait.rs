@@ -157,3 +157,6 @@ impl Waiter {
             })
     }
 }
+
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests;

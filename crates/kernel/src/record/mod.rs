@@ -16,7 +16,7 @@ pub use crate::update::{GaugeChange, Traced, Update};
 pub use access::{Access, apply, gauge};
 pub use fast::{Entry, record_all, try_add, try_change_gauge, try_record};
 pub use group::Group;
-#[cfg(tachometer_loom)]
+#[cfg(any(test, tachometer_loom))]
 pub use local::end_thread;
 pub use local::sampling_word;
 pub(crate) use prepare::prepare_thread;

@@ -1,0 +1,40 @@
+use super::changes::Changes;
+use super::exemplars::{Exemplar, Exemplars};
+use crate::bank::exemplars::Traced;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[test]
+fn changes_are_known_for_the_last_eight_cuts() {
+    let mut changes = Changes::new();
+    let last = |changes: &Changes, cuts| changes.in_last(cuts).map(Vec::from_iter);
+    assert_eq!((last(&changes, 0), last(&changes, 1)), (Some(vec![]), None));
+    for slot in 0..10 {
+        changes.begin_cut();
+        changes.push(slot);
+    }
+    assert_eq!((last(&changes, 8), last(&changes, 9)), (Some((2..10).collect()), None));
+
+    (1..1 << 16).for_each(|slot| changes.push(slot));
+    assert!(changes.in_last(1).is_some());
+    changes.push(0);
+    changes.begin_cut();
+    assert_eq!((last(&changes, 1), last(&changes, 2)), (Some(vec![]), None));
+}
+
+#[test]
+fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
+    let (trace_id, span_id) = (*b"0123456789abcdef", *b"ghijklmn");
+    let at =
+        |value, time| Exemplar { value, trace_id, span_id, unix_time: Duration::from_secs(time) };
+    let mut exemplars = Exemplars::default();
+    let mut latest = |values: &[u64], time| {
+        values.iter().for_each(|&value| exemplars.find(Traced::new(value, trace_id, span_id)));
+        exemplars.latest(Duration::from_secs(time))
+    };
+    assert_eq!(latest(&[], 0), None);
+    assert_eq!(*latest(&[100, 5, 7, 6], 1).unwrap(), [at(7, 1), at(100, 1)]);
+    let second = latest(&[4, 0], 2).unwrap();
+    assert_eq!(*second, [at(0, 2), at(4, 2), at(100, 1)]);
+    assert!(Arc::ptr_eq(&second, &latest(&[], 3).unwrap()));
+}

@@ -1,0 +1,178 @@
+//! The structures of a bank, in arenas of their own.
+
+use super::Random;
+use crate::bank::exemplars::{self, Traced, magnitude};
+use crate::bank::{Pool, Read, buckets, journal, scalars};
+use crate::histogram::{Counts, Shape};
+use crate::limits::MAX_HISTOGRAMS;
+use crate::storage::Cells;
+use crate::storage::arena::{Arena, Plan};
+use crate::storage::layout::{
+    Extent, HEAD_BYTES, JOURNAL_BYTES, JOURNAL_HEAD, JOURNAL_TAIL, POOL_UNIT,
+};
+
+/// A bank with 256 scalars, 8 histograms and `bytes` of pool.
+fn pool(bytes: usize) -> Pool<'static> {
+    let columns = Extent::default();
+    let plan = Plan { capacity: Extent::SMALL, columns, pool: 1 << 20, has_journal: true };
+    let arena = &*Arena::create(plan, |arena| arena).unwrap();
+    assert!(arena.open_slots(Extent { scalars: 256, histograms: 8 }) && arena.open_pool(bytes));
+    Pool { arena, bank: arena.banks[1] }
+}
+
+fn entries(bank: Cells) -> (Vec<(usize, u64, u64)>, usize) {
+    let mut entries = Vec::new();
+    let bytes = journal::read(bank, |slot, value, n| entries.push((slot, value, n)));
+    (entries, bytes)
+}
+
+#[test]
+fn journal_entries_wrap_around_at_any_word() {
+    let (bank, short) = (pool(0).bank, (1 << 44) - 1);
+    let written =
+        [(3, short, 1), (MAX_HISTOGRAMS - 1, short + 1, 1), (0, 0, 1), (5, 7, 2), (1, !0, !0)];
+    for start in (JOURNAL_BYTES - 96..JOURNAL_BYTES).step_by(8) {
+        journal::rewind(bank);
+        assert_eq!(journal::written(bank), 0);
+        bank.store(JOURNAL_HEAD, start as u64);
+        bank.store(JOURNAL_TAIL, start as u64);
+        for (slot, value, n) in written {
+            let is_appended = n == 1 && journal::try_append(bank, slot, value);
+            assert!(is_appended || journal::append(bank, slot, value, n));
+        }
+        assert_eq!(entries(bank), (written.to_vec(), 88));
+        assert_eq!(journal::written(bank), (start + 88) % JOURNAL_BYTES);
+        assert_eq!(entries(bank), (vec![], 0));
+    }
+}
+
+#[test]
+fn a_full_journal_keeps_one_word_free() {
+    let bank = pool(0).bank;
+    for (head, tail) in [(64, 104), (JOURNAL_BYTES - 40, 0), (JOURNAL_BYTES - 24, 16)] {
+        bank.store(JOURNAL_HEAD, head as u64);
+        bank.store(JOURNAL_TAIL, tail as u64);
+        assert!(journal::append(bank, 1, 1, 1));
+        assert!(journal::try_append(bank, 1, 2) && journal::try_append(bank, 1, 3));
+        assert!(!journal::append(bank, 1, 4, 2));
+        assert!(journal::try_append(bank, 1, 4) || journal::append(bank, 1, 4, 1));
+        assert!(!journal::try_append(bank, 1, 5) && !journal::append(bank, 1, 5, 1));
+        bank.store(JOURNAL_TAIL, head as u64);
+        assert_eq!(entries(bank).0, [1, 2, 3, 4].map(|value| (1, value, 1)));
+    }
+}
+
+#[test]
+fn only_marked_lines_of_scalars_are_read() {
+    let bank = pool(0).bank;
+    let read = |how| {
+        let mut lines = Vec::new();
+        scalars::read(bank, 256, how, |first, deltas| lines.push((first, deltas)));
+        lines
+    };
+    scalars::add(bank, 1, u64::MAX);
+    scalars::add(bank, 1, 3);
+    scalars::set_mark(bank, 60);
+    scalars::add_shared(bank, 255, 4);
+    scalars::add_shared(bank, 255, 5);
+    let lines = [(0, [0, 2, 0, 0, 0, 0, 0, 0]), (56, [0; 8]), (248, [0, 0, 0, 0, 0, 0, 0, 9])];
+    assert_eq!(read(Read::Peek), lines);
+    assert_eq!(read(Read::Drain), lines);
+    assert_eq!(read(Read::Peek), []);
+    scalars::set_mark(bank, 1);
+    assert_eq!(read(Read::Drain), [(0, [0; 8])]);
+}
+
+/// The counts of histogram 3, and the number of blocks and of values.
+fn counts(pool: Pool<'_>, shape: Shape, how: Read) -> (Counts, (u64, u64)) {
+    let mut counts = Counts::new(shape);
+    let read = buckets::read(pool, how, &mut Vec::new(), |block| {
+        assert_eq!(block.slot, 3);
+        counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, true);
+    });
+    (counts, read)
+}
+
+#[test]
+fn buckets_equal_their_values_at_each_precision() {
+    let mut random = Random(1);
+    for shape in [1, 2, 3].map(Shape::new) {
+        for record in [buckets::record, buckets::record_shared] {
+            let pool = pool(1 << 20);
+            // The second round reuses the blocks of the first.
+            for edges in [&[0, 1, 2, 3, u64::MAX, 1 << 63][..], &[1, 2, u64::MAX - 1]] {
+                let mut values = edges.to_vec();
+                for position in [4, 5, 11, 40] {
+                    values.extend((0..6).map(|_| (random.next() | 1 << 63) >> (63 - position)));
+                }
+                let (mut expected, mut count) = (Counts::new(shape), 0);
+                for value in values {
+                    let n = 1 + random.below(3) as u64;
+                    assert!(record(pool, 3, shape, value, n));
+                    expected.record_n(value, n);
+                    count += n;
+                }
+                assert_eq!(counts(pool, shape, Read::Peek), (expected.clone(), (7, count)));
+                assert_eq!(counts(pool, shape, Read::Drain), (expected, (7, count)));
+                assert_eq!(counts(pool, shape, Read::Drain), (Counts::new(shape), (7, 0)));
+            }
+        }
+    }
+}
+
+#[test]
+fn the_fast_path_accepts_only_values_within_the_extremes() {
+    let (pool, shape) = (pool(1 << 16), Shape::COMMON);
+    let try_record = |slot, value| {
+        let block = buckets::own_block(buckets::own_head(pool.bank, slot), value);
+        buckets::try_record(pool.bank, block, value, 2)
+    };
+    assert!(buckets::record(pool, 3, shape, 600, 1) && buckets::record(pool, 3, shape, 700, 1));
+    assert_eq!([0, 599, 701, 5_000].map(|value| try_record(3, value)), [false; 4]);
+    assert!(!try_record(4, 650) && try_record(3, 600) && try_record(3, 700));
+    assert_eq!(counts(pool, shape, Read::Drain).0.sum(), 3 * 1_300);
+    assert!(!try_record(3, 600));
+}
+
+#[test]
+fn a_pool_of_the_worst_case_size_is_exactly_enough() {
+    for shape in [1, 2, 3].map(Shape::new) {
+        let pool = pool(buckets::most_bytes(shape));
+        assert!((0..64).all(|position| buckets::record(pool, 3, shape, 1 << position, 1)));
+        assert_eq!(pool.used(), buckets::most_bytes(shape));
+        assert!(!pool.take_exhausted());
+        assert!(!buckets::record(pool, 4, shape, 1, 1));
+        assert!(!buckets::record_shared(pool, 4, shape, 1, 1));
+        assert!(pool.take_exhausted() && !pool.take_exhausted());
+    }
+}
+
+#[test]
+fn a_cleared_pool_is_empty() {
+    let (pool, shape) = (pool(1 << 16), Shape::COMMON);
+    assert!(buckets::record(pool, 4, shape, 9, 1) && buckets::record(pool, 3, shape, 1_023, 5));
+    pool.clear();
+    assert_eq!((pool.used(), counts(pool, shape, Read::Peek).1), (0, (0, 0)));
+    assert!(buckets::record(pool, 3, shape, 9, 1) && buckets::record(pool, 3, shape, 1_000, 1));
+    assert_eq!(counts(pool, shape, Read::Peek).1, (2, 2));
+}
+
+#[test]
+fn a_bank_keeps_the_last_exemplar_of_each_magnitude() {
+    assert_eq!([0, 1, 2, 3, 4, u64::MAX].map(magnitude), [0, 0, 1, 1, 2, 63]);
+    let pool = pool(2 * HEAD_BYTES + 3 * POOL_UNIT);
+    let traced = |value| Traced { value, trace: [value + 1, value + 2], span: value + 3 };
+    let drain = || {
+        let mut found = Vec::new();
+        exemplars::drain(pool, |slot, traced| found.push((slot, traced)));
+        found.sort();
+        found
+    };
+    for (slot, value) in [(2, 7), (2, 100), (5, 0), (2, 4)] {
+        assert_eq!(exemplars::keep(pool, slot, traced(value)), Some(()));
+    }
+    assert_eq!(exemplars::keep(pool, 2, traced(8)), None);
+    assert_eq!(drain(), [(2, traced(4)), (2, traced(100)), (5, traced(0))]);
+    assert_eq!(exemplars::keep(pool, 2, traced(5)), Some(()));
+    assert_eq!(drain(), [(2, traced(5))]);
+}

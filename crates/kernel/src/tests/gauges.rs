@@ -1,0 +1,64 @@
+//! Gauges that change while a cut reads them.
+
+use super::*;
+use crate::epoch::EpochCell;
+use crate::shared::Shared;
+use crate::storage::arena::Plan;
+use crate::storage::layout::Extent;
+use crate::sync::AtomicU64;
+
+#[test]
+fn a_cut_has_the_gauges_as_of_its_flip() {
+    fresh(|| {
+        let (slot, holder) = (scalar(), Worker::new());
+        for round in 1..5 {
+            let value = f64::from(round);
+            set(slot, value);
+            holder.run(begin_update);
+            let running = begin_cut();
+            set(slot, 100.0);
+            raise(slot, value);
+            holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+            running.join().unwrap();
+            assert_eq!(level(slot), value);
+            if round > 2 {
+                cut();
+                assert_eq!(level(slot), 100.0 + value);
+            }
+        }
+        for value in [7.0, 8.0] {
+            set(slot, value);
+            cut();
+            assert_eq!(level(slot), value);
+        }
+    });
+}
+
+#[test]
+fn only_a_group_amends_a_saved_gauge() {
+    let plan = Plan::within(16 << 20, Extent::SMALL, Shared::COLUMNS);
+    let shared = Shared::create(plan).unwrap();
+    assert!(shared.arena.open_slots(Extent { scalars: 8, histograms: 0 }));
+    let cell = EpochCell(AtomicU64::new(0));
+    let change = |epoch, change, is_grouped| {
+        assert!(shared.change_gauge((&cell, epoch), 3, change, is_grouped));
+        [shared.gauge_at_end(1, 3), shared.gauge(3)].map(f64::from_bits)
+    };
+    assert_eq!(change(1, GaugeChange::Add(1.0), true), [1.0, 1.0]);
+    cell.store(cell.load().flipped());
+    assert_eq!(change(2, GaugeChange::Add(2.0), true), [1.0, 3.0]);
+    assert_eq!(change(1, GaugeChange::Add(4.0), false), [1.0, 7.0]);
+    assert_eq!(change(1, GaugeChange::Add(8.0), true), [9.0, 15.0]);
+    assert_eq!(change(1, GaugeChange::Set(0), true), [0.0, 0.0]);
+    assert_eq!(change(2, GaugeChange::Add(2.0), false), [0.0, 2.0]);
+    cell.store(cell.load().finished());
+    assert_eq!(change(1, GaugeChange::Add(4.0), true), [0.0, 6.0]);
+    shared.forget_saved(2, 3);
+    assert_eq!(change(2, GaugeChange::Add(1.0), false), [7.0, 7.0]);
+
+    // The NaN that stands for "nothing saved" is saved as another one.
+    change(2, GaugeChange::Set(0x7FF8_7461_6368_6F6D), false);
+    cell.store(cell.load().flipped());
+    change(3, GaugeChange::Set(0), false);
+    assert!(f64::from_bits(shared.gauge_at_end(2, 3)).is_nan());
+}

@@ -1,0 +1,187 @@
+//! What is reserved, opened and returned.
+
+use super::*;
+use crate::histogram::Shape;
+use crate::limits::{ARENA_BYTES, SHARED_ARENA_BYTES};
+use crate::shared::Shared;
+use crate::storage::arena::{Arena, Plan};
+use crate::storage::layout::{Extent, JOURNAL, POOL_USED, cell, head, mark};
+use crate::sync::Ordering;
+use crate::{Statistic, Usage, statistic};
+
+#[test]
+fn the_parts_of_an_arena_do_not_overlap() {
+    for columns in [Shard::COLUMNS, Shared::COLUMNS] {
+        let plan = Plan { has_journal: true, ..Plan::within(16 << 20, Extent::SMALL, columns) };
+        assert!(plan.bytes().abs_diff(16 << 20) <= 128 << 10);
+        let arena = &*Arena::create(plan, |arena| arena).unwrap();
+        assert!(arena.open_slots(Extent { scalars: 9, histograms: 3 }) && arena.open_pool(64));
+        assert_eq!((arena.scalars(), arena.histograms(), arena.pool()), (16, 3, 64));
+        assert!(
+            arena.open_slots(Extent::LARGE) && arena.open_pool(usize::MAX) && arena.open_pool(0)
+        );
+        let Extent { scalars, histograms } = Extent::SMALL;
+        assert_eq!(
+            (arena.scalars(), arena.histograms(), arena.pool()),
+            (scalars, histograms, plan.pool)
+        );
+
+        let pool = plan.pool_start();
+        let starts = [0, mark(0), head(0), JOURNAL, cell(0), pool];
+        let ends = [
+            mark(scalars),
+            head(histograms),
+            JOURNAL + JOURNAL_BYTES,
+            cell(scalars),
+            pool + plan.pool,
+        ];
+        let mut words = Vec::new();
+        for offset in starts.into_iter().chain(ends.map(|end| end - 8)) {
+            words.extend(arena.banks.map(|bank| bank.word(offset)));
+        }
+        let len = if columns.scalars > 0 { scalars } else { histograms };
+        for column in (0..columns.scalars + columns.histograms).map(|at| arena.column(at)) {
+            words.extend([column.word(0), column.word(8 * len - 8)]);
+        }
+        assert!(words.iter().all(|word| word.swap(1, Ordering::Relaxed) == 0));
+        arena.wipe();
+        assert!(words.iter().all(|word| word.swap(1, Ordering::Relaxed) == 0));
+    }
+}
+
+/// The plans of the first shard and of the shared storage under `ulimit -v`. A sanitizer could not allocate meanwhile.
+fn plans_within(bytes: u64) -> [Plan; 2] {
+    let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the calls access only their arguments.
+    unsafe {
+        assert_eq!(libc::getrlimit(libc::RLIMIT_AS, &mut old), 0);
+        assert_eq!(libc::setrlimit(libc::RLIMIT_AS, &libc::rlimit { rlim_cur: bytes, ..old }), 0);
+        let plans = [sizes::shard_plan(0), sizes::shared_plans().next().unwrap()];
+        assert_eq!(libc::setrlimit(libc::RLIMIT_AS, &old), 0);
+        plans
+    }
+}
+
+#[test]
+fn sizes_follow_the_number_of_shards_and_the_address_space() {
+    fresh(|| {
+        let size = |plan: Plan| ((plan.bytes() + (1 << 19)) >> 20, plan.capacity);
+        let (large, small) = (Extent::LARGE, Extent::SMALL);
+        let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
+        assert_eq!(shards, [(256, large), (256, large), (32, large), (32, large), (8, small)]);
+        let shared: Vec<_> = sizes::shared_plans().map(|plan| size(plan).0).collect();
+        assert_eq!(shared, [65_536, 16_384, 4_096, 1_024, 256, 64]);
+        assert_eq!((sizes::arena_bytes(), shared[0] << 20), (ARENA_BYTES, SHARED_ARENA_BYTES));
+
+        assert_eq!(plans_within(32 << 30).map(size), [(32, large), (4_096, large)]);
+        assert_eq!(plans_within(400 << 20).map(size), [(8, small), (64, small)]);
+        assert!(plans_within(0)[0].has_journal);
+
+        sizes::configure(Some(1), 5);
+        let plan = sizes::shard_plan(0);
+        assert_eq!((plan.bytes(), plan.pool, plan.has_journal), (sizes::MIN_ARENA_BYTES, 0, false));
+    });
+}
+
+#[test]
+fn a_shard_passes_to_the_next_thread() {
+    fresh(|| {
+        let slot = scalar();
+        let usage = |shards, owned| Usage {
+            shards,
+            owned,
+            reserved_bytes: shards * sizes::shard_plan(0).bytes(),
+        };
+        for _ in 0..3 {
+            let workers = [Worker::new(), Worker::new()];
+            workers.iter().for_each(|worker| worker.run(move || add(slot, 1)));
+            assert_eq!(Usage::now(), usage(3, 3));
+        }
+        assert_eq!((Usage::now(), domain().shards.len()), (usage(3, 1), 3));
+        assert_eq!((cut().read, total(slot)), (2, 6));
+    });
+}
+
+#[test]
+fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
+    let columns = Shared::COLUMNS;
+    let plan = Plan { capacity: Extent::SMALL, columns, pool: 4 << 20, has_journal: false };
+    let shared = Shared::create(plan).unwrap();
+    assert!(shared.arena.open_slots(Extent { scalars: 0, histograms: 16 }));
+    let mut sizes = Vec::new();
+    for slot in 0..16 {
+        (0..64).for_each(|bit| shared.record(1, slot, Shape::new(3), 1 << bit, 1));
+        sizes.push(shared.arena.pool() >> 20);
+        assert_eq!(shared.statistic(Statistic::LostRecords) > 0, slot >= 9);
+    }
+    sizes.dedup();
+    assert_eq!(sizes, [1, 3, 4]);
+}
+
+// The system refills returned pages with zeros, which shows what was returned.
+
+#[test]
+fn an_idle_bank_returns_its_histogram_storage() {
+    fresh(|| {
+        let slot = histogram();
+        let (kept, returned) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
+        let pool = own_shard().arena.plan.pool_start() + (128 << 10);
+        // Values for the journal, values for the pool, and whether that is worth trimming.
+        for (values, n, is_trimmed) in
+            [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
+        {
+            record::record_all(slot, &vec![1; values]);
+            with_full_journal(|| _ = update(Update::Record { slot, value: 1, n }));
+            let bank = own_bank();
+            cut();
+            [kept, returned, pool].into_iter().for_each(|offset| bank.store(offset, 1));
+            cut();
+            assert_eq!([kept, returned, pool].map(|offset| bank.load(offset)), [1; 3]);
+            cut();
+            let left = u64::from(!is_trimmed);
+            assert_eq!([kept, returned, pool].map(|offset| bank.take(offset)), [1, left, left]);
+            assert_eq!((bank.load(POOL_USED), own_bank()), (0, bank));
+        }
+        assert_eq!(summary(slot).0, 4_197);
+    });
+}
+
+#[test]
+fn the_bank_of_an_ended_thread_is_returned_whole() {
+    fresh(|| {
+        let slot = allot(Class::Histogram(1), 8_192) + 8_000;
+        Worker::new().run(move || {
+            observe(slot, 1);
+            record::sampling_word(slot).unwrap().store(1, Ordering::Relaxed);
+        });
+        let shard = domain().shards.iter().next().unwrap();
+        let words = || [shard.arena.banks[0].load(JOURNAL), shard.sampling.load(8 * slot as usize)];
+        for is_trimmed in [false, false, true] {
+            cut();
+            assert_eq!(words().map(|word| word == 0), [is_trimmed; 2]);
+        }
+        Worker::new().run(move || observe(slot, 2));
+        cut();
+        assert_eq!((summary(slot), statistic(Statistic::OverflowRecords)), ((2, 3), 0));
+    });
+}
+
+#[test]
+fn a_shared_pool_is_returned_after_an_epoch_that_did_not_use_it() {
+    fresh(|| {
+        let (slot, guest) = (allot(Class::Histogram(3), 1), Worker::guest());
+        let pool = domain().shared().unwrap().pool(epoch());
+        let far = pool.arena.plan.pool_start() + (256 << 10);
+        for (is_used, is_returned) in
+            [(false, false), (true, false), (true, false), (false, true), (false, false)]
+        {
+            if is_used {
+                guest.run(move || observe(slot, 1));
+            }
+            pool.bank.store(far, 1);
+            cut();
+            cut();
+            assert_eq!((pool.used(), pool.bank.take(far) == 0), (0, is_returned));
+        }
+    });
+}

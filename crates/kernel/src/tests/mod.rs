@@ -1,0 +1,258 @@
+//! Tests of the recording core. Those that use the state of the process run in a [`fresh`] one, and drive [`Worker`]s step by step.
+
+mod bank;
+mod gauges;
+mod groups;
+mod memory;
+mod model;
+mod process;
+mod recording;
+mod slots;
+mod stuck;
+mod table;
+mod words;
+
+use crate::cut::Cut;
+use crate::domain::domain;
+use crate::record::{self, Access, GaugeChange, Group, Update};
+use crate::shard::{FREE, Shard};
+use crate::slots::Class;
+use crate::storage::Cells;
+use crate::storage::layout::{JOURNAL_BYTES, JOURNAL_END, JOURNAL_HEAD, JOURNAL_TAIL};
+use crate::sync::barrier::{Mode, mode};
+use crate::{locks, platform, sizes};
+use std::cell::RefCell;
+use std::process::Command;
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+/// A timeout that is never reached.
+const FOREVER: Duration = Duration::from_secs(3_600);
+
+/// Runs the calling test again in a process of its own, and `test` there.
+fn fresh(test: fn()) {
+    const IS_FRESH: &str = "TACHOMETER_KERNEL_TEST_IS_FRESH";
+    if std::env::var_os(IS_FRESH).is_some() {
+        end_with_parent();
+        return test();
+    }
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", "--nocapture", thread::current().name().unwrap()])
+        .env(IS_FRESH, "1")
+        .output()
+        .unwrap();
+    let [out, err] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    assert!(output.status.success() && out.contains(" 1 passed"), "{}{out}{err}", output.status);
+}
+
+/// Keeps a test that hangs from outliving the test run.
+fn end_with_parent() {
+    // SAFETY: takes no pointers.
+    unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong) };
+}
+
+/// SplitMix64.
+struct Random(u64);
+
+impl Random {
+    fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+        mixed ^ (mixed >> 31)
+    }
+
+    fn below(&mut self, end: usize) -> usize {
+        self.next() as usize % end
+    }
+}
+
+type Step = Box<dyn FnOnce() + Send>;
+
+/// A thread that runs one step at a time. Dropping it ends the thread.
+struct Worker {
+    steps: Option<Sender<Step>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Worker {
+    fn new() -> Worker {
+        let (steps, received) = channel::<Step>();
+        let thread = thread::spawn(move || received.into_iter().for_each(|step| step()));
+        Worker { steps: Some(steps), thread: Some(thread) }
+    }
+
+    /// A worker that was refused a shard, and stays without one for its next thousand updates.
+    fn guest() -> Worker {
+        let (worker, limit) = (Worker::new(), sizes::max_shards());
+        assert!(domain().shards.iter().all(Shard::is_owned));
+        sizes::configure(None, 0);
+        worker.run(|| drop(Access::enter()));
+        sizes::configure(None, limit);
+        worker
+    }
+
+    fn run(&self, step: impl FnOnce() + Send + 'static) {
+        self.run_boxed(Box::new(step));
+    }
+
+    fn run_boxed(&self, step: Step) {
+        let (done, wait) = channel();
+        let step = move || {
+            step();
+            done.send(()).unwrap();
+        };
+        self.steps.as_ref().unwrap().send(Box::new(step)).unwrap();
+        wait.recv().expect("the step does not panic");
+    }
+
+    fn id(&self) -> u32 {
+        let (send, id) = channel();
+        self.run(move || send.send(platform::thread::id()).unwrap());
+        id.recv().unwrap()
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.steps = None;
+        if !thread::panicking() {
+            self.thread.take().unwrap().join().unwrap();
+        }
+    }
+}
+
+thread_local! {
+    static GROUPS: RefCell<Vec<Group>> = const { RefCell::new(Vec::new()) };
+    static ACCESS: RefCell<Option<Access>> = const { RefCell::new(None) };
+}
+
+fn open() {
+    GROUPS.with_borrow_mut(|groups| groups.push(Group::open()));
+}
+
+/// Closes the oldest group of the calling thread.
+fn close() {
+    let group = GROUPS.with_borrow_mut(|groups| groups.remove(0));
+    // SAFETY: the group was open, and no test calls this between `begin_update` and `end_update`.
+    unsafe { group.close() };
+}
+
+/// Leaves the calling thread in the middle of an update.
+fn begin_update() {
+    ACCESS.set(Some(Access::enter()));
+}
+
+fn end_update(update: Update) {
+    ACCESS.take().unwrap().apply(update);
+}
+
+/// Makes an update like a handle: by a fast path if possible. Returns whether it was.
+fn update(update: Update) -> bool {
+    let is_fast = GROUPS.with_borrow(|groups| match (update, groups.first()) {
+        (Update::Add { slot, n }, Some(group)) => group.try_add(slot, n),
+        (Update::Add { slot, n }, None) => record::try_add(slot, n),
+        (Update::Record { slot, value, n }, Some(group)) => group.try_record(slot, value, n),
+        (Update::Record { slot, value, n }, None) => record::try_record(slot, value, n),
+        (Update::Gauge { slot, change }, _) => record::try_change_gauge(slot, change),
+        (Update::Traced { .. }, _) => false,
+    });
+    if !is_fast {
+        record::apply(update);
+    }
+    is_fast
+}
+
+fn add(slot: u32, n: u64) {
+    update(Update::Add { slot, n });
+}
+
+fn observe(slot: u32, value: u64) {
+    update(Update::Record { slot, value, n: 1 });
+}
+
+fn set(slot: u32, value: f64) {
+    update(Update::Gauge { slot, change: GaugeChange::Set(value.to_bits()) });
+}
+
+fn raise(slot: u32, value: f64) {
+    update(Update::Gauge { slot, change: GaugeChange::Add(value) });
+}
+
+/// Whether the system has what the fast paths need.
+fn has_fast_paths() -> bool {
+    mode() == Mode::Membarrier
+}
+
+fn allot(class: Class, len: usize) -> u32 {
+    locks::setup().allot(class, len).unwrap().slot as u32
+}
+
+fn scalar() -> u32 {
+    allot(Class::Scalar, 1)
+}
+
+fn histogram() -> u32 {
+    allot(Class::Histogram(2), 1)
+}
+
+/// A cut that waits for nobody.
+fn cut() -> Cut {
+    locks::cut(&mut locks::cutter(), Duration::ZERO)
+}
+
+/// Starts a cut that waits for everybody, and returns once it has flipped. Some thread must be inside the current epoch.
+fn begin_cut() -> JoinHandle<Cut> {
+    let next = epoch() + 1;
+    let cut = thread::spawn(|| locks::cut(&mut locks::cutter(), FOREVER));
+    wait_for_epoch(next, &cut);
+    cut
+}
+
+fn wait_for_epoch(number: u64, cut: &JoinHandle<Cut>) {
+    while epoch() < number && !cut.is_finished() {
+        thread::yield_now();
+    }
+    assert_eq!(epoch(), number);
+}
+
+fn epoch() -> u64 {
+    domain().epoch.load().number()
+}
+
+fn total(slot: u32) -> u64 {
+    locks::cutter().scalar(slot as usize)
+}
+
+fn level(slot: u32) -> f64 {
+    f64::from_bits(total(slot))
+}
+
+/// The count and the sum of a histogram.
+fn summary(slot: u32) -> (u64, u128) {
+    locks::cutter().counts(slot as usize).map_or((0, 0), |counts| (counts.count(), counts.sum()))
+}
+
+fn own_shard() -> &'static Shard {
+    domain().shards.iter().find(|shard| shard.owner() == platform::thread::id()).unwrap()
+}
+
+/// The calling thread's bank for the current epoch.
+fn own_bank() -> Cells {
+    drop(Access::enter());
+    let shard = own_shard();
+    let index = (0..2).max_by_key(|&bank| shard.stamp(bank)).unwrap();
+    assert_ne!(shard.stamp(index), FREE);
+    shard.arena.banks[index]
+}
+
+/// Runs `record` while the calling thread's journal appears full, which is much faster than filling it.
+fn with_full_journal(record: impl FnOnce()) {
+    let bank = own_bank();
+    let (head, bytes) = (bank.load(JOURNAL_HEAD), JOURNAL_BYTES as u64);
+    bank.store(JOURNAL_HEAD, (bank.load(JOURNAL_TAIL) + bytes - 8) % bytes);
+    bank.store(JOURNAL_END, 0);
+    record();
+    bank.store(JOURNAL_HEAD, head);
+}

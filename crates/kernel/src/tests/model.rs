@@ -1,0 +1,116 @@
+//! Random updates by every path, compared with plain totals.
+
+use super::*;
+use crate::histogram::{Counts, Extremes, Shape};
+use crate::record::Entry;
+use crate::sync::barrier;
+
+/// Makes `updates` by one of the paths that an application has.
+fn make(path: usize, updates: &[Update]) {
+    let each = || {
+        for &one in updates {
+            update(one);
+        }
+    };
+    match path {
+        0 => each(),
+        1 => updates.iter().for_each(|&update| record::apply(update)),
+        2 => {
+            for &update in updates {
+                if !Entry::try_enter().is_some_and(|entry| entry.try_apply(update)) {
+                    record::apply(update);
+                }
+            }
+        }
+        3 | 4 => {
+            (2..path).for_each(|_| open());
+            each();
+            (2..path).for_each(|_| close());
+        }
+        _ => with_full_journal(each),
+    }
+}
+
+fn compare_with_totals(seed: u64) {
+    let mut random = Random(seed);
+    // Counters and gauges alternate. Both they and the histograms span several lines and bins.
+    let first = allot(Class::Scalar, 140);
+    let scalars = [0, 1, 6, 7, 62, 63, 138, 139].map(|at| first + at);
+    let histograms = [1, 2, 3].map(|figures| allot(Class::Histogram(figures), 50) + 49);
+    let mut totals = [0u64; 8];
+    let mut counts = [1, 2, 3].map(|figures| Counts::new(Shape::new(figures)));
+    let guest = Worker::guest();
+    let mut workers = [Worker::new(), Worker::new(), guest];
+    for round in 1..=24 {
+        let (before, mut recent) = (totals, [Extremes::default(); 3]);
+        let versions = histograms.map(|slot| locks::cutter().version(slot as usize));
+        for _ in 0..random.below(6) {
+            let mut updates = Vec::new();
+            for _ in 0..random.below(12) {
+                let (at, n) = (random.below(8), random.next());
+                updates.push(if random.below(2) == 0 {
+                    let (at, n) = (at % 3, [1, 1, 1, 3][random.below(4)]);
+                    let value = random.next() >> [63, 59, 55, 14][random.below(4)];
+                    counts[at].record_n(value, n);
+                    recent[at].widen(Extremes::new(value, value));
+                    Update::Record { slot: histograms[at], value, n }
+                } else if at % 2 == 0 {
+                    totals[at] = totals[at].wrapping_add(n);
+                    Update::Add { slot: scalars[at], n }
+                } else {
+                    let value = (n % 100) as f64;
+                    let (change, level) = match random.below(2) {
+                        0 => (GaugeChange::Set(value.to_bits()), value),
+                        _ => (GaugeChange::Add(value), f64::from_bits(totals[at]) + value),
+                    };
+                    totals[at] = level.to_bits();
+                    Update::Gauge { slot: scalars[at], change }
+                });
+            }
+            let worker = random.below(3);
+            let path = random.below(if worker == 2 { 5 } else { 7 });
+            workers[worker].run(move || make(path, &updates));
+            match random.below(12) {
+                0 => workers[0] = Worker::new(),
+                1 => assert!(locks::cutter().poll() < 0.01),
+                _ => {}
+            }
+        }
+        let cut = cut();
+        assert!(cut.is_complete() && cut.is_settled() && cut.deferred == 0 && !cut.lost_barrier);
+        assert_eq!((scalars.map(total), epoch()), (totals, round + 1));
+        assert_eq!(record::gauge(scalars[7]), totals[7]);
+
+        let mut cutter = locks::cutter();
+        assert_eq!(cutter.cuts(), round);
+        let changed: Vec<_> = cutter.changed_scalars(round - 1).unwrap().collect();
+        assert!(changed.iter().all(|&slot| scalars.contains(&(slot as u32))));
+        for (at, slot) in scalars.into_iter().enumerate() {
+            assert_eq!(changed.contains(&(slot as usize)), totals[at] != before[at]);
+        }
+        for (at, slot) in histograms.map(|slot| slot as usize).into_iter().enumerate() {
+            let expected = Some(&counts[at]).filter(|counts| counts.count() > 0);
+            assert_eq!(cutter.counts(slot).map(|counts| &**counts), expected);
+            assert_eq!(cutter.take_extremes(slot), recent[at]);
+            assert_eq!(
+                cutter.version(slot),
+                if recent[at].is_empty() { versions[at] } else { round }
+            );
+        }
+    }
+}
+
+#[test]
+fn cuts_match_plain_totals() {
+    fresh(|| compare_with_totals(3));
+}
+
+#[test]
+fn cuts_match_plain_totals_with_fences() {
+    fresh(|| {
+        assert!(barrier::choose(Mode::Fence) && !barrier::choose(Mode::Membarrier));
+        compare_with_totals(4);
+        add(1, 1);
+        assert!(!record::try_add(1, 1));
+    });
+}

@@ -1,0 +1,102 @@
+//! Forks, and what the system says about threads.
+
+use super::*;
+use crate::platform::thread::Activity;
+use crate::sync::fork_lock::{AcrossForks, ForkLock};
+use crate::sync::held::Busy;
+use crate::{Statistic, Usage, statistic};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// Runs `test` in a forked child. All other threads must be waiting.
+fn in_child(test: impl FnOnce()) {
+    // SAFETY: the child runs the test and exits, and the parent waits for it.
+    unsafe {
+        let (child, mut status) = (libc::fork(), -1);
+        if child == 0 {
+            end_with_parent();
+            libc::_exit(catch_unwind(AssertUnwindSafe(test)).is_err().into());
+        }
+        assert_eq!((libc::waitpid(child, &mut status, 0), status), (child, 0));
+    }
+}
+
+#[test]
+fn a_forked_child_starts_from_zero() {
+    fresh(|| {
+        static ABOVE: ForkLock<u8> = ForkLock::new(7);
+        static LOCKS: [&dyn AcrossForks; 1] = [&ABOVE];
+        locks::join(&LOCKS);
+        let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
+        let record = move || {
+            add(counter, 1);
+            raise(gauge, 1.0);
+            observe(histogram, 1);
+        };
+        let check =
+            |n| assert_eq!((total(counter), level(gauge), summary(histogram).0), (n, n as f64, n));
+        let workers = [Worker::guest(), Worker::new()];
+        record();
+        cut();
+        record();
+        for worker in &workers {
+            worker.run(open);
+            worker.run(record);
+        }
+        let retired = scalar();
+        crate::retire(crate::slots::Range { class: Class::Scalar, slot: retired as usize, len: 1 });
+        cut();
+        in_child(|| {
+            assert_eq!((locks::forks(), *ABOVE.lock(), Usage::now().owned), (1, 7, 1));
+            assert_eq!((statistic(Statistic::OverflowRecords), locks::cutter().cuts()), (0, 2));
+            assert!(Busy::begin().is_some());
+            check(0);
+            assert_eq!(cut().read, 0);
+            record();
+            assert!(cut().is_complete());
+            check(1);
+            assert_eq!(scalar(), retired);
+            in_child(|| assert_eq!((locks::forks(), total(counter)), (2, 0)));
+        });
+        workers.iter().for_each(|worker| worker.run(close));
+        assert!(cut().is_complete());
+        assert_eq!((locks::forks(), *ABOVE.lock()), (0, 7));
+        check(4);
+    });
+}
+
+#[test]
+fn a_group_stays_open_in_a_forked_child() {
+    fresh(|| {
+        let slot = scalar();
+        for worker in [Worker::guest(), Worker::new()] {
+            worker.run(move || {
+                open();
+                add(slot, 1);
+                in_child(|| {
+                    add(slot, 10);
+                    assert_eq!(cut().moving, 1);
+                    close();
+                    assert!(cut().is_complete());
+                    assert_eq!(total(slot), 10);
+                });
+                close();
+                in_child(|| assert_eq!((cut().read, cut().moving), (0, 0)));
+            });
+        }
+        cut();
+        assert_eq!(total(slot), 2);
+    });
+}
+
+#[test]
+fn the_scheduler_tells_running_threads_from_blocked_ones() {
+    let (own, worker) = (platform::thread::id(), Worker::new());
+    let before = crate::thread_time();
+    let Activity::Runnable(used) = platform::thread::activity(own) else { panic!("it is running") };
+    assert!(before <= used && used <= crate::thread_time() && !crate::uptime().is_zero());
+    let id = worker.id();
+    assert_ne!(id, own);
+    while platform::thread::activity(id) != Activity::Blocked {
+        thread::yield_now();
+    }
+}

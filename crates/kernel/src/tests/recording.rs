@@ -1,0 +1,225 @@
+//! Where single updates go: the gates, the journal, the pool and the shared bank.
+
+use super::*;
+use crate::limits::BATCH_VALUES;
+use crate::record::{Entry, Traced};
+use crate::storage::layout::{POOL_USED, STATE};
+use crate::{Statistic, count, has_recorded, statistic};
+
+fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
+    [
+        Update::Add { slot: counter, n: 1 },
+        Update::Gauge { slot: gauge, change: GaugeChange::Add(1.0) },
+        Update::Record { slot: histogram, value: 1, n: 1 },
+    ]
+}
+
+fn traced(slot: u32, value: u64, id: u8) -> Update {
+    Update::Traced { slot, traced: Traced::new(value, [id; 16], [id; 8]) }
+}
+
+#[test]
+fn the_first_update_of_an_epoch_opens_the_gates() {
+    fresh(|| {
+        let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
+        assert!(!has_recorded());
+        let updates = one_of_each(counter, gauge, histogram);
+        for first in updates {
+            assert!(Entry::try_enter().is_none() && !update(first));
+            for next in updates {
+                assert_eq!(update(next), has_fast_paths());
+                let is_fast = Entry::try_enter().is_some_and(|entry| entry.try_apply(next));
+                assert_eq!(is_fast, has_fast_paths());
+                if !is_fast {
+                    record::apply(next);
+                }
+            }
+            assert_eq!(cut().read, 1);
+        }
+        assert_eq!((total(counter), level(gauge), summary(histogram)), (7, 7.0, (7, 7)));
+        assert_eq!((cut().read, statistic(Statistic::OverflowRecords)), (0, 0));
+        assert!(has_recorded());
+    });
+}
+
+#[test]
+fn slots_that_are_not_open_are_ignored() {
+    fresh(|| {
+        one_of_each(0, 0, 0).into_iter().for_each(record::apply);
+        assert!(cut().is_complete() && record::gauge(0) == 0);
+        let (_, histogram) = (scalar(), histogram());
+        observe(histogram, 5);
+        let open = domain().extent();
+        let edge = (open.scalars as u32, open.histograms as u32);
+        for (scalar, histogram) in [edge, (1 << 19, 1 << 16), (u32::MAX, u32::MAX)] {
+            let untraced = traced(histogram, 1, 0);
+            for one in one_of_each(scalar, scalar, histogram).into_iter().chain([untraced]) {
+                assert!(!update(one));
+                assert!(!Entry::try_enter().is_some_and(|entry| entry.try_apply(one)));
+            }
+            record::record_all(histogram, &[1]);
+            assert_eq!(record::gauge(scalar), 0);
+            assert!(record::sampling_word(histogram).is_none());
+        }
+        update(Update::Record { slot: histogram, value: 9, n: 0 });
+        cut();
+        assert_eq!((total(edge.0), summary(edge.1), summary(histogram)), (0, (0, 0), (1, 5)));
+        assert_eq!(locks::cutter().take_extremes(histogram as usize).max, 5);
+        assert_eq!(statistic(Statistic::OverflowRecords), 0);
+    });
+}
+
+#[test]
+fn a_full_journal_overflows_into_buckets() {
+    fresh(|| {
+        let (slot, room) = (histogram(), JOURNAL_BYTES as u64 / 8 - 1);
+        record::record_all(slot, &vec![3; room as usize]);
+        let bank = own_bank();
+        assert_eq!((bank.load(POOL_USED), bank.load(STATE)), (0, 0));
+        record::record_all(slot, &[2, 3, 2, 900]);
+        assert!(bank.load(POOL_USED) > 0);
+        assert_eq!(locks::cutter().poll(), room as f64 / (room + 1) as f64);
+        cut();
+        assert_eq!(summary(slot), (room + 4, u128::from(room) * 3 + 907));
+        assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
+    });
+}
+
+#[test]
+fn a_value_goes_to_its_block_if_that_exists() {
+    fresh(|| {
+        let slot = histogram();
+        with_full_journal(|| observe(slot, 600));
+        let bank = own_bank();
+        [600, 700, 500].into_iter().for_each(|value| observe(slot, value));
+        record::record_all(slot, &[650, 800, 400, 300]);
+        assert_eq!(bank.load(JOURNAL_HEAD), 3 * 8);
+        observe(slot, u64::MAX);
+        record::record_all(slot, &[1; BATCH_VALUES + 1]);
+        cut();
+        assert_eq!(summary(slot), (9 + 4_097, 4_550 + u128::from(u64::MAX) + 4_097));
+    });
+}
+
+#[test]
+fn only_a_hot_pool_is_kept() {
+    fresh(|| {
+        let slot = histogram();
+        for (n, is_kept) in [(65, true), (64, false)] {
+            with_full_journal(|| {
+                for value in [1, 10, 100] {
+                    update(Update::Record { slot, value, n });
+                }
+            });
+            let bank = own_bank();
+            cut();
+            assert_eq!(bank.load(POOL_USED) > 0, is_kept);
+        }
+        assert_eq!(summary(slot), (3 * 129, 111 * 129));
+    });
+}
+
+#[test]
+fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
+    fresh(|| {
+        let slot = allot(Class::Histogram(3), 1);
+        let burst = || with_full_journal(|| (10..50).for_each(|bit| observe(slot, 1 << bit)));
+        let open = own_shard().arena.pool();
+        assert_eq!(open, (256 << 10) + 512 * 64);
+        burst();
+        let overflowed = statistic(Statistic::OverflowRecords);
+        assert!(overflowed > 0);
+        cut();
+        assert_eq!(own_shard().arena.pool(), 2 * open);
+        burst();
+        cut();
+        assert_eq!(summary(slot), (80, 2 * ((1 << 50) - (1 << 10))));
+        assert_eq!(own_shard().arena.pool(), 2 * open);
+        assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
+    });
+}
+
+#[test]
+fn the_smallest_shard_uses_the_shared_bank_for_the_rest() {
+    fresh(|| {
+        let (far, histogram) = (allot(Class::Scalar, 1 << 17) + (1 << 17) - 1, histogram());
+        let gauge = scalar();
+        sizes::configure(Some(0), 8);
+        Worker::new().run(move || {
+            add(far - 1, 1);
+            assert_eq!(statistic(Statistic::OverflowRecords), 0);
+            one_of_each(far, gauge, histogram)
+                .into_iter()
+                .for_each(|one| assert!(!update(one) || matches!(one, Update::Record { .. })));
+        });
+        cut();
+        assert_eq!(
+            (total(far - 1), total(far), level(gauge), summary(histogram)),
+            (1, 1, 1.0, (1, 1))
+        );
+        assert_eq!(statistic(Statistic::OverflowRecords), 2);
+    });
+}
+
+#[test]
+fn an_update_that_interrupts_another_is_a_guest() {
+    fresh(|| {
+        let (counter, gauge, histogram) = (scalar(), scalar(), histogram());
+        begin_update();
+        for one in one_of_each(counter, gauge, histogram) {
+            assert!(!update(one));
+        }
+        assert_eq!(statistic(Statistic::OverflowRecords), 2);
+        end_update(Update::Add { slot: counter, n: 10 });
+        assert!(cut().is_complete());
+        assert_eq!((total(counter), level(gauge), summary(histogram)), (11, 1.0, (1, 1)));
+    });
+}
+
+#[test]
+fn a_guest_asks_for_a_shard_again() {
+    fresh(|| {
+        let slot = scalar();
+        Worker::guest().run(move || (0..1_030).for_each(|_| add(slot, 1)));
+        cut();
+        assert_eq!((total(slot), statistic(Statistic::OverflowRecords)), (1_030, 1_024));
+        count(Statistic::OverflowSeries);
+        assert_eq!(statistic(Statistic::OverflowSeries), 1);
+    });
+}
+
+#[test]
+fn exemplars_are_kept_unless_a_guest_records_them() {
+    fresh(|| {
+        let (slot, now) = (histogram(), Duration::from_secs(5));
+        Worker::guest()
+            .run(move || [3, 3, 0].into_iter().for_each(|id| record::apply(traced(slot, 9, id))));
+        record::apply(traced(slot, 5, 1));
+        record::apply(traced(slot, 6, 0));
+        let is_fast = Entry::try_enter().is_some_and(|entry| entry.try_apply(traced(slot, 70, 2)));
+        assert_eq!(is_fast, has_fast_paths());
+        if !is_fast {
+            record::apply(traced(slot, 70, 2));
+        }
+        cut();
+        assert_eq!((summary(slot), statistic(Statistic::DroppedExemplars)), ((6, 108), 2));
+        let found = locks::cutter().exemplars(slot as usize, now).unwrap();
+        let found: Vec<_> = found.iter().map(|it| (it.value, it.trace_id, it.unix_time)).collect();
+        assert_eq!(found, [(5, [1; 16], now), (70, [2; 16], now)]);
+    });
+}
+
+#[test]
+fn sampling_words_belong_to_one_thread_and_histogram() {
+    fresh(|| {
+        let slot = histogram();
+        let word = |slot| std::ptr::from_ref(record::sampling_word(slot).unwrap()).addr();
+        let own = word(slot);
+        assert_eq!(word(slot + 1), own + 8);
+        Worker::new().run(move || {
+            assert!(record::sampling_word(slot).is_none());
+            observe(slot, 1);
+            assert_ne!(word(slot), own);
+        });
+    });
+}

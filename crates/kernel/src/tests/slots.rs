@@ -1,0 +1,135 @@
+//! Allocating, retiring and reusing slots.
+
+use super::*;
+use crate::limits::{MAX_HISTOGRAMS, MAX_SHARDS};
+use crate::retire;
+use crate::slots::{Full, MANY_HISTOGRAMS, Range};
+use crate::storage::layout::Extent;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+#[test]
+fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
+    fresh(|| {
+        let (before, counter) = (scalar(), allot(Class::Scalar, 2));
+        let (gauge, after, kept, old) = (counter + 1, scalar(), histogram(), histogram());
+        assert_eq!([before, counter, after, kept, old], [1, 2, 4, 2, 3]);
+        [before, counter, after].into_iter().for_each(|slot| add(slot, 1));
+        set(gauge, 1.0);
+        observe(kept, 1);
+        observe(old, 1);
+        assert!(!locks::reclaim(Duration::ZERO) && epoch() == 1);
+        retire(Range { class: Class::Scalar, slot: counter as usize, len: 2 });
+        retire(Range { class: Class::Histogram(2), slot: old as usize, len: 1 });
+        open();
+        assert!(!locks::reclaim(Duration::ZERO));
+        assert_eq!((allot(Class::Scalar, 2), total(counter)), (5, 1));
+        close();
+        assert!(locks::reclaim(Duration::ZERO) && !locks::reclaim(Duration::ZERO));
+        assert_eq!([before, counter, gauge, after].map(total), [1, 0, 0, 1]);
+        assert_eq!((record::gauge(gauge), summary(kept), summary(old)), (0, (1, 1), (0, 0)));
+        assert_eq!(locks::cutter().version(old as usize), 2);
+        assert!(locks::cutter().changed_scalars(1).unwrap().any(|slot| slot == gauge as usize));
+        assert_eq!((allot(Class::Histogram(1), 1), histogram()), (4, old));
+        assert_eq!((allot(Class::Scalar, 2), allot(Class::Scalar, 2)), (counter, 7));
+
+        // The first slot that no cut has seen.
+        retire(Range { class: Class::Scalar, slot: 8, len: 1 });
+        assert!(locks::reclaim(Duration::ZERO));
+    });
+}
+
+#[test]
+fn free_ranges_are_joined_and_split_at_the_limit() {
+    fresh(|| {
+        sizes::configure(Some(8 << 20), 0);
+        let limit = Extent::SMALL.scalars;
+        let full = Err(Full::TooMany { what: "counters and gauges in the process", limit });
+        let take = |len| locks::setup().allot(Class::Scalar, len).map(|range| range.slot);
+        let free = |slot, len| locks::setup().recycle(Range { class: Class::Scalar, slot, len });
+        assert_eq!([limit, usize::MAX, limit - 1, 1].map(take), [full, full, Ok(1), full]);
+        [(13, 4), (10, 3), (17, 1), (30, 2)].into_iter().for_each(|(slot, len)| free(slot, len));
+        assert_eq!([5, 5, 2, 2, 2, 1].map(take), [Ok(10), full, Ok(30), Ok(15), full, Ok(17)]);
+        assert_eq!(take(3), full);
+        free(40, 2);
+        free(42, 1);
+        assert_eq!(take(3), Ok(40));
+    });
+}
+
+#[test]
+fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
+    fresh(|| {
+        let take =
+            |figures, len| locks::setup().allot(Class::Histogram(figures), len).map(|it| it.slot);
+        let full = |limit| Err(Full::TooMany { what: "histograms in the process", limit });
+        assert_eq!([take(3, MAX_HISTOGRAMS - 2), take(1, usize::MAX)], [full(2); 2]);
+        assert_eq!([take(1, MAX_HISTOGRAMS - 1), take(1, MAX_HISTOGRAMS - 2)], [full(2), Ok(2)]);
+        assert_eq!(take(1, 1), full(MAX_HISTOGRAMS));
+        assert_eq!(domain().shared().unwrap().arena.pool(), 16 << 20);
+    });
+}
+
+#[test]
+fn slots_open_in_steps_in_every_shard() {
+    fresh(|| {
+        let worker = Worker::new();
+        scalar();
+        worker.run(|| add(1, 1));
+        assert_eq!(own_shard().arena.pool(), 0);
+        for (class, len, scalars, histograms) in [
+            (Class::Scalar, 510, 512, 0),
+            (Class::Scalar, 1_488, 2_560, 0),
+            (Class::Histogram(1), 1, 2_560, 64),
+            (Class::Histogram(1), 397, 2_560, 512),
+        ] {
+            allot(class, len);
+            assert_eq!(domain().extent(), Extent { scalars, histograms });
+            for arena in domain().shards.iter().map(|shard| &shard.arena) {
+                assert_eq!((arena.scalars(), arena.histograms()), (scalars, histograms));
+            }
+        }
+        assert_eq!(own_shard().prefaulted_journal(), 400 * 128);
+    });
+}
+
+#[test]
+fn preparing_a_thread_opens_the_worst_case() {
+    fresh(|| {
+        use crate::bank::buckets::most_bytes;
+        use crate::histogram::Shape;
+        allot(Class::Histogram(3), 100);
+        assert_eq!(locks::setup().prepare_thread(), Ok(()));
+        let worst = 100 * most_bytes(Shape::new(3)) + 2 * most_bytes(Shape::new(1));
+        let wanted = worst + worst / 4;
+        let open = domain().shared().unwrap().arena.pool();
+        assert_eq!(open, (wanted + wanted / 4).next_multiple_of(1 << 16));
+        assert_eq!(own_shard().prefaulted_journal(), JOURNAL_BYTES);
+
+        sizes::configure(None, 1);
+        Worker::new().run(|| {
+            let full = Full::TooMany { what: "recording threads", limit: 1 };
+            assert_eq!(locks::setup().prepare_thread(), Err(full));
+            sizes::configure(None, usize::MAX);
+            assert_eq!(
+                (locks::setup().prepare_thread(), sizes::max_shards()),
+                (Ok(()), MAX_SHARDS)
+            );
+        });
+    });
+}
+
+#[test]
+fn watchers_are_woken_once_by_many_histograms() {
+    fresh(|| {
+        static WOKEN: AtomicUsize = AtomicUsize::new(0);
+        let wake: Arc<dyn Fn() + Send + Sync> =
+            Arc::new(|| _ = WOKEN.fetch_add(1, Ordering::Relaxed));
+        (0..2).for_each(|_| locks::setup().watch_histograms(Arc::downgrade(&wake)));
+        for (len, woken) in [(MANY_HISTOGRAMS - 3, 0), (1, 2), (1, 2)] {
+            allot(Class::Histogram(1), len);
+            assert_eq!(WOKEN.load(Ordering::Relaxed), woken);
+            assert_eq!(locks::setup().has_many_histograms(), woken > 0);
+        }
+    });
+}

@@ -1,0 +1,102 @@
+//! Cuts that give up on a thread.
+
+use super::*;
+use crate::limits::MAX_STRAGGLERS;
+
+#[test]
+fn provisional_totals_are_counted_once() {
+    fresh(|| {
+        let (counter, gauge, first, second) = (scalar(), scalar(), histogram(), histogram());
+        let record = move || {
+            add(counter, 1);
+            raise(gauge, 1.0);
+            [(first, 5), (first, 900), (second, 7)].into_iter().for_each(|(at, n)| observe(at, n));
+        };
+        let check = |n: u64| {
+            assert_eq!((total(counter), level(gauge)), (n, n as f64));
+            assert_eq!(
+                [first, second].map(summary),
+                [(2 * n, 905 * n as u128), (n, 7 * n as u128)]
+            );
+        };
+        let (guest, stuck) = (Worker::guest(), Worker::new());
+        stuck.run(record);
+        stuck.run(move || with_full_journal(record));
+        stuck.run(open);
+        for round in 1..=3 {
+            stuck.run(record);
+            guest.run(record);
+            record();
+            let cut = cut();
+            assert_eq!((cut.moving, cut.threads[0], cut.read), (1, stuck.id(), 2));
+            assert!(!cut.is_complete() && cut.is_settled());
+            check(2 + 3 * round);
+            if round == 2 {
+                locks::cutter().poll();
+            }
+        }
+        stuck.run(close);
+        for _ in 0..3 {
+            assert!(cut().is_complete());
+            check(11);
+        }
+    });
+}
+
+#[test]
+fn a_stuck_guest_is_in_the_next_complete_cut() {
+    fresh(|| {
+        let (slot, guest) = (scalar(), Worker::new());
+        sizes::configure(None, 1);
+        guest.run(begin_update);
+        let stuck = cut();
+        assert_eq!((stuck.moving, stuck.threads[0], stuck.is_settled()), (1, 0, false));
+        // The guest is in an epoch of the other parity now.
+        assert_eq!((cut().moving, epoch()), (1, 4));
+        guest.run(move || end_update(Update::Add { slot, n: 1 }));
+        assert!(cut().is_complete());
+        assert_eq!((total(slot), epoch()), (1, 6));
+        assert_eq!((cut().moving, epoch()), (0, 7));
+    });
+}
+
+#[test]
+fn a_cut_gives_up_on_blocked_threads_and_names_the_first() {
+    fresh(|| {
+        scalar();
+        let workers: Vec<_> = (0..=MAX_STRAGGLERS).map(|_| Worker::new()).collect();
+        workers.iter().for_each(|worker| worker.run(open));
+        workers[0].run(begin_update);
+        let stuck = locks::cut(&mut locks::cutter(), Duration::from_micros(100));
+        let newest: Vec<_> = workers[1..].iter().rev().map(Worker::id).collect();
+        assert_eq!((stuck.moving, &stuck.threads[..]), (workers.len(), &newest[..]));
+        assert!(!stuck.is_settled());
+        workers[0].run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        assert!(cut().is_settled());
+    });
+}
+
+#[test]
+fn a_cut_does_not_wait_for_the_group_of_its_own_thread() {
+    fresh(|| {
+        scalar();
+        open();
+        let cut = locks::cut(&mut locks::cutter(), FOREVER);
+        assert_eq!((cut.moving, cut.threads[0]), (1, platform::thread::id()));
+    });
+}
+
+#[test]
+fn a_thread_whose_banks_are_both_old_is_a_guest() {
+    fresh(|| {
+        let slot = scalar();
+        for _ in 0..3 {
+            add(slot, 1);
+            // A flip whose cut has not drained anything yet.
+            own_shard().arena.banks.into_iter().for_each(crate::shard::close_gates);
+            domain().epoch.store(domain().epoch.load().flipped().finished());
+        }
+        assert_eq!(crate::statistic(crate::Statistic::OverflowRecords), 1);
+        assert_eq!((cut().read, cut().read, total(slot)), (2, 0, 3));
+    });
+}

@@ -1,0 +1,108 @@
+//! The protocols that fit in one word, and the publisher.
+
+use super::{FOREVER, fresh};
+use crate::binding::{Binding, Route};
+use crate::epoch::EpochCell;
+use crate::lease::Lease;
+use crate::limits::MAX_SCALARS;
+use crate::publish::Publisher;
+use crate::record::Access;
+use crate::shared::{Guests, Visit};
+use crate::sync::AtomicU64;
+use crate::sync::held::{Busy, lock};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+#[test]
+fn an_epoch_closes_flips_and_finishes() {
+    let cell = EpochCell(AtomicU64::new(0));
+    let state = || (cell.load().number(), cell.load().is_closing(), cell.load().is_cutting());
+    assert_eq!(state(), (1, false, false));
+    for number in 1..6 {
+        cell.store(cell.load().closing().closing());
+        assert_eq!(state(), (number, true, false));
+        cell.store(cell.load().flipped());
+        assert_eq!(state(), (number + 1, false, true));
+        cell.store(cell.load().finished());
+        assert_eq!(state(), (number + 1, false, false));
+    }
+}
+
+#[test]
+fn guests_are_counted_by_parity() {
+    let (guests, cell) = (Guests([0, 0].map(AtomicU64::new)), EpochCell(AtomicU64::new(0)));
+    assert_eq!(guests.enter(&cell, Visit::Group), 1);
+    assert_eq!(
+        [1, 2, 3].map(|at| guests.inside(at)),
+        [Some(Visit::Group), None, Some(Visit::Group)]
+    );
+    guests.join(1, Visit::Update);
+    guests.join(1, Visit::Update);
+    guests.leave(1, Visit::Group);
+    assert_eq!(guests.inside(1), Some(Visit::Update));
+    guests.clear();
+    assert_eq!(guests.inside(1), None);
+}
+
+#[test]
+fn a_lease_is_either_claimed_or_ended() {
+    fresh(|| {
+        let (lease, inside) = (Lease::new(7), Access::enter());
+        assert!(!lease.end());
+        assert_eq!((lease.claim(), lease.peek(&inside)), (Some(7), 7));
+        lease.revoke();
+        assert!(lease.peek(&inside) as usize >= MAX_SCALARS);
+        assert_eq!((lease.claim(), lease.peek(&inside), lease.end()), (Some(7), 7, false));
+        lease.revoke();
+        assert!(lease.end() && lease.end());
+        assert_eq!((lease.claim(), lease.claim(), lease.end()), (None, None, true));
+        assert!(lease.peek(&inside) as usize >= MAX_SCALARS);
+        lease.renew(9);
+        assert_eq!((lease.claim(), lease.peek(&inside)), (Some(9), 9));
+    });
+}
+
+#[test]
+fn only_a_ready_route_passes_a_gate() {
+    let flags = |it: Route| [it.is_ready(), it.is_bound(), it.is_sink(), it.is_diverted()];
+    let (last, route) = (MAX_SCALARS as u32 - 1, Route::new(MAX_SCALARS - 1, 0xA5));
+    assert_eq!((route.slot(), route.histogram(), route.tag()), (last, last, 0xA5));
+    assert_eq!((flags(route), Route::new(5, 0).scalar()), ([true, true, false, false], 5));
+    let sink = route.into_sink().into_sink().with_slot(3);
+    assert_eq!((flags(sink), sink.slot(), sink.tag()), ([false, true, true, false], 3, 0xA5));
+
+    let mut binding = Binding::new(Route::UNBOUND);
+    assert!(!binding.divert());
+    assert_eq!(flags(binding.load()), [false; 4]);
+    binding.publish(route);
+    assert!(!binding.resume() && binding.divert() && binding.divert());
+    let diverted = binding.load();
+    assert_eq!((flags(diverted), diverted.resumed()), ([false, true, false, true], route));
+    assert!(binding.resume() && !binding.resume());
+    assert_eq!((binding.load(), route.resumed()), (route, route));
+    for route in [Route::UNBOUND, sink, diverted] {
+        assert!(route.scalar() > last && route.histogram() > last);
+    }
+}
+
+#[test]
+fn a_waiter_sees_what_is_published_after_its_look() {
+    let publisher = Publisher::new(Arc::new(0));
+    assert_eq!(publisher.wait(Duration::ZERO, |&n| n == 1), None);
+    let publish_next = |&n: &u32| {
+        publisher.publish(Arc::new(n + 1));
+        n == 3
+    };
+    assert_eq!(publisher.wait(FOREVER, publish_next), Some(Arc::new(3)));
+    assert_eq!(*publisher.latest(), 4);
+}
+
+#[test]
+fn a_thread_is_busy_while_it_holds_a_lock() {
+    let (mutex, busy) = (Mutex::new(()), Busy::begin().unwrap());
+    let held = lock(&mutex);
+    drop(busy);
+    assert!(Busy::begin().is_none());
+    drop(held);
+    assert!(Busy::begin().is_some());
+}
