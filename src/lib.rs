@@ -30,54 +30,58 @@
 //! several updates into the same snapshot, [`EnumFamily`] and [`Family`] provide labelled series,
 //! and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made bundles.
 //!
-//! Recording returns no errors and does not panic. It can allocate, make a system call or block in
-//! these cases:
+//! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
+//! series takes no lock, does not allocate and makes no system call. These cases take a slow path:
 //!
-//! - The first use of a `static` handle registers it. The first update on a thread acquires a
-//!   shard, so it must not happen in a signal handler. The first timer calibrates the clock.
-//! - The first write to a page of a shard causes a page fault, and a histogram value in a new
-//!   power-of-two range can grow the shard with `mprotect`.
-//! - [`Family::at`] takes a lock for label values that are new to the thread, and again after any
-//!   series of the family has expired. A handle from [`Family::handle`] avoids the lookup.
+//! - The first use of a `static` handle registers it, which locks and allocates. Call its
+//!   `register` method at startup to avoid that.
+//! - [`Family::at`] locks and allocates to create the series for a new set of label values. It
+//!   finds existing series in a lock-free table that all threads share.
+//! - The first update of an unprepared thread acquires a shard, with a few system calls.
+//! - A thread's first update after each snapshot executes a memory fence, and the first write to a
+//!   page of memory causes a page fault.
+//!
+//! `docs/recording.md` in the repository has the complete list.
 //!
 //! # Consistency
 //!
 //! A snapshot that [is complete](Snapshot::is_complete) is a consistent cut of all counters,
-//! up-down counters and histograms:
+//! up-down counters, histograms, gauges and state sets:
 //!
 //! 1. It contains each thread's updates up to some point in that thread's execution, and none
 //!    after it.
 //! 2. If one update happens before another, even on a different thread, it does not contain the
 //!    later update without the earlier one. For example, `finished` does not exceed `started`.
 //! 3. It contains all updates of a [`group`] or none, and a histogram's count, sum and buckets
-//!    describe the same observations.
-//! 4. It contains every update that happened before the call that took it.
+//!    describe the same observations. A group counts as one update at the moment when it closes.
+//! 4. It contains every update that finished before the call that took it.
 //!
-//! In every snapshot, no update is counted twice, and counts do not decrease while their series
-//! exists. A snapshot does not correspond to one instant of wall-clock time: of two concurrent
-//! updates, it may contain either one without the other.
+//! Point 4 also holds for an incomplete snapshot, and for the one from [`Engine::stop`]. In every
+//! snapshot, no update is counted twice, and counts do not decrease while their series exists. A
+//! snapshot does not correspond to one instant of wall-clock time: of two concurrent updates, it
+//! may contain either one without the other.
+//!
+//! A snapshot waits for updates and groups that are in progress. A preempted thread delays it, by
+//! up to [`MAX_PREEMPTION`](limits::MAX_PREEMPTION), and does not make it inconsistent.
 //!
 //! The guarantee has these exceptions:
 //!
-//! - **Incomplete snapshots.** A cut waits for a thread that is inside an update or a group for at
-//!   most the [cut timeout](EngineBuilder::cut_timeout). The engine then publishes the snapshot,
-//!   marks it incomplete and [names the threads](Snapshot::stragglers). Preemption is enough to
-//!   cause this, so it is common when busy threads outnumber CPUs. Points 1 to 4 do not hold for
-//!   such a snapshot. The next complete snapshot contains the missing updates, but none follows
-//!   [`Engine::stop`], so stop recording threads first.
-//! - **Messages received inside a group.** A group's place in the order is fixed when it opens.
-//!   Point 2 does not cover an update that the thread learns of while the group is open. Receive
-//!   first, then open the group.
-//! - **Gauges and state sets** are read after the cut and are not part of a group. They can be
-//!   newer than the counters, and two of them can come from different moments.
-//! - **Signal handlers.** The guarantee does not cover an update that interrupts another update on
-//!   the same thread.
+//! - **Incomplete snapshots.** If a thread blocks or spins inside an update or a group for the
+//!   [cut timeout](EngineBuilder::cut_timeout), the engine publishes the snapshot, marks it
+//!   incomplete and [names the threads](Snapshot::stragglers). Points 1 to 3 do not hold for it.
+//!   Overlapping groups of more than [`MAX_STAGED_UPDATES`](limits::MAX_STAGED_UPDATES) updates
+//!   can have the same effect.
+//! - **Messages sent inside a group.** If [`Snapshot::deferred_groups`] is not zero, the snapshot
+//!   may contain the receiver's updates without the sender's group. Close the group first, then
+//!   send. Messages *received* inside a group are always covered.
+//! - **Values that are read, not recorded.** Callback gauges and the engine's own overflow and loss
+//!   counters are read after the cut, and can be newer than the other series.
 //! - **Exhausted limits.** An observation is lost, and counted as lost, if the system has no memory
 //!   for its bucket. In a full [`Family`], an increment can go to the overflow series and the
 //!   matching decrement to a new series.
 //!
 //! In the repository, `docs/concepts.md` explains the guarantee and `docs/verification.md`
-//! describes how it is tested. The `shard` module of `tachometer-kernel` documents the protocol.
+//! describes how it is tested. The crate documentation of `tachometer-kernel` has the protocol.
 //!
 //! # Cost
 //!
@@ -85,11 +89,12 @@
 //! with no function call and no `lock` prefix. The time it takes depends mostly on whether that
 //! memory is in the CPU's cache. `docs/performance.md` has the measurements.
 //!
-//! Each recording thread uses 16 bytes per counter and 640 bytes per histogram. At the default
-//! precision, a histogram adds about 2 KiB per thread for each power-of-two range in which it has
-//! seen values, and exemplars add more. The shard of a thread that exits passes to the next new
-//! thread. Memory therefore grows with the peak number of recording threads and is not returned
-//! when they exit.
+//! A handle takes 24 bytes, or 40 for a histogram. A shard holds only the changes since the last
+//! snapshot, in two buffers. Each buffer has 8 bytes per counter and a journal of up to 512 KiB for
+//! histogram values. If the journal fills up, the thread counts values in buckets instead, which
+//! take about 1 KiB per histogram and power-of-two range at the default precision. Only the pages
+//! that a thread has used take memory. As snapshots are taken, the memory of threads that have
+//! exited and the histogram storage of idle threads are returned to the system.
 //!
 //! # Limits
 //!
@@ -108,9 +113,9 @@
 //! that call is unavailable at startup, every update executes a memory fence instead, which is
 //! slower. [`barrier_mode`] and the `tachometer_info` series report which mode is in use.
 //!
-//! If a sandbox forbids `membarrier` after the process has started to use it, all later snapshots
-//! are incomplete and idle series stop expiring. In such a process, select [`Mode::Fence`] with
-//! [`ProcessSettings`] before the first update.
+//! If a sandbox forbids `membarrier` later, the process switches to fences and logs a warning.
+//! Snapshots stay consistent. [`barrier_mode`] reports the change, but `tachometer_info` keeps the
+//! mode that was in use when the engine started.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

@@ -1,20 +1,22 @@
-//! Every bound of the engine, in one place.
+//! The engine's limits, what happens when each is reached, and where that is reported.
 //!
-//! | limit | at the limit | counted in |
+//! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`ARENA_BYTES`] of one thread | records that need a new octave go to shared overflow cells: slower, never lost | `tachometer_overflow_records_total` |
-//! | [`ARENA_BYTES`] and [`MAX_SHARDS`], for exemplars | the value is recorded, its exemplar is dropped | `tachometer_dropped_exemplars_total` |
-//! | [`MAX_SHARDS`] threads alive at once | further threads record through the shared cells | `tachometer_overflow_records_total` |
-//! | [`MAX_SCALARS`], [`MAX_HISTOGRAMS`] in the process | registration returns `Error::TooManySeries`; a family's values go to its overflow series | `tachometer_overflow_series_records_total` |
-//! | [`BATCH_VALUES`] of one [`record_all`](crate::Histogram::record_all) | the next ones may be in a later snapshot | |
-//! | the system has no memory for a histogram's buckets | the record is lost | `tachometer_lost_records_total` |
+//! | [`ARENA_BYTES`] of one thread, or the part of it that is writable so far | updates go to the storage that all threads share, which is slower but loses nothing | `tachometer_overflow_records_total` |
+//! | [`ARENA_BYTES`] and [`MAX_SHARDS`], for exemplars | the value is recorded and its exemplar is dropped | `tachometer_dropped_exemplars_total` |
+//! | [`MAX_SHARDS`] threads alive at once | further threads record in the shared storage, and [`prepare_thread`](crate::prepare_thread) returns an error | `tachometer_overflow_records_total` |
+//! | [`MAX_SCALARS`], [`MAX_HISTOGRAMS`] in the process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | registration returns [`Error::TooMany`](crate::Error::TooMany); new label values of a family go to its overflow series | the error, `tachometer_overflow_series_records_total` |
+//! | [`BATCH_VALUES`] of one [`record_all`](crate::Histogram::record_all) | the remaining values may be in a later snapshot | nowhere: nothing is lost |
+//! | the system has no memory for a histogram's buckets | the observation is lost | `tachometer_lost_records_total` |
 //! | series of one family ([`DEFAULT_FAMILY_LIMIT`]) | further label sets share the series `overflow="true"` | `tachometer_overflow_series_records_total` |
 //! | [`MAX_FAMILY_LIMIT`] that a registry's settings can give, [`MAX_SAMPLE_EVERY`] | an error when they are made; a sampler takes the limit | the error |
 //! | [`MAX_LABELS`], [`MAX_NAME_BYTES`], [`MAX_HELP_BYTES`] | registration returns an error that names the limit | the error |
 //! | [`MAX_LABEL_VALUE_BYTES`] | an error at registration; a family's value goes to its overflow series | `tachometer_overflow_series_records_total` |
-//! | [`DEFAULT_CUT_TIMEOUT`] | the generation is published and says how many shards were read while moving | `tachometer_incomplete_cuts_total` |
-//! | [`MAX_STRAGGLERS`] threads that a snapshot names of those that it did not wait for | the others are only counted | `tachometer_moving_shards_total` |
-//! | [`STRAGGLER_SERIES`] by the names of such threads, for [`STRAGGLER_SERIES_IDLE`] after they went on | further ones share the series `overflow="true"` | `tachometer_overflow_series_records_total` |
+//! | [`DEFAULT_CUT_TIMEOUT`], unless set, for a thread that blocks or spins inside an update or a group | the snapshot is published as incomplete, with every finished update | `tachometer_incomplete_cuts_total` |
+//! | [`MAX_PREEMPTION`] beyond that timeout, for a thread that is waiting for a CPU | the same | `tachometer_incomplete_cuts_total` |
+//! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | the group writes its updates directly, and the cut repeats if it overlaps the group; if that keeps happening, the snapshot is incomplete | `tachometer_incomplete_cuts_total` |
+//! | [`MAX_STRAGGLERS`] threads that an incomplete snapshot names | the others are only counted | `tachometer_moving_shards_total` |
+//! | [`STRAGGLER_SERIES`] for the names of such threads, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread continues | further names share the series `overflow="true"` | `tachometer_overflow_series_records_total` |
 //! | [`CLOCK_TOLERANCE`] that the system's clock is off, for less than [`CLOCK_PATIENCE`] | the engine's time goes on | `tachometer_clock_jumps_total` |
 //! | [`CLOCK_SLEW`] that the system's clock is behind | the engine's time steps back, as a tenth slower would take days | `tachometer_clock_off_seconds` |
 //! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries, answers and pages, unless a [`Budget`](crate::Budget) says otherwise | 503 for whoever asks for more; a part is left to rules, and one to pages | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |

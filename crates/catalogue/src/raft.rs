@@ -23,10 +23,10 @@
 //!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
-//! Histograms account for most of a group's memory. At the default precision, each needs about 1
-//! KiB per power-of-two range of values, per buffer and per recording thread. With thousands of
-//! groups, use `RaftMetrics::register_as` to select
-//! [`Precision::One`](tachometer_engine::Precision::One), which needs a sixth of that.
+//! Histograms account for most of a group's memory. At the default precision, each keeps 128 buckets
+//! of 1 to 8 bytes for every power-of-two range in which it has values. With thousands of groups,
+//! use `RaftMetrics::register_as` to select [`Precision::One`](tachometer_engine::Precision::One),
+//! which has an eighth as many buckets.
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};

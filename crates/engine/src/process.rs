@@ -1,11 +1,13 @@
-//! Settings of the whole process, to be made before the first record.
+//! Process-wide settings, and the current use of shards.
 
 use crate::{Error, Mode};
 use tachometer_kernel::limits::{ARENA_BYTES, MAX_SHARDS};
 use tachometer_kernel::sync::barrier;
 use tachometer_kernel::{Statistic, Usage, has_recorded, sizes, statistic};
 
-/// Settings of the whole process, to be made before the first record: most programs need none.
+/// Process-wide settings. Most programs need none.
+///
+/// Apply them before the first metric is registered: storage that is already reserved keeps its size.
 ///
 /// ```
 /// use tachometer::{Mode, ProcessSettings};
@@ -27,35 +29,37 @@ impl Default for ProcessSettings {
 }
 
 impl ProcessSettings {
-    /// What holds if nothing is set: the [limits](crate::limits), and the kernel's barrier where there is one.
+    /// The defaults: the [limits](crate::limits), and `membarrier` if the system has it.
     pub fn new() -> Self {
         ProcessSettings { arena_bytes: None, max_shards: MAX_SHARDS, barrier: None }
     }
 
-    /// Address space reserved for each recording thread: no memory until it is used. At least
-    /// [`ProcessSettings::MIN_ARENA_BYTES`], at most [`ARENA_BYTES`]. Unless it is set, as much as that, or, where the process's
-    /// address space is limited (`ulimit -v`), a thousandth of the limit.
+    /// Sets the most address space that a recording thread reserves, from [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`].
+    /// Only the pages in use take memory.
     ///
-    /// A process whose arenas have less than 32 MiB has room for 131,071 counters and gauges, and 8,190 histograms.
+    /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of the limit but at least 8 MiB. Shards after the first 64
+    /// reserve at most 32 MiB, and those after the first 1,024 at most 8 MiB.
+    ///
+    /// With less than 32 MiB, the process has room for 131,071 counters and gauges, and 8,190 histograms.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self
     }
 
-    /// The smallest arena: the slots, and no block of buckets, so that every histogram record goes to shared cells.
+    /// The smallest shard. It has room for counters only, so histogram values go to the storage that all threads share.
     pub const MIN_ARENA_BYTES: usize = sizes::MIN_ARENA_BYTES;
 
     crate::setters! {
-        /// The largest number of recording threads alive at once that have a shard of their own, at most [`MAX_SHARDS`].
+        /// Sets how many threads can have a shard at once, at most [`MAX_SHARDS`]. Further threads use slower, shared storage.
         max_shards(shards: usize) => max_shards;
-        /// How recording threads and cuts are ordered, instead of what the system allows.
+        /// Selects how updates and snapshots are synchronized. By default, `membarrier` is used if the system has it.
         barrier(mode: Mode) => barrier;
     }
 
-    /// Makes the settings.
+    /// Applies the settings.
     ///
     /// # Errors
-    /// A thread has recorded before, a setting is out of range, or the system refuses the barrier that was asked for.
+    /// Returns an error if a thread has already recorded, a setting is out of range, or the requested barrier is not available.
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if has_recorded() {
@@ -83,10 +87,10 @@ impl ProcessSettings {
     }
 }
 
-/// What the cells of this process take and hold.
+/// The shards of this process, and the updates that overflowed.
 #[derive(Clone, Copy, Debug)]
 pub struct ShardUse {
-    /// The largest number of recording threads alive at once so far.
+    /// The shards that exist: the peak number of live threads that have recorded or registered a metric.
     pub shards: usize,
     /// Shards that a thread owns now.
     pub in_use: usize,
@@ -96,14 +100,14 @@ pub struct ShardUse {
     pub arena_bytes: usize,
     /// The address space that all shards reserve.
     pub reserved_bytes: usize,
-    /// Records that went to shared cells.
+    /// Updates that went to the storage that all threads share.
     pub overflow_records: u64,
-    /// Records that went to a family's overflow series.
+    /// Updates that went to a family's overflow series.
     pub overflow_series: u64,
 }
 
 impl ShardUse {
-    /// As it is now.
+    /// Returns the current values.
     pub fn now() -> ShardUse {
         let usage = Usage::now();
         ShardUse {
@@ -118,7 +122,9 @@ impl ShardUse {
     }
 }
 
-/// How recording threads and cuts are ordered in this process.
+/// Returns how updates and snapshots are synchronized in this process.
+///
+/// The mode changes to [`Mode::Fence`] if a sandbox forbids `membarrier` after the process has started to use it.
 pub fn barrier_mode() -> Mode {
     barrier::mode()
 }

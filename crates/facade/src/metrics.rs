@@ -60,7 +60,9 @@
 //! [`Counter::add`](tachometer_engine::Counter::add). A macro call also looks up the handle in a
 //! thread-local table, without locking or allocating, and increments and decrements the handle's
 //! reference count. The lookup uses the key's address if the key is a `static`, and its contents
-//! otherwise. Using a series beyond the limit takes a lock.
+//! otherwise. A thread's first use of a series can allocate, even after
+//! [`prepare_thread`](tachometer_engine::prepare_thread). Using a new series, or one beyond the
+//! limit, takes a lock.
 
 mod handle;
 mod table;
