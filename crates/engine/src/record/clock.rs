@@ -2,7 +2,7 @@
 //! monotonic clock elsewhere.
 //!
 //! A time stamp is one instruction and a time span one multiplication: the counter's rate, as nanoseconds a tick in
-//! 32.32 fixed point. The first registration of a histogram measures the rate against the system clock for about two milliseconds; every cut
+//! 32.32 fixed point. The first registration of a histogram measures the rate against the system clock for about two milliseconds; every tick
 //! measures it again over all the time since, so that the error falls from about 50 ppm at first to below one within
 //! seconds. Out-of-order execution may shift a stamp by some tens of cycles: no serializing instruction is spent on it.
 //!

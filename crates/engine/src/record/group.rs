@@ -13,8 +13,10 @@ use tachometer_kernel::record::{self, GaugeChange, Update};
 /// For messages that are *sent* inside a group, see [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
 /// Every update that the thread makes while the group is open is part of it, also through a plain handle, which is slower than the
-/// group's methods. Other threads may not see a gauge's new [value](crate::Gauge::value) until the group closes. Groups nest: the
-/// inner one joins the outer one.
+/// group's methods. Groups nest: the inner one joins the outer one.
+///
+/// A gauge that is set in a group may be written only when the group closes. If several threads set the same gauge, close the group
+/// before releasing the lock that orders them.
 ///
 /// Keep a group short, and do not block in it. A snapshot waits for an open group until the
 /// [cut timeout](crate::EngineBuilder::cut_timeout), and is then marked incomplete. If a group is leaked with `std::mem::forget`,

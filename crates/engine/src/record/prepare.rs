@@ -8,7 +8,10 @@ use tachometer_kernel::record::Access;
 /// Prepares the calling thread to record.
 ///
 /// After this call, updating a registered series on this thread takes no lock, does not allocate and makes no system call. That
-/// includes timers, groups, and lookups of label values that a [`Family`](crate::Family) already has. Without the call, a thread's
+/// includes timers, groups, and lookups of label values that a [`Family`](crate::Family) already has. The one exception is a
+/// warning about misuse, which is logged once.
+///
+/// Without the call, a thread's
 /// first update reserves its shard with a few system calls.
 ///
 /// Register `static` handles first, with their `register` method: the first use of an unregistered handle registers it, which locks

@@ -1,6 +1,5 @@
 //! Without the kernel's barrier the engine says so and is as right as with it: a process told to use fences, one whose
-//! sandbox forbids `membarrier` from the start, and one whose sandbox forbids it later, where snapshots say that they are
-//! incomplete and nothing is lost.
+//! sandbox forbids `membarrier` from the start, and one whose sandbox forbids it later, which then falls back to fences.
 //!
 //! The mode is the process's, so each test has one of its own.
 #![cfg(target_os = "linux")]
@@ -92,7 +91,7 @@ fn a_sandbox_that_closes_after_the_start() {
         books.add(conservation::record(&metrics, &mut random, 10));
         let after = engine.refresh();
         assert!(after.is_complete());
-        assert_eq!(tachometer::barrier_mode(), Mode::Fence);
+        assert_eq!(barrier_mode(), Mode::Fence);
         std::thread::scope(|scope| {
             let threads: Vec<_> = (0..3)
                 .map(|seed| {

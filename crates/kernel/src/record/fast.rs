@@ -18,13 +18,13 @@ use std::marker::PhantomData;
 
 /// Announces an update. Returns the bank and the slot if the update may proceed, and otherwise takes the announcement back.
 #[inline(always)]
-fn enter(gate: usize, slot: u32) -> Option<(Cells, usize)> {
+fn enter<const GATE: usize>(slot: u32) -> Option<(Cells, usize)> {
     let bank = current_bank();
     let state = bank.load(STATE);
     let slot = u64::from(slot) | state;
     bank.store(STATE, UPDATING);
     barrier::light();
-    if bank.is_above(gate, slot) {
+    if bank.is_above::<GATE>(slot) {
         return Some((bank, slot as usize));
     }
     leave(bank, state);
@@ -34,7 +34,7 @@ fn enter(gate: usize, slot: u32) -> Option<(Cells, usize)> {
 /// Adds to a counter.
 #[inline(always)]
 pub fn try_add(slot: u32, n: u64) -> bool {
-    let Some((bank, slot)) = enter(SCALAR_GATE, slot) else { return false };
+    let Some((bank, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
     scalars::add(bank, slot, n);
     leave(bank, 0);
     true
@@ -43,7 +43,7 @@ pub fn try_add(slot: u32, n: u64) -> bool {
 /// Changes a gauge.
 #[inline(always)]
 pub fn try_change_gauge(slot: u32, change: GaugeChange) -> bool {
-    let Some((bank, slot)) = enter(GAUGE_GATE, slot) else { return false };
+    let Some((bank, slot)) = enter::<GAUGE_GATE>(slot) else { return false };
     change_gauge(bank.gauges(), slot, change);
     scalars::set_mark(bank, slot);
     leave(bank, 0);
@@ -53,7 +53,7 @@ pub fn try_change_gauge(slot: u32, change: GaugeChange) -> bool {
 /// Records a value `n` times in a histogram.
 #[inline(always)]
 pub fn try_record(slot: u32, value: u64, n: u64) -> bool {
-    let Some((bank, slot)) = enter(HISTOGRAM_GATE, slot) else { return false };
+    let Some((bank, slot)) = enter::<HISTOGRAM_GATE>(slot) else { return false };
     record(bank, slot, value, n, 0);
     true
 }
@@ -100,7 +100,7 @@ fn write(update: Update) {
 /// Records each of `values` once, [`BATCH_VALUES`] in one update.
 pub fn record_all(slot: u32, values: &[u64]) {
     for values in values.chunks(BATCH_VALUES) {
-        let Some((bank, index)) = enter(HISTOGRAM_GATE, slot) else {
+        let Some((bank, index)) = enter::<HISTOGRAM_GATE>(slot) else {
             let access = Access::enter();
             values.iter().for_each(|&value| access.apply(Update::Record { slot, value, n: 1 }));
             continue;
@@ -134,28 +134,29 @@ impl Entry {
     /// Begins an update. Returns `None` if the thread must use an [`Access`].
     #[inline(always)]
     pub fn try_enter() -> Option<Entry> {
-        enter(SCALAR_GATE, 0).map(|(bank, _)| Entry { bank, not_send: PhantomData })
+        enter::<SCALAR_GATE>(0).map(|(bank, _)| Entry { bank, not_send: PhantomData })
     }
 
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].
     #[inline(always)]
     pub fn try_apply(&self, update: Update) -> bool {
         let bank = self.bank;
-        let is_open = |gate, slot: u32| bank.is_above(gate, slot.into());
         match update {
-            Update::Add { slot, n } if is_open(SCALAR_GATE, slot) => {
+            Update::Add { slot, n } if bank.is_above::<SCALAR_GATE>(slot.into()) => {
                 scalars::add(bank, slot as usize, n);
             }
-            Update::Gauge { slot, change } if is_open(GAUGE_GATE, slot) => {
+            Update::Gauge { slot, change } if bank.is_above::<GAUGE_GATE>(slot.into()) => {
                 change_gauge(bank.gauges(), slot as usize, change);
                 scalars::set_mark(bank, slot as usize);
             }
-            Update::Record { slot, value, n } if is_open(HISTOGRAM_GATE, slot) => {
+            Update::Record { slot, value, n } if bank.is_above::<HISTOGRAM_GATE>(slot.into()) => {
                 if !record_quickly(bank, slot as usize, value, n) {
                     record_slowly(slot as usize, value, n, UPDATING);
                 }
             }
-            Update::Traced { slot, .. } if is_open(HISTOGRAM_GATE, slot) => write(update),
+            Update::Traced { slot, .. } if bank.is_above::<HISTOGRAM_GATE>(slot.into()) => {
+                write(update)
+            }
             _ => return false,
         }
         true

@@ -37,7 +37,7 @@ impl Group {
         if bank.load(STATE) == 0 {
             bank.store(STATE, GROUPED);
             barrier::light();
-            if bank.is_above(GAUGE_GATE, 0) {
+            if bank.is_above::<GAUGE_GATE>(0) {
                 return Group { bank, not_send: PhantomData };
             }
             leave(bank, 0);
@@ -48,7 +48,7 @@ impl Group {
     /// Adds to a counter. Returns `false` without an effect if the update must take the general path.
     #[inline(always)]
     pub fn try_add(&self, slot: u32, n: u64) -> bool {
-        let is_open = self.bank.is_above(SCALAR_GATE, slot.into());
+        let is_open = self.bank.is_above::<SCALAR_GATE>(slot.into());
         if is_open {
             scalars::add(self.bank, slot as usize, n);
         }
@@ -77,7 +77,7 @@ impl Group {
 
     #[inline(always)]
     fn announce_histogram(&self, slot: u32) -> bool {
-        let is_open = self.bank.is_above(HISTOGRAM_GATE, slot.into());
+        let is_open = self.bank.is_above::<HISTOGRAM_GATE>(slot.into());
         if is_open {
             // Keeps a signal handler away from the journal.
             self.bank.store(STATE, UPDATING);
@@ -94,7 +94,7 @@ impl Group {
     pub unsafe fn close(&self) {
         // If the gate is still open, nothing that the group has seen comes after the flip.
         compiler_fence(Ordering::SeqCst);
-        match self.bank.is_above(GAUGE_GATE, 0) {
+        match self.bank.is_above::<GAUGE_GATE>(0) {
             true => leave(self.bank, 0),
             false => close_slowly(),
         }

@@ -21,6 +21,14 @@ unsafe impl Sync for Cells {}
 
 static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
 
+/// Marks the path to it as unlikely.
+#[cfg(target_arch = "x86_64")]
+#[cold]
+#[inline(always)]
+fn cold<T>(value: T) -> T {
+    value
+}
+
 impl Cells {
     /// A bank that consists of a header whose gates never open.
     pub(crate) const fn closed() -> Cells {
@@ -67,6 +75,25 @@ impl Cells {
     pub(crate) fn read_own(self, offset: usize) -> u64 {
         // SAFETY: the type's invariant, and there is no concurrent write.
         unsafe { self.0.add(offset).cast().read() }
+    }
+
+    /// Whether the gate at offset `GATE` is above `value`. A relaxed load, which the compiler would not fold into the comparison.
+    #[cfg(target_arch = "x86_64")]
+    #[inline(always)]
+    pub(crate) fn is_above<const GATE: usize>(self, value: u64) -> bool {
+        // SAFETY: an aligned load of a header word, which is atomic on this architecture.
+        unsafe {
+            std::arch::asm!(
+                "cmp {value}, qword ptr [{bank} + {gate}]",
+                "jae {closed}",
+                value = in(reg) value,
+                bank = in(reg) self.0.as_ptr(),
+                gate = const GATE,
+                closed = label { return cold(false) },
+                options(nostack, readonly),
+            );
+        }
+        true
     }
 
     /// Sets one byte. Marks are read as words.

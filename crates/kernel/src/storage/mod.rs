@@ -22,10 +22,11 @@ impl Cells {
         self.word(offset).load(Ordering::Relaxed)
     }
 
-    /// Whether a gate, or any other word, is above `value`. A relaxed load.
+    /// Whether the gate at offset `GATE` is above `value`. A relaxed load.
+    #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
     #[inline(always)]
-    pub(crate) fn is_above(self, offset: usize, value: u64) -> bool {
-        self.load(offset) > value
+    pub(crate) fn is_above<const GATE: usize>(self, value: u64) -> bool {
+        self.load(GATE) > value
     }
 
     /// A relaxed store.

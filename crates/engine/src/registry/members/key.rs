@@ -38,17 +38,14 @@ pub(super) fn is_key(mut key: &[u8], values: &[&str]) -> bool {
 /// may overlap.
 #[inline(always)]
 fn is_same(a: &[u8], b: &[u8]) -> bool {
-    let ends_by = |same: [bool; 2]| same == [true; 2];
+    #[inline(always)]
+    fn has_same_ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
+        a[..N] == b[..N] && a[a.len() - N..] == b[a.len() - N..a.len()]
+    }
     match a.len() {
         17.. => a == b,
-        8.. => ends_by([
-            a.first_chunk::<8>() == b.first_chunk(),
-            a.last_chunk::<8>() == b.last_chunk(),
-        ]),
-        4.. => ends_by([
-            a.first_chunk::<4>() == b.first_chunk(),
-            a.last_chunk::<4>() == b.last_chunk(),
-        ]),
+        8.. => has_same_ends::<8>(a, b),
+        4.. => has_same_ends::<4>(a, b),
         _ => a.iter().eq(b),
     }
 }
