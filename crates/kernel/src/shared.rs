@@ -152,7 +152,9 @@ impl Shared {
         is_grouped: bool,
     ) -> bool {
         let before = cell.load();
-        if before.is_cutting() {
+        // An update that is late does not save. That would hide it from the cut that waits for it, and a guest that a cut has given
+        // up on would write a bank that the next cut drains.
+        if before.is_cutting() && (before.number() == epoch || is_grouped) {
             self.save(before.number(), slot);
         }
         change_gauge(self.gauges, slot, change);
