@@ -1,0 +1,208 @@
+//! Eight threads per core, with label churn and thread churn. Every published snapshot is checked.
+//!
+//! `STRESS_SEED` sets the seed, and `TACHOMETER_STRESS_SECONDS` the shortest duration.
+
+use crate::support::{histogram_period, many_threads};
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+use tachometer::{Counter, Engine, Family, Gauge, Histogram, Registry, Snapshot, Value, group};
+use tachometer_engine::inside::Subscriber;
+use test_support::causality::SetOnDrop;
+use test_support::loopback::NEVER;
+use test_support::random::Random;
+use test_support::{own_process, stress_time};
+
+const LEAST_SNAPSHOTS: u64 = 15;
+const LEAST_EXPIRED: usize = 10;
+/// The labels that are shared by all lanes. A few are in use at a time, so each expires and comes back.
+const CLIENTS: u64 = 64;
+
+/// The series of a succession of threads, of which one runs at a time.
+struct Lane {
+    started: Counter,
+    finished: Counter,
+    bytes: Counter,
+    sizes: Histogram,
+    batches: Gauge,
+    committed: Gauge,
+    applied: Gauge,
+    period: u64,
+}
+
+/// What a lane has recorded.
+#[derive(Default)]
+struct Totals {
+    steps: u64,
+    bytes: u64,
+    requests: u64,
+}
+
+impl Lane {
+    fn new(registry: &Registry, number: usize) -> Self {
+        let own = registry.scope([("lane", number.to_string())]).unwrap();
+        Lane {
+            started: own.counter("started_total", "Started.").unwrap(),
+            finished: own.counter("finished_total", "Finished.").unwrap(),
+            bytes: own.counter("bytes_total", "The sum of the sizes.").unwrap(),
+            sizes: own.histogram("sizes", "Sizes.").unwrap(),
+            batches: own.gauge("batches", "Groups.").unwrap(),
+            committed: own.gauge("committed", "Committed.").unwrap(),
+            applied: own.gauge("applied", "Applied.").unwrap(),
+            period: histogram_period(),
+        }
+    }
+
+    fn step(&self, random: &mut Random, totals: &mut Totals) {
+        totals.steps += 1;
+        let has_size = totals.steps.is_multiple_of(self.period);
+        let size = if has_size { random.magnitude(12) } else { 0 };
+        totals.bytes += size;
+        self.started.inc();
+        self.committed.set(totals.steps as f64);
+        let group = group();
+        if has_size {
+            group.record(&self.sizes, size);
+        }
+        match random.below(3) {
+            0 => group.set(&self.batches, totals.steps as f64),
+            1 => self.batches.set(totals.steps as f64),
+            _ => self.batches.add(1.0),
+        }
+        match random.below(2) {
+            0 => group.add(&self.bytes, size),
+            _ => self.bytes.add(size),
+        }
+        drop(group);
+        self.applied.set(totals.steps as f64);
+        self.finished.inc();
+    }
+}
+
+/// Checks a lane's series, and returns its finished steps and its bytes.
+fn check_lane(now: &Snapshot, number: usize, period: u64) -> (u64, u64) {
+    let lane = [("lane", &*number.to_string())];
+    let counter = |name| now.counter_with(name, &lane).unwrap();
+    let gauge = |name| now.gauge_with(name, &lane).unwrap() as u64;
+    let sizes = now.histogram_with("sizes", &lane).unwrap();
+    assert_eq!(sizes.sum(), u128::from(counter("bytes_total")), "{lane:?}");
+    assert_eq!(sizes.count(), gauge("batches") / period, "{lane:?}");
+    assert_eq!(sizes.count(), sizes.buckets().map(|bucket| bucket.2).sum::<u64>(), "{lane:?}");
+    let (started, finished) = (counter("started_total"), counter("finished_total"));
+    // The reverse of the order in which a step updates them.
+    let order = [finished, gauge("applied"), gauge("batches"), gauge("committed"), started];
+    assert!(order.is_sorted() && started <= finished + 1, "{lane:?}: {order:?}");
+    (finished, counter("bytes_total"))
+}
+
+#[derive(Default)]
+struct Seen {
+    generation: u64,
+    /// The finished steps and the bytes of each lane.
+    lanes: Vec<(u64, u64)>,
+    /// The last count of each client's series, by the time when it was created.
+    requests: HashMap<(String, Duration), u64>,
+    expired: usize,
+}
+
+/// A failed check poisons the lock, which fails the test.
+struct Checker {
+    seen: Mutex<Seen>,
+    generation: AtomicU64,
+}
+
+impl Subscriber for Checker {
+    fn published(&self, now: &Snapshot) {
+        let Ok(mut seen) = self.seen.lock() else { return };
+        assert_eq!(now.generation(), seen.generation + 1);
+        seen.generation += 1;
+        assert!(now.is_complete(), "snapshot {}: {:?}", now.generation(), now.stragglers());
+        let period = histogram_period();
+        for (number, before) in seen.lanes.iter_mut().enumerate() {
+            let lane = check_lane(now, number, period);
+            assert!(lane.0 >= before.0 && lane.1 >= before.1, "lane {number} went backwards");
+            *before = lane;
+        }
+        let mut present = 0;
+        for series in now.select("requests_total", &[]) {
+            let Value::Counter(count) = series.value else { panic!("{series:?}") };
+            let key = (series.label("client").unwrap().to_owned(), series.created);
+            assert!(seen.requests.insert(key, count) <= Some(count), "{series:?} went backwards");
+            present += 1;
+        }
+        seen.expired = seen.requests.len() - present;
+        self.generation.store(now.generation(), Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn every_snapshot_is_consistent_under_churn() {
+    own_process(|| {
+        let seed = std::env::var("STRESS_SEED").map_or(1, |seed| seed.parse::<u64>().unwrap());
+        eprintln!("STRESS_SEED={seed}");
+        let registry = Registry::new();
+        let lanes: Vec<_> =
+            (0..many_threads()).map(|number| Lane::new(&registry, number)).collect();
+        let tick = Duration::from_millis(1);
+        let metric = registry.metric("requests_total", "Requests.").expire_after(tick);
+        let requests: Family<Counter, 1> = metric.family(["client"]).unwrap();
+        let engine = Engine::builder().registry(&registry).interval(tick).start().unwrap();
+        let seen = Seen { lanes: vec![(0, 0); lanes.len()], ..Seen::default() };
+        let checker = Arc::new(Checker { seen: Mutex::new(seen), generation: AtomicU64::new(0) });
+        engine.handle().subscribe(Arc::<Checker>::downgrade(&checker), |latest, _| {
+            checker.seen.lock().unwrap().generation = latest.map_or(0, Snapshot::generation);
+        });
+
+        let stop = AtomicBool::new(false);
+        let run_thread = |lane: &Lane, random: &mut Random, totals: &mut Totals| {
+            for _ in 0..=random.below(4_000) {
+                lane.step(random, totals);
+                if random.below(64) == 0 {
+                    // Mostly a client of the moment, and rarely one that may be about to expire.
+                    let recent = 4 * checker.generation.load(Ordering::Relaxed) + CLIENTS;
+                    let range = if random.below(512) == 0 { 24 } else { 4 };
+                    let client = (recent - random.below(range)) % CLIENTS;
+                    requests.at([&client.to_string()]).inc();
+                    totals.requests += 1;
+                }
+            }
+        };
+        let run_lane = |number: usize| {
+            let mut random = Random::new(seed.rotate_left(32) ^ number as u64);
+            let mut totals = Totals::default();
+            while !stop.load(Ordering::Relaxed) {
+                thread::scope(|scope| {
+                    let run = || run_thread(&lanes[number], &mut random, &mut totals);
+                    scope.spawn(run).join().unwrap();
+                });
+            }
+            totals
+        };
+        let totals: Vec<_> = thread::scope(|scope| {
+            let stopper = SetOnDrop(&stop);
+            let spawn = |number| scope.spawn(move || run_lane(number));
+            let threads: Vec<_> = (0..lanes.len()).map(spawn).collect();
+            let began = Instant::now();
+            let is_enough = |_: &Snapshot| {
+                checker.seen.lock().map_or(true, |seen| {
+                    seen.generation >= LEAST_SNAPSHOTS
+                        && seen.expired >= LEAST_EXPIRED
+                        && began.elapsed() >= stress_time()
+                })
+            };
+            engine.wait_for(NEVER, is_enough).unwrap();
+            drop(stopper);
+            threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+        });
+
+        let last = engine.stop();
+        let seen = checker.seen.lock().expect("a snapshot failed a check");
+        assert_eq!(seen.generation, last.generation());
+        let expected: Vec<_> = totals.iter().map(|lane| (lane.steps, lane.bytes)).collect();
+        assert_eq!(seen.lanes, expected);
+        let requests: u64 = totals.iter().map(|lane| lane.requests).sum();
+        assert_eq!(seen.requests.values().sum::<u64>(), requests);
+    });
+}

@@ -1,0 +1,159 @@
+//! The cost of a snapshot follows what has changed, and memory is returned when series expire and threads end.
+
+use crate::support::allocator::heap_bytes;
+use std::sync::{Barrier, mpsc};
+use std::thread;
+use std::time::Duration;
+use tachometer::{Engine, Family, Histogram, ManualClock, Registry};
+use test_support::counting::allocations;
+use test_support::process::resident_bytes;
+use test_support::{by_hand, by_hand_with, by_hand_with_own_metrics, own_process};
+
+fn histograms(registry: &Registry, count: usize) -> Vec<Histogram> {
+    let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());
+    (0..count).map(|id| metric(id).histogram().unwrap()).collect()
+}
+
+/// Takes enough snapshots for the engine to notice what is idle.
+fn settle(engine: &Engine) {
+    (0..6).for_each(|_| drop(engine.refresh()));
+}
+
+/// Resident memory, without what the C library keeps for later allocations.
+fn resident() -> u64 {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: takes no pointers.
+    unsafe {
+        libc::malloc_trim(0);
+    }
+    resident_bytes()
+}
+
+#[test]
+fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
+    own_process(|| {
+        const THREADS: usize = 16;
+        let registry = Registry::new();
+        let (all, jobs) =
+            (histograms(&registry, 100), registry.counter("jobs_total", "Jobs.").unwrap());
+        let engine = by_hand_with_own_metrics(&registry);
+        // A snapshot shows the figure of the cut before it.
+        let shards_read = || engine.refresh().gauge("tachometer_shards_read").unwrap();
+        thread::scope(|scope| {
+            let (done, is_done) = mpsc::channel();
+            let spawn = |_| {
+                let ((wake, woken), done, all, jobs) = (mpsc::channel(), done.clone(), &all, &jobs);
+                scope.spawn(move || {
+                    all.iter().for_each(|one| one.record(1_000));
+                    done.send(()).unwrap();
+                    for () in woken {
+                        jobs.inc();
+                        done.send(()).unwrap();
+                    }
+                });
+                is_done.recv().unwrap();
+                wake
+            };
+            let threads: Vec<_> = (0..THREADS).map(spawn).collect();
+            engine.refresh();
+            assert!(shards_read() >= THREADS as f64);
+            settle(&engine);
+            // This thread records the engine's own metrics.
+            assert_eq!(shards_read(), 1.0);
+            for thread in &threads[..3] {
+                thread.send(()).unwrap();
+                is_done.recv().unwrap();
+                assert_eq!([(); 4].map(|()| shards_read()), [1.0, 2.0, 1.0, 1.0]);
+            }
+        });
+        thread::scope(|scope| scope.spawn(|| jobs.inc()).join().unwrap());
+        assert_eq!([(); 4].map(|()| shards_read()), [1.0, 2.0, 1.0, 1.0], "an ended thread");
+        assert_eq!(engine.refresh().counter("jobs_total").unwrap(), 4);
+    });
+}
+
+#[test]
+fn a_snapshot_does_not_allocate_for_unchanged_series() {
+    own_process(|| {
+        let [few, many] = [10, 2_000].map(|count| {
+            let registry = Registry::new();
+            let (all, engine) = (histograms(&registry, count), by_hand(&registry));
+            all.iter().for_each(|one| one.record(1_000));
+            settle(&engine);
+            all[0].record(1_000);
+            allocations(|| settle(&engine))
+        });
+        assert!(many <= 2 * few, "{few} allocations with 10 histograms, {many} with 2,000");
+    });
+}
+
+#[test]
+fn expiry_lowers_memory() {
+    own_process(|| {
+        const IDLE: Duration = Duration::from_secs(60);
+        const SERIES: usize = 2_000;
+        let (registry, clock) = (Registry::new(), ManualClock::at(IDLE));
+        let engine = by_hand_with(&registry, &clock);
+        let metric = registry.metric("sizes", "Sizes.").limit(SERIES).expire_after(IDLE);
+        let sizes: Family<Histogram, 1> = metric.family(["client"]).unwrap();
+        settle(&engine);
+        let usage = || [heap_bytes() as u64, resident()];
+        let before = usage();
+        for round in 0..2 {
+            for client in (0..SERIES).map(|client| format!("{round}-{client}")) {
+                (8..24).for_each(|bit| sizes.at([&client]).record(1 << bit));
+            }
+            assert_eq!(engine.refresh().len(), SERIES);
+            let full = usage();
+            clock.advance(2 * IDLE);
+            settle(&engine);
+            assert_eq!(engine.refresh().len(), 0);
+            let after = usage();
+            for (index, what) in ["heap", "resident"].into_iter().enumerate() {
+                let (before, full, after) = (before[index], full[index], after[index]);
+                eprintln!("{what} bytes: {before} before, {full} with all series, {after} after");
+                assert!(after < before.midpoint(full), "at least half must be returned");
+            }
+        }
+    });
+}
+
+#[test]
+fn the_memory_of_ended_threads_is_returned() {
+    own_process(|| {
+        const THREADS: usize = 32;
+        let registry = Registry::new();
+        let (all, engine) = (histograms(&registry, 200), by_hand(&registry));
+        let record =
+            || all.iter().for_each(|one| (0..64).for_each(|bit| one.record(1 << (bit % 8 + 16))));
+        record();
+        settle(&engine);
+        let (before, barrier) = (resident(), Barrier::new(THREADS + 1));
+        let full = thread::scope(|scope| {
+            // Each thread uses both of its banks.
+            let run = || {
+                for _ in 0..2 {
+                    record();
+                    barrier.wait();
+                    barrier.wait();
+                }
+            };
+            let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(run)).collect();
+            let mut full = 0;
+            for _ in 0..2 {
+                barrier.wait();
+                full = resident();
+                engine.refresh();
+                barrier.wait();
+            }
+            threads.into_iter().for_each(|thread| thread.join().unwrap());
+            full
+        });
+        settle(&engine);
+        let after = resident();
+        eprintln!("resident bytes: {before} before, {full} with all threads, {after} after");
+        assert!(after < before.midpoint(full), "at least half must be returned");
+        let count = engine.refresh().histogram("values").unwrap().count();
+        assert_eq!(count, (2 * THREADS as u64 + 1) * 200 * 64);
+    });
+}

@@ -1,0 +1,186 @@
+//! Groups are causal, for messages that are received inside them and for messages that are sent inside them.
+
+use crate::support::{OpenGroup, Step, check_while_busy, snapshot_around};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use tachometer::{Counter, Engine, Group, Histogram, Registry, Snapshot, UpDownCounter, group};
+use test_support::loopback::NEVER;
+use test_support::{by_hand, own_process};
+
+static STARTED: Counter = Counter::new("started_total", "Started.");
+static FINISHED: Counter = Counter::new("finished_total", "Finished.");
+static QUEUED: UpDownCounter = UpDownCounter::new("queued", "Waiting.");
+static SIZES: Histogram = Histogram::new("sizes", "The sizes of finished jobs.");
+
+fn register() -> &'static Registry {
+    [STARTED.register(), FINISHED.register(), QUEUED.register(), SIZES.register()]
+        .into_iter()
+        .for_each(Result::unwrap);
+    Registry::global()
+}
+
+fn start() {
+    STARTED.inc();
+    QUEUED.inc();
+}
+
+fn start_in(group: &Group) {
+    group.add(&STARTED, 1);
+    group.add_signed(&QUEUED, 1);
+}
+
+fn finish() {
+    QUEUED.dec();
+    SIZES.record(7);
+    FINISHED.inc();
+}
+
+fn finish_in(group: &Group) {
+    group.add_signed(&QUEUED, -1);
+    group.record(&SIZES, 7);
+    group.add(&FINISHED, 1);
+}
+
+/// The ways to finish a job while a group is open.
+const FINISHERS: [fn(&Group); 3] = [finish_in, |_| finish(), |_| finish_in(&group())];
+
+/// Checks that no job has finished without having started, and returns the number of finished ones.
+fn check(now: &Snapshot) -> u64 {
+    let started = now.counter("started_total").unwrap();
+    let finished = now.counter("finished_total").unwrap();
+    assert!(now.is_complete());
+    assert!(finished <= started, "started {started}, finished {finished}");
+    assert!(now.up_down_counter("queued").unwrap() >= 0);
+    assert!((finished..=started).contains(&now.histogram("sizes").unwrap().count()));
+    finished
+}
+
+/// Also checks that the updates of a finished job are in the snapshot together.
+fn check_whole(now: &Snapshot) {
+    assert_eq!(check(now), now.histogram("sizes").unwrap().count());
+}
+
+#[test]
+fn a_job_received_in_a_group_that_opened_before_the_cut() {
+    own_process(|| {
+        let engine = by_hand(register());
+        for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
+            let worker = OpenGroup::new(|_| (), finisher);
+            check_whole(&snapshot_around(&engine, || {
+                start();
+                worker.close();
+            }));
+            assert_eq!(check(&engine.refresh()), jobs);
+        }
+    });
+}
+
+#[test]
+fn a_job_received_in_a_group_that_opened_during_the_cut() {
+    own_process(|| {
+        let engine = by_hand(register());
+        for (finisher, jobs) in FINISHERS.into_iter().cycle().zip(1..=6) {
+            let earlier = OpenGroup::empty();
+            check_whole(&snapshot_around(&engine, || {
+                let worker = OpenGroup::new(|_| (), finisher);
+                earlier.close();
+                start();
+                worker.close();
+            }));
+            assert_eq!(check(&engine.refresh()), jobs);
+        }
+    });
+}
+
+#[test]
+fn a_job_sent_in_a_group_that_opened_before_the_cut() {
+    own_process(|| {
+        let engine = by_hand(register());
+        let client = OpenGroup::new(start_in, |_| ());
+        finish();
+        let now = snapshot_around(&engine, || client.close());
+        assert_eq!((now.deferred_groups(), check(&now)), (0, 1));
+    });
+}
+
+#[test]
+fn a_job_sent_in_a_group_that_opened_during_the_cut() {
+    own_process(|| {
+        let engine = by_hand(register());
+        for jobs in 1..=6 {
+            let earlier = OpenGroup::empty();
+            let now = snapshot_around(&engine, || {
+                let client = OpenGroup::new(start_in, |_| ());
+                finish();
+                earlier.close();
+                client.close();
+            });
+            assert_eq!((now.deferred_groups(), check(&now)), (0, jobs));
+        }
+    });
+}
+
+/// A queue of jobs that never blocks.
+#[derive(Default)]
+struct Queue(AtomicU64);
+
+impl Queue {
+    fn send(&self) {
+        self.0.fetch_add(1, Ordering::Release);
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == 0
+    }
+
+    fn receive(&self) -> bool {
+        self.0
+            .fetch_update(Ordering::Acquire, Ordering::Relaxed, |jobs| jobs.checked_sub(1))
+            .is_ok()
+    }
+}
+
+/// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short, so that one job too many shows.
+fn check_busy_workers(client: fn(&Queue), applies: fn(&Snapshot) -> bool) {
+    let engine = Engine::builder().registry(register()).interval(NEVER).start().unwrap();
+    let queue = Queue::default();
+    let client: Step = &|_| if queue.is_empty() { client(&queue) } else { thread::yield_now() };
+    let worker: Step = &|number| {
+        let group = group();
+        if queue.receive() {
+            FINISHERS[number as usize % 3](&group);
+        }
+        drop(group);
+        if number % 64 == 0 {
+            thread::yield_now();
+        }
+    };
+    let mut finished = 0;
+    check_while_busy(&engine, &[client, worker, worker], 40, |now| {
+        applies(now) && {
+            check_whole(now);
+            std::mem::replace(&mut finished, check(now)) < finished
+        }
+    });
+    let last = engine.stop();
+    assert_eq!(check(&last) + queue.0.into_inner(), last.counter("started_total").unwrap());
+}
+
+#[test]
+fn busy_workers_that_receive_in_groups() {
+    let client = |queue: &Queue| {
+        start();
+        queue.send();
+    };
+    own_process(|| check_busy_workers(client, |_| true));
+}
+
+#[test]
+fn a_busy_client_that_sends_in_groups() {
+    let client = |queue: &Queue| {
+        let group = group();
+        start_in(&group);
+        queue.send();
+    };
+    own_process(|| check_busy_workers(client, |now| now.deferred_groups() == 0));
+}

@@ -1,0 +1,93 @@
+//! The process stays ordinary: reservations are left out of core dumps, and leave room in a small address space.
+
+use std::sync::Barrier;
+use std::thread;
+use tachometer::Registry;
+use test_support::process::virtual_bytes;
+use test_support::{by_hand, own_process};
+
+/// The bytes of the process's mappings that a core dump includes, and of those that it leaves out.
+fn mapped_bytes() -> (u64, u64) {
+    let (mut size, mut dumped, mut excluded) = (0, 0, 0);
+    for line in std::fs::read_to_string("/proc/self/smaps").unwrap().lines() {
+        let mut words = line.split_whitespace();
+        match words.next() {
+            Some("Size:") => size = 1024 * words.next().unwrap().parse::<u64>().unwrap(),
+            Some("VmFlags:") if words.any(|flag| flag == "dd") => excluded += size,
+            Some("VmFlags:") => dumped += size,
+            _ => {}
+        }
+    }
+    (dumped, excluded)
+}
+
+/// Checks that `work` reserves address space, and that core dumps grow by no more than its heap could.
+fn check_excluded<T>(work: impl FnOnce() -> T) -> T {
+    let before = mapped_bytes();
+    let result = work();
+    let after = mapped_bytes();
+    assert!(after.0 < before.0 + (4 << 20), "{before:?} before, {after:?} after");
+    assert!(after.1 > before.1 + (4 << 20), "{before:?} before, {after:?} after");
+    result
+}
+
+#[test]
+fn reserved_memory_is_left_out_of_core_dumps() {
+    own_process(|| {
+        let registry = Registry::new();
+        let sizes = check_excluded(|| {
+            let sizes = registry.histogram("sizes", "Sizes.").unwrap();
+            tachometer::prepare_thread().unwrap();
+            sizes
+        });
+        let record = || (0..64).for_each(|bit| sizes.record(1 << bit));
+        thread::scope(|scope| scope.spawn(|| check_excluded(record)).join().unwrap());
+        // Returning the memory of the ended thread keeps the flag.
+        let (engine, excluded) = (by_hand(&registry), mapped_bytes().1);
+        (0..6).for_each(|_| drop(engine.refresh()));
+        assert_eq!(mapped_bytes().1, excluded);
+    });
+}
+
+#[test]
+fn two_thousand_threads_leave_half_of_a_39_bit_address_space() {
+    own_process(|| {
+        const THREADS: usize = 2_000;
+        let before = virtual_bytes();
+        let registry = Registry::new();
+        let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
+        let sizes = registry.histogram("sizes", "Sizes.").unwrap();
+        let shared = virtual_bytes().saturating_sub(before);
+        let barrier = Barrier::new(THREADS + 1);
+        let run = || {
+            barrier.wait();
+            barrier.wait();
+            jobs.inc();
+            sizes.record(7);
+            barrier.wait();
+            barrier.wait();
+        };
+        let shards = thread::scope(|scope| {
+            for _ in 0..THREADS {
+                let builder = thread::Builder::new().stack_size(128 << 10);
+                if let Err(error) = builder.spawn_scoped(scope, run) {
+                    // Unwinding would wait for the threads at the barrier.
+                    eprintln!("cannot start {THREADS} threads: {error}");
+                    std::process::exit(1);
+                }
+            }
+            // The stacks and the C library's arenas exist by now, and are not counted.
+            barrier.wait();
+            let idle = virtual_bytes();
+            barrier.wait();
+            barrier.wait();
+            let shards = virtual_bytes().saturating_sub(idle);
+            barrier.wait();
+            shards
+        });
+        assert!(shared + shards < 1 << 38, "{shared} shared bytes, {shards} for shards");
+        let last = by_hand(&registry).stop();
+        assert_eq!(last.counter("jobs_total").unwrap(), THREADS as u64);
+        assert_eq!(last.histogram("sizes").unwrap().count(), THREADS as u64);
+    });
+}

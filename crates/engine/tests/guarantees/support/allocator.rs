@@ -1,0 +1,46 @@
+//! An allocator that also tracks the bytes in use, and can pause a thread wherever it allocates.
+
+use std::alloc::{GlobalAlloc, Layout};
+use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use test_support::counting::Counting;
+
+static BYTES: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static HOOK: Cell<Option<&'static dyn Fn()>> = const { Cell::new(None) };
+}
+
+pub struct Observed;
+
+// SAFETY: `Counting` does the allocating, and no hook unwinds.
+unsafe impl GlobalAlloc for Observed {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if let Some(hook) = HOOK.take() {
+            hook();
+            HOOK.set(Some(hook));
+        }
+        BYTES.fetch_add(layout.size(), Ordering::Relaxed);
+        // SAFETY: the caller's contract.
+        unsafe { Counting.alloc(layout) }
+    }
+
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        BYTES.fetch_sub(layout.size(), Ordering::Relaxed);
+        // SAFETY: the caller's contract.
+        unsafe { Counting.dealloc(pointer, layout) }
+    }
+}
+
+/// The bytes that the process has allocated and not freed.
+pub fn heap_bytes() -> usize {
+    BYTES.load(Ordering::Relaxed)
+}
+
+/// Runs `work`, and calls `hook` before each of its allocations, with whatever locks it then holds. `hook` must not panic.
+pub fn at_each_allocation<T>(hook: impl Fn() + 'static, work: impl FnOnce() -> T) -> T {
+    HOOK.set(Some(Box::leak(Box::new(hook))));
+    let result = work();
+    HOOK.set(None);
+    result
+}
