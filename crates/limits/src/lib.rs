@@ -15,9 +15,8 @@ pub const METRICS_THREAD_HANDLES: usize = 2_048;
 pub const MAX_OPENRAFT_MARKS: usize = 512;
 /// Unused, because an openraft node's log is not read at startup. Kept for compatibility.
 pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;
-/// The default sampling interval for events that are too frequent to measure individually: one in
-/// this many is measured. See `Sampler`.
-pub const DEFAULT_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
+/// The default of `sample_every` in the configuration: every event is measured. See `Sampler`.
+pub const DEFAULT_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::MIN;
 /// The maximum size of a configuration file.
 pub const MAX_CONFIG_BYTES: usize = 1 << 20;
 /// The maximum size of a file that contains a password or token.
@@ -186,7 +185,7 @@ pub const MAX_NETWORK_PARTITIONS: usize = 65_536;
 pub const MAX_TEST_LINES: usize = 24;
 /// The maximum number of values that a timed-out wait reports.
 pub const MAX_WAITED_VALUES: usize = 24;
-/// The cut timeout of a test collector. It is long because a busy machine can preempt a thread in
+/// The cut timeout of a test collector. It is long because a debugger or a stalled machine can stop a thread in
 /// the middle of an update for a long time.
 pub const TEST_CUT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The minimum interval between writes of a run artifact. The final result and panics are written

@@ -45,7 +45,7 @@ pub struct Collector {
 /// An engine that is driven by hand, and its clock.
 fn driven(registry: &Registry) -> (Arc<Engine>, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    // A preempted thread may stay inside a record for long, and an impatient cut would be incomplete.
+    // A test should not see an incomplete snapshot because the machine stalled.
     let builder = Engine::builder().registry(registry).cut_timeout(TEST_CUT_TIMEOUT);
     let engine = builder.manual(&clock).start();
     let engine = engine.unwrap_or_else(|error| panic!("no collector can be made: {error}"));

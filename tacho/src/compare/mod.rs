@@ -107,7 +107,7 @@ impl fmt::Display for Comparison {
             writeln!(f, "CPU time excludes busy polling")?;
         }
         let sampled: Vec<_> = self.sampled.iter().map(Sampled::to_string).collect();
-        writeln!(f, "latencies are sampled: {}", sampled.join("; "))
+        writeln!(f, "latencies timed: {}", sampled.join("; "))
     }
 }
 
@@ -174,7 +174,7 @@ mod tests {
             // The engine's threads account for 5 of the 7.5 ns.
             (paused, "at 10,000 writes/s: +0.0075 % of one core, or +0.0524 %"),
             (paused, "the engine's threads use 0.0500 % of one core"),
-            (paused, "latencies are sampled: commit 1 in 4; client write 1 in 128;"),
+            (paused, "latencies timed: commit 1 in 4; client write 1 in 4;"),
         ] {
             assert!(section.contains(expected), "{expected:?} is missing in:\n{text}");
         }

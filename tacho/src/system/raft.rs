@@ -12,7 +12,7 @@ use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
-use crate::raft::probe::{ONE_ANSWER_IN, SnapshotTrigger};
+use crate::raft::probe::SnapshotTrigger;
 use crate::raft::{isolation, kills};
 use crate::report::Row;
 use crate::summary::Setup;
@@ -74,7 +74,7 @@ impl System for Cluster {
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
         vec![
             Sampled { latency: "commit", one_in: sample_every },
-            Sampled { latency: "client write", one_in: sample_every.saturating_mul(ONE_ANSWER_IN) },
+            Sampled { latency: "client write", one_in: sample_every },
             Sampled { latency: "log append", one_in: SAMPLE_EVERY },
             Sampled { latency: "apply", one_in: SAMPLE_EVERY },
             Sampled { latency: "append_entries", one_in: SAMPLE_EVERY },

@@ -47,7 +47,7 @@ fn writes(progress: &str) -> u64 {
 fn a_measured_run_has_figures_in_its_summary() {
     let line = "--clients 8 --log memory --for 90s --listen off --json";
     let began = std::time::Instant::now();
-    // With the default timeout, a preempted thread would make a cut incomplete.
+    // A stalled machine must not make a cut incomplete.
     let (output, out, err) =
         output_once(tacho(line).env("TACHOMETER_ENGINE_CUT_TIMEOUT", "60s"), |err| {
             err.contains("commit p99") && writes(err) >= 3_000
@@ -59,7 +59,7 @@ fn a_measured_run_has_figures_in_its_summary() {
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let commit = row("proposal to commit, sampled");
     assert_eq!(commit["unit"], "seconds");
-    // One in eight counts as eight: some thousand commands come out within a few percent.
+    // Every write is timed, but a proposal that is retried can commit twice.
     let acknowledged = summary["acknowledged"].as_f64().expect("a number");
     let ratio = commit["count"].as_f64().expect("a number") / acknowledged;
     assert!((0.7..1.4).contains(&ratio), "{ratio} of {out}");

@@ -15,7 +15,6 @@ use tokio::time::{Instant, Sleep};
 
 use tachometer::Sampler;
 
-use super::probe::ONE_ANSWER_IN;
 use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
@@ -44,8 +43,6 @@ pub struct Client {
     leader: Option<Arc<Endpoint>>,
     /// Selects the commands to timestamp; `None` if the cluster has no probe.
     commands: Option<Sampler>,
-    /// Which of those are followed to their answer.
-    answers: Sampler,
     patience: Pin<Box<Sleep>>,
     attempts: u64,
     patience_started_at_attempt: u64,
@@ -65,7 +62,6 @@ impl Client {
             router,
             leader: None,
             commands: sample_every.map(Sampler::one_in),
-            answers: Sampler::one_in(ONE_ANSWER_IN),
             patience,
             attempts: 0,
             patience_started_at_attempt: 0,
@@ -83,7 +79,6 @@ impl Client {
             {
                 if first_proposed_at != Stamp::NONE
                     && let Some(leader) = &self.leader
-                    && self.answers.draw().is_some()
                 {
                     leader.probe.write_finished(first_proposed_at);
                 }

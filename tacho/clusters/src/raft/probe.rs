@@ -3,9 +3,8 @@
 //!
 //! A probe that does not measure costs its callers one branch: it hands out [`Stamp::NONE`] and no clock is read.
 //!
-//! What happens once for each command is kept cheap: reading the clock takes longer than recording, so one command in
-//! `sample_every` (eight, unless configured) is stamped where it is proposed, recorded in one group with the others of its
-//! entry, and counts as so many. Everything else happens once for each entry or call, that is, for some hundred commands.
+//! Each command is stamped where it is proposed, and timed to its commit and to its answer. With `sample_every` above one, only one
+//! command in that many is, and counts as that many.
 
 use std::any::type_name;
 use std::error::Error;
@@ -24,9 +23,6 @@ use crate::clock::Stamp;
 
 /// The one Raft group of the cluster.
 pub const GROUP: &str = "demo/0";
-
-/// One in this many of the commands that are timed to their commit is timed until its client has the answer.
-pub const ONE_ANSWER_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// What the adapter cannot know of this cluster: an entry carries many commands, of which some have a stamp.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +86,7 @@ impl NodeProbe {
         let registry = registry.scope([("group", GROUP), ("replica", &replica)])?;
         let help = "A client's write, from its first proposal to its answer.";
         let writes = registry.metric("tacho_write_duration_seconds", help);
-        let weight = sample_every.saturating_mul(ONE_ANSWER_IN).get().into();
+        let weight = sample_every.get().into();
         Ok(Self {
             hooks: Probe::with_contents(&registry, node, Commands { sample_every })?,
             writes: Some((writes.unit(Unit::Nanoseconds).histogram()?, weight)),
@@ -114,8 +110,7 @@ impl NodeProbe {
         if self.is_measuring() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// A client that proposed here has its answer, retries included. Of those with a stamp, one in
-    /// [`ONE_ANSWER_IN`] comes here.
+    /// A client that proposed here has its answer, retries included. Called for commands with a stamp.
     #[inline]
     pub fn write_finished(&self, first_proposed_at: Stamp) {
         if let Some((writes, weight)) = &self.writes {
