@@ -25,7 +25,7 @@ type Outcomes<T> = Result<T, Box<dyn std::error::Error>>;
 
 type Case = (&'static str, fn() -> Outcomes<()>);
 
-const CASES: [Case; 9] = [
+const CASES: [Case; 10] = [
     ("cuts", million),
     ("scrapes", export),
     ("aggregated-15", || aggregated(15)),
@@ -33,18 +33,15 @@ const CASES: [Case; 9] = [
     ("raft-groups", || raft_groups(1)),
     ("raft-groups-steady", || raft_groups(4)),
     ("threads-64", || threads(64)),
+    ("threads-512", || threads(512)),
     ("events", events),
     ("alerts", alerts),
 ];
 
-/// Cases that run only when they are named. This one needs about 10 GiB.
-const LARGE_CASES: [Case; 1] = [("threads-512", || threads(512))];
-
 fn main() -> Outcomes<()> {
     if let Some(name) = fresh::case() {
-        let all = || CASES.iter().chain(&LARGE_CASES);
-        let Some((_, run)) = all().find(|case| case.0 == name) else {
-            let names: Vec<_> = all().map(|case| case.0).collect();
+        let Some((_, run)) = CASES.iter().find(|case| case.0 == name) else {
+            let names: Vec<_> = CASES.iter().map(|case| case.0).collect();
             return Err(format!("unknown case {name}; choose from {}", names.join(", ")).into());
         };
         return run();

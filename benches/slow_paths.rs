@@ -1,0 +1,93 @@
+//! The cost of each update that cannot take the fast path; see "Slow paths" in docs/recording.md.
+//!
+//! `cargo bench --bench slow_paths`. Each case is timed call by call, so the times include two readings of the clock.
+
+use std::hint::black_box;
+use std::sync::Barrier;
+use std::time::{Duration, Instant};
+use tachometer::{Counter, Engine, Error, Family, ManualClock, Registry, group, prepare_thread};
+
+const RUNS: usize = 1_000;
+const THREADS: usize = 32;
+
+fn time<T>(run: impl FnOnce() -> T) -> Duration {
+    let began = Instant::now();
+    let result = black_box(run());
+    let took = began.elapsed();
+    drop(result);
+    took
+}
+
+fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
+    let mut times: Vec<_> = times.into_iter().collect();
+    times.sort();
+    println!(
+        "{case:<52} median {:>10.2?}, max {:>10.2?}",
+        times[times.len() / 2],
+        times[times.len() - 1]
+    );
+}
+
+/// Runs `measure` on one new thread after the other. They all stay alive, so none reuses another's shard.
+fn on_new_threads(measure: impl Fn() -> Duration + Sync) -> Vec<Duration> {
+    let (end, (sender, results)) = (Barrier::new(THREADS + 1), std::sync::mpsc::channel());
+    std::thread::scope(|scope| {
+        let one = |_| {
+            scope.spawn(|| {
+                sender.send(measure()).expect("the receiver is waiting");
+                end.wait();
+            });
+            results.recv().expect("the sender exists")
+        };
+        let times = (0..THREADS).map(one).collect();
+        end.wait();
+        times
+    })
+}
+
+fn main() -> Result<(), Error> {
+    let registry = Registry::new();
+    report(
+        "first registration in the process",
+        [time(|| registry.counter("steps_total", "Steps."))],
+    );
+    report("first registration of a histogram", [time(|| registry.histogram("sizes", "Sizes."))]);
+    let steps = registry.counter("steps_total", "Steps.")?;
+    let clock = ManualClock::at(Duration::ZERO);
+    let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
+    report("fast path, for comparison", (0..RUNS).map(|_| time(|| steps.inc())));
+
+    report("first update of an unprepared thread", on_new_threads(|| time(|| steps.inc())));
+    report("the same, with the shard of an ended thread", on_new_threads(|| time(|| steps.inc())));
+    report("prepare_thread", on_new_threads(|| time(prepare_thread)));
+    let prepared = || {
+        prepare_thread().expect("a shard");
+        time(|| steps.inc())
+    };
+    report("first update of a prepared thread", on_new_threads(prepared));
+
+    let after_snapshot = |_| {
+        engine.refresh();
+        time(|| steps.inc())
+    };
+    report("first update after a snapshot", (0..RUNS).map(after_snapshot));
+    let in_group = |_| {
+        let _group = group();
+        time(|| steps.inc())
+    };
+    report("update through a plain handle inside a group", (0..RUNS).map(in_group));
+
+    let first_use = |index| {
+        let unregistered = Counter::new(format!("static_{index}_total").leak(), "A static handle.");
+        time(|| unregistered.inc())
+    };
+    report("first use of an unregistered static", (0..RUNS).map(first_use));
+
+    let family: Family<Counter, 1> =
+        registry.metric("sent_total", "Sent.").limit(RUNS).family(["peer"])?;
+    let peers: Vec<_> = (0..2 * RUNS).map(|peer| peer.to_string()).collect();
+    let send = |peer: &String| time(|| family.at([peer]).inc());
+    report("new label value", peers[..RUNS].iter().map(send));
+    report("new label value of a full family", peers[RUNS..].iter().map(send));
+    Ok(())
+}
