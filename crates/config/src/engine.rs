@@ -12,7 +12,7 @@ use tachometer_engine::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTER
 use tachometer_engine::{Engine, EngineBuilder, Error, Mode, ProcessSettings};
 
 settings! {
-    /// Settings of the whole process, to be made before the first record: see [`ProcessSettings`].
+    /// Process-wide settings. Apply them before the first metric is registered; see [`ProcessSettings`].
     pub struct ProcessConfig {
         /// The largest number of recording threads that have a shard of their own.
         pub max_shards: Option<usize>,

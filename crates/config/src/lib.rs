@@ -20,7 +20,7 @@
 //!
 //! | Section | Configures | Applied by |
 //! |---|---|---|
-//! | `[process]` | Shards, address space and the barrier mode | [`ProcessConfig::apply`], before the first update |
+//! | `[process]` | Shards, address space and the barrier mode | [`ProcessConfig::apply`], before the first metric is registered |
 //! | `[recording]` | Histogram precision, the family limit and sampling | [`RecordingConfig::apply`], before the engine starts |
 //! | `[budget]` | The total memory and CPU budget | [`BudgetConfig::apply`] |
 //! | `[engine]` | The snapshot interval, labels and the engine's own metrics | [`EngineConfig::builder`] |
