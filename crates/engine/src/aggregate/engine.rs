@@ -27,9 +27,9 @@ use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
 use tachometer_kernel::sync::{Ordering, fence};
 
-/// Turns what all threads recorded into snapshots: each interval on a thread of its own, and on demand.
+/// Merges the updates of all threads into snapshots, periodically on a background thread and on demand.
 ///
-/// One engine runs on a registry at a time. Dropping it stops it, after a last snapshot.
+/// A registry has at most one running engine. Dropping the engine takes a final snapshot and stops it.
 ///
 /// ```
 /// use tachometer::{Engine, Registry};
@@ -47,7 +47,7 @@ pub struct Engine {
     thread: OwnThread,
 }
 
-/// Settings of an [`Engine`].
+/// A builder for an [`Engine`].
 #[derive(Debug)]
 #[must_use = "nothing runs until `start`"]
 pub struct EngineBuilder {
@@ -108,7 +108,7 @@ impl Making {
 }
 
 impl Engine {
-    /// Settings for a new engine.
+    /// Returns a builder with the default settings.
     pub fn builder() -> EngineBuilder {
         EngineBuilder {
             registry: Registry::global().clone(),
@@ -120,24 +120,25 @@ impl Engine {
         }
     }
 
-    /// The latest snapshot. Does not block.
+    /// Returns the latest snapshot without blocking.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         self.core.publisher.latest()
     }
 
     /// Takes a snapshot, which contains every update that happened before this call.
     ///
-    /// Made on the calling thread (some microseconds to milliseconds, with the number of series and shards), unless
-    /// another thread's, begun after this call, can serve. On an engine that was stopped, or that belongs to the parent
-    /// of a forked process, the last snapshot.
+    /// The snapshot is built on the calling thread, which takes microseconds to milliseconds depending on the number of series
+    /// and shards. If another thread starts a snapshot after this call begins, that snapshot may be returned instead.
+    ///
+    /// If the engine has stopped or was inherited through `fork`, this method returns its last snapshot.
     pub fn refresh(&self) -> Arc<Snapshot> {
         self.core.refresh()
     }
 
-    /// The first snapshot, from the latest on, that meets `condition`. Snapshots come at the engine's interval.
+    /// Waits for a snapshot that meets `condition`, starting with the latest one. New snapshots arrive at the engine's interval.
     ///
     /// # Errors
-    /// None did within `limit`.
+    /// Returns an error if no snapshot meets the condition within `limit`.
     pub fn wait_for(
         &self,
         limit: Duration,
@@ -146,23 +147,25 @@ impl Engine {
         self.core.publisher.wait(limit, condition).ok_or(Error::TimedOut(limit))
     }
 
-    /// The registry whose series the snapshots show.
+    /// Returns the registry that this engine reads.
     pub fn registry(&self) -> &Registry {
         &self.core.registry
     }
 
-    /// The interval between snapshots.
+    /// Returns the interval between snapshots.
     pub fn interval(&self) -> Duration {
         self.core.interval
     }
 
-    /// Whether the engine still makes snapshots: it was not stopped, and its thread is alive in this process.
+    /// Returns `true` if the engine has not been stopped and was started in this process, not inherited through `fork`.
     pub fn is_running(&self) -> bool {
         !self.core.is_stopped() && !self.core.is_foreign()
     }
 
-    /// Stops the aggregator, takes a last snapshot and returns it. It contains every update that finished before this call; later
-    /// ones are not reported. Stopping again returns the same snapshot.
+    /// Stops the aggregator and returns a final snapshot.
+    ///
+    /// The snapshot contains every update that finished before this call. Later updates are not reported. Calling `stop` again
+    /// returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
         self.thread.stop(|| self.core.alarm.stop());
         if self.thread.is_foreign() || self.thread.is_current() {
@@ -173,14 +176,16 @@ impl Engine {
         self.core.finish()
     }
 
-    /// Before a process ends without dropping things, as by [`std::process::exit`]: [stops](Engine::stop), and has all that
-    /// goes on from the engine deliver its last snapshot. A history is written and synced; rules are evaluated, their state is
-    /// written, and those they notify are told; pushers send what waits. Whether all was done within `limit`; what was not
-    /// goes on until the process ends.
+    /// [Stops](Engine::stop) the engine and flushes everything attached to it. Call this before exiting without running
+    /// destructors, for example with [`std::process::exit`].
     ///
-    /// Without it, what was recorded since the last snapshot is lost there, and so is what waits in memory. Where everything is
-    /// dropped, as at the end of `main`, it is not needed. There is no `atexit` hook: it would run while other threads do, and
-    /// wait for servers in a process that has to end.
+    /// Histories are written and synced. Rules are evaluated, their state is saved, and their notifications are sent. Push
+    /// targets receive their queued data. Returns `true` if all of this finished within `limit`. Unfinished work continues until
+    /// the process exits.
+    ///
+    /// Without this call, such an exit loses the updates since the last snapshot and any data queued in memory. It is not needed
+    /// if destructors run, as they do at the end of `main`. There is no `atexit` hook, because it would run concurrently with
+    /// other threads and delay the exit by waiting for servers.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -203,35 +208,39 @@ impl Drop for Engine {
 }
 
 impl EngineBuilder {
-    /// Serves `registry` instead of the global one.
+    /// Takes snapshots of `registry` instead of the global registry.
     pub fn registry(mut self, registry: &Registry) -> Self {
         self.registry = registry.clone();
         self
     }
 
     crate::setters! {
-        /// How often the aggregator makes a snapshot; a second by default.
+        /// Sets the interval between snapshots. The default is one second.
         interval(interval: Duration) => interval;
-        /// How long a snapshot waits for a thread that is stuck inside an update or a group before it is published as incomplete; 100 ms
-        /// by default. Time in which the thread waits for a CPU does not count, up to [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
+        /// Sets how long the engine waits for a thread that is stuck inside an update or a group before it publishes an
+        /// incomplete snapshot. The default is 100 ms. Time that the thread spends waiting for a CPU does not count, up to
+        /// [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
         cut_timeout(limit: Duration) => cut_timeout;
     }
 
-    /// Adds a constant label to every series, `static` handles' included: the node, the cluster. A label of the series'
-    /// own with that name wins.
+    /// Adds a constant label, such as the node or cluster, to every series, including those of `static` handles. If a series has
+    /// its own label with that name, its own label takes precedence.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.push((name.into(), value.into()));
         self
     }
 
-    /// Drives the engine by hand: no thread, snapshots only by [`Engine::refresh`], the time from `clock`. The same
-    /// records then give the same snapshots, run after run. Leaves the engine's own metrics out, which would not.
+    /// Uses the manual `clock` and starts no background thread, so only [`Engine::refresh`] takes snapshots.
+    ///
+    /// The same updates then produce the same snapshots in every run. The engine's own metrics are not deterministic, so they are
+    /// disabled by default.
     pub fn manual(mut self, clock: &ManualClock) -> Self {
         self.clock = Some(clock.clone());
         self
     }
 
-    /// Whether the engine records its own metrics (`tachometer_…`) into the registry; by default unless driven by hand.
+    /// Sets whether the engine records its own `tachometer_…` metrics in the registry. They are enabled by default, except with a
+    /// manual clock.
     pub fn own_metrics(mut self, wanted: bool) -> Self {
         self.own_metrics = Some(wanted);
         self
@@ -240,8 +249,8 @@ impl EngineBuilder {
     /// Starts the engine.
     ///
     /// # Errors
-    /// A setting is out of range, the registry already has a running engine, a constant label is invalid, or the system
-    /// gives no thread.
+    /// Returns an error if a setting is out of range, the registry already has a running engine, a constant label is invalid, or
+    /// the background thread cannot be spawned.
     pub fn start(self) -> Result<Engine, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.interval < MIN_INTERVAL {

@@ -5,10 +5,10 @@ use tachometer_kernel::record::{self, GaugeChange, Update, try_change_gauge};
 use tachometer_kernel::slots::SINK;
 
 scalar_handle! {
-    /// A value that is set: a term, a role, a temperature, a size read from elsewhere.
+    /// A value that can be set, such as a term, a temperature or a size.
     ///
-    /// A gauge is one cell that all threads share. It is part of the snapshot's consistent cut, and of a [`Group`](crate::Group):
-    /// if `applied <= committed` holds at every moment in the program, it holds in every complete snapshot.
+    /// A gauge is a single value that all threads share. It is part of the consistent cut and can be updated in a
+    /// [`Group`](crate::Group). If `applied <= committed` is always true in the program, it is true in every complete snapshot.
     ///
     /// `set` is a store to a shared cache line, and `add` is a compare-and-swap loop. If many threads add and subtract in hot
     /// loops, use an [`UpDownCounter`](crate::UpDownCounter).
@@ -21,7 +21,7 @@ scalar_handle! {
     /// assert_eq!(TERM.value(), 8.0);
     /// ```
     Gauge,
-    /// A gauge's place: what a family's lookup returns, and what a [`Group`](crate::Group) takes.
+    /// A borrowed reference to a gauge. Family lookups return it, and [`Group`](crate::Group) methods accept it.
     GaugeRef,
     Gauge
 }
@@ -47,7 +47,7 @@ impl Gauge {
         self.as_ref().add(value);
     }
 
-    /// The value now.
+    /// Returns the current value.
     pub fn value(&self) -> f64 {
         self.as_ref().value()
     }
@@ -66,7 +66,7 @@ impl GaugeRef<'_> {
         change(self.slot, GaugeChange::Add(value));
     }
 
-    /// The value now.
+    /// Returns the current value.
     pub fn value(self) -> f64 {
         f64::from_bits(bits(self.slot))
     }

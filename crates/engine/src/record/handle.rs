@@ -202,10 +202,11 @@ macro_rules! scalar_handle {
         }
 
         impl $name {
-            /// A handle for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use.
+            /// Creates a handle for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on
+            /// first use.
             ///
-            /// A name or definition that the registry refuses is reported by
-            /// [`Registry::rejected`](crate::Registry::rejected); call [`Self::register`] early to get the error itself.
+            /// If the registry rejects the name or definition, [`Registry::rejected`](crate::Registry::rejected) reports it. Call
+            /// [`Self::register`] at startup to receive the error directly.
             pub const fn new(name: &'static str, help: &'static str) -> Self {
                 Self { place: $crate::record::handle::HandleSlot::unbound(name, help) }
             }
@@ -219,10 +220,10 @@ macro_rules! scalar_handle {
                 self
             }
 
-            /// Registers a `static` handle now, so that its series is on the page before its first use.
+            /// Registers a `static` handle immediately, so that its series is exported before its first use.
             ///
             /// # Errors
-            /// The name is invalid, or registered with another definition.
+            /// Returns an error if the name is invalid or is already registered with a different definition.
             pub fn register(&self) -> Result<(), $crate::Error> {
                 let (kind, buckets) = ($crate::Kind::$kind, &$crate::Buckets::Auto);
                 self.place.register(kind, buckets, $crate::record::handle::single)
@@ -232,7 +233,7 @@ macro_rules! scalar_handle {
                 Self { place }
             }
 
-            /// The handle's place, for a [`Group`](crate::Group) or to record several times.
+            /// Returns a borrowed reference to the series, for use in a [`Group`](crate::Group) or for repeated updates.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
                 let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single);
@@ -241,7 +242,7 @@ macro_rules! scalar_handle {
         }
 
         impl Clone for $name {
-            /// The same series; a `static` is registered if it was not.
+            /// Returns another handle to the same series. Registers a `static` first if necessary.
             fn clone(&self) -> Self {
                 self.as_ref();
                 Self { place: self.place.duplicate() }

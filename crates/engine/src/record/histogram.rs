@@ -12,14 +12,14 @@ use std::time::Duration;
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::record::{Traced, Update, apply, record_all, try_record};
 
-/// A distribution of values: latencies, sizes, counts.
+/// A distribution of values, such as latencies or sizes.
 ///
-/// Records integers of a base unit over the whole 64-bit range, without clamping, in the bucket layout of the
-/// `hdrhistogram` crate at 1 to 3 significant figures ([`Precision`]; by default buckets at most 0.8 % wide). Count, sum,
-/// minimum and maximum are exact, and belong together in every complete snapshot.
+/// A histogram records integers over the whole 64-bit range, without clamping. It uses the bucket layout of the `hdrhistogram`
+/// crate, with a [`Precision`] of 1 to 3 significant figures. By default, buckets are at most 0.8 % wide. The count, sum, minimum
+/// and maximum are exact, and describe the same observations in every complete snapshot.
 ///
-/// A thread appends values to a journal, and counts those of frequently used histograms in buckets of its own.
-/// A value is in every complete snapshot taken after it.
+/// Each thread appends values to a journal, or counts them in its own buckets if the histogram is updated frequently. Every
+/// complete snapshot taken after an observation includes it.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -35,7 +35,7 @@ pub struct Histogram {
     buckets: Buckets,
 }
 
-/// A histogram's place: what a family's look-up gives, and what a [`Group`](crate::Group) takes.
+/// A borrowed reference to a histogram. Family lookups return it, and [`Group`](crate::Group) methods accept it.
 #[derive(Clone, Copy, Debug)]
 pub struct HistogramRef<'a> {
     pub(crate) slot: u32,
@@ -44,10 +44,10 @@ pub struct HistogramRef<'a> {
 }
 
 impl Histogram {
-    /// A handle for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use.
+    /// Creates a handle for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
     ///
-    /// A name or definition that the registry refuses is reported by [`Registry::rejected`](crate::Registry::rejected); call
-    /// [`Histogram::register`] early to get the error itself.
+    /// If the registry rejects the name or definition, [`Registry::rejected`](crate::Registry::rejected) reports it. Call
+    /// [`Histogram::register`] at startup to receive the error directly.
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         Histogram::from_slot(HandleSlot::unbound(name, help))
     }
@@ -61,7 +61,7 @@ impl Histogram {
         self
     }
 
-    /// Sets how finely values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+    /// Sets the precision. Defaults to the [registry's setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered handle, whose next use then logs a warning.
     #[track_caller]
@@ -70,7 +70,7 @@ impl Histogram {
         self
     }
 
-    /// Sets the bounds that a page shows.
+    /// Sets the bucket bounds for export formats that need fixed bounds.
     ///
     /// Has no effect on a registered handle, whose next use then logs a warning.
     #[track_caller]
@@ -81,10 +81,10 @@ impl Histogram {
         self
     }
 
-    /// Registers a `static` handle now, so that its series is on the page before its first use.
+    /// Registers a `static` handle immediately, so that its series is exported before its first use.
     ///
     /// # Errors
-    /// The name is invalid, or registered with another definition.
+    /// Returns an error if the name is invalid or is already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
         self.place.register(Kind::Histogram, &self.buckets, single)
     }
@@ -121,9 +121,9 @@ impl Histogram {
         record_slowly(self.as_ref().slot, value, n);
     }
 
-    /// Records each of `values` once. This is faster than a call of [`Histogram::record`] for each.
+    /// Records each of `values` once. This is faster than calling [`Histogram::record`] for each value.
     ///
-    /// Each run of [`BATCH_VALUES`](crate::limits::BATCH_VALUES) values is in the same snapshot.
+    /// Values are recorded in chunks of [`BATCH_VALUES`](crate::limits::BATCH_VALUES). A chunk is not split across snapshots.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -135,13 +135,14 @@ impl Histogram {
         self.as_ref().record_all(values);
     }
 
-    /// Records `value` once, and keeps the trace and span it came from as an [exemplar](crate::Exemplar).
+    /// Records `value` and attaches its trace and span IDs as an [exemplar](crate::Exemplar).
     ///
-    /// Of each thread's values the last one in each factor of two is kept for the next snapshot. A trace of all zeros is
-    /// none: only the value is recorded. It takes no lock and does not allocate on the heap;
-    /// a thread's first exemplar of a histogram takes 2 KiB in each bank of memory that its shard already reserved. Where
-    /// there is no room, or the thread has no shard of its own, the value is recorded and the exemplar dropped, which
-    /// `tachometer_dropped_exemplars_total` counts.
+    /// Each thread keeps its latest exemplar in each power-of-two range for the next snapshot. If the trace ID is all zeros, only
+    /// the value is recorded.
+    ///
+    /// This method takes no lock and does not allocate on the heap. Each exemplar takes 40 bytes in the thread's shard. If the
+    /// shard is full or the thread has none, the value is still recorded, but the exemplar is dropped and counted in
+    /// `tachometer_dropped_exemplars_total`.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -163,9 +164,9 @@ impl Histogram {
     /// | no unit and any other name | 250000000 | nanoseconds, without a unit |
     /// | [`Unit::Bytes`], [`Unit::Ratio`] | 250000000, and a warning is logged | the declared unit |
     ///
-    /// In the second and third case [`Histogram::record`] still takes whole units, and snapshots are in whole units as long as the
-    /// metric has no duration. With its first duration, their [unit](crate::HistogramSnapshot::unit) and the
-    /// [default buckets](Buckets::Auto) change, once. Prefer `Unit::Nanoseconds`, where they never change.
+    /// In the second and third cases, [`Histogram::record`] still takes whole units, and snapshots use whole units until the
+    /// first duration is recorded. At that point, the snapshot's [unit](crate::HistogramSnapshot::unit) and the
+    /// [default buckets](Buckets::Auto) change once. Prefer `Unit::Nanoseconds`, for which they never change.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -193,7 +194,7 @@ impl Histogram {
         self.as_ref().time(f)
     }
 
-    /// Starts a timer on one call in `one_in` on average, which then records with that weight; see [`SampledTimer`].
+    /// Starts a timer that samples one in `one_in` calls on average and records with that weight; see [`SampledTimer`].
     #[inline(always)]
     pub fn start_sampled(&self, one_in: NonZeroU32) -> SampledTimer<'_> {
         self.as_ref().start_sampled(one_in)
@@ -240,7 +241,7 @@ impl<'a> HistogramRef<'a> {
         record_all(self.slot, values);
     }
 
-    /// Records `value` once, with where it came from; see [`Histogram::record_with_exemplar`].
+    /// Records `value` with an exemplar; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
         apply(Update::Traced { slot: self.slot, traced: Traced::new(value, trace_id, span_id) });
     }
@@ -269,7 +270,7 @@ impl<'a> HistogramRef<'a> {
         result
     }
 
-    /// Starts a timer on one call in `one_in` on average; see [`SampledTimer`].
+    /// Starts a timer that samples one in `one_in` calls on average; see [`SampledTimer`].
     #[inline(always)]
     pub fn start_sampled(self, one_in: NonZeroU32) -> SampledTimer<'a> {
         SampledTimer::start(self, one_in)
@@ -298,7 +299,7 @@ pub(crate) extern "C" fn record_slowly(slot: u32, value: u64, n: u64) {
 }
 
 impl Clone for Histogram {
-    /// The same series; a `static` is registered if it was not.
+    /// Returns another handle to the same series. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         self.as_ref();
         Histogram { place: self.place.duplicate(), buckets: self.buckets }

@@ -1,4 +1,4 @@
-//! `StateSet`: which one of some states holds.
+//! `StateSet`: one active state out of a fixed set.
 
 use super::family::enums::LabelEnum;
 use super::gauge;
@@ -9,14 +9,15 @@ use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::record::GaugeChange;
 
-/// Which one of some states holds: the role of a node, the phase of a job. The states are an enum that
-/// [`labels!`](crate::labels) declares.
+/// One active state out of a fixed set, such as the role of a node or the phase of a job. Declare the states as an enum with
+/// [`labels!`](crate::labels).
 ///
-/// Each state is a series, labelled with the metric's own name, as OpenMetrics has it: 1 for the state that holds, 0 for the
-/// others. OpenMetrics knows them as a `stateset`; for other formats they are gauges. The name must do as a label's name.
+/// Each state is exported as a series whose value is 1 if the state is active and 0 otherwise. As in OpenMetrics, the state's
+/// label has the same name as the metric, so that name must also be a valid label name. The type is `stateset` in OpenMetrics and
+/// gauge in other formats.
 ///
-/// Like a gauge, it is shared by all threads and is part of the cut. Every snapshot has exactly one state of it at 1: the
-/// first one, until another is set. Cost: one store to a shared cache line.
+/// Like a gauge, a state set is shared by all threads and is part of the consistent cut. Exactly one state is active in every
+/// snapshot, initially the first. Setting the state costs one store to a shared cache line.
 ///
 /// ```
 /// use tachometer::{Engine, Registry, StateSet};
@@ -35,16 +36,17 @@ pub struct StateSet<S: LabelEnum> {
 }
 
 impl<S: LabelEnum> StateSet<S> {
-    /// A handle for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use; see
-    /// [`Gauge::new`](crate::Gauge::new).
+    /// Creates a handle for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
+    /// See [`Gauge::new`](crate::Gauge::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         StateSet { place: HandleSlot::unbound(name, help), states: PhantomData }
     }
 
-    /// Registers a `static` handle now, so that its series are on the page before its first use.
+    /// Registers a `static` handle immediately, so that its series are exported before its first use.
     ///
     /// # Errors
-    /// The name is invalid, as a label's too, or registered with another definition.
+    /// Returns an error if the name is not valid as both a metric name and a label name, or is already registered with a
+    /// different definition.
     pub fn register(&self) -> Result<(), Error> {
         self.place.register(Kind::StateSet, &Buckets::Auto, || states::<S>(&self.place.name()))
     }
@@ -69,7 +71,7 @@ impl<S: LabelEnum> StateSet<S> {
         }
     }
 
-    /// Whether it is in `state` now.
+    /// Returns `true` if `state` is the active state.
     #[inline]
     pub fn is(&self, state: S) -> bool {
         gauge::bits(self.slot()) == state.index() as u64
@@ -82,7 +84,7 @@ pub(crate) fn states<S: LabelEnum>(name: &str) -> Vec<Vec<(String, String)>> {
 }
 
 impl<S: LabelEnum> Clone for StateSet<S> {
-    /// The same state set; a `static` is registered if it was not.
+    /// Returns another handle to the same state set. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         self.slot();
         StateSet { place: self.place.duplicate(), states: PhantomData }

@@ -1,4 +1,4 @@
-//! Timers: a span of time into a histogram, each one or one in N.
+//! Timers, which record the duration of every call, or of one call in N, in a histogram.
 
 use super::clock;
 use super::histogram::HistogramRef;
@@ -12,7 +12,7 @@ use tachometer_kernel::sync::Ordering;
 
 /// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or dropped.
 ///
-/// Cost: two reads of the time-stamp counter and a record.
+/// A timer costs two reads of the time-stamp counter and one histogram update.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -35,13 +35,13 @@ impl<'a> Timer<'a> {
         Timer { histogram, start: clock::ticks() }
     }
 
-    /// The time since the start; records nothing.
+    /// Returns the time since the timer started, without recording it.
     #[inline(always)]
     pub fn elapsed(&self) -> Duration {
         Duration::from_nanos(clock::elapsed_ns(self.start))
     }
 
-    /// Stops, records, and returns what was recorded.
+    /// Stops the timer, records the elapsed time and returns it.
     #[inline(always)]
     pub fn stop(self) -> Duration {
         let ns = clock::elapsed_ns(self.start);
@@ -50,8 +50,9 @@ impl<'a> Timer<'a> {
         Duration::from_nanos(ns)
     }
 
-    /// Stops, records, and starts the next timer at the same moment: of spans that follow one another, each costs one reading of the
-    /// clock instead of two, and nothing lies between them.
+    /// Stops this timer, records its duration and starts the next timer at the same instant.
+    ///
+    /// Consecutive phases then need one clock read each instead of two, and have no gap between them.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -74,8 +75,8 @@ impl<'a> Timer<'a> {
         Timer { histogram, start: now }
     }
 
-    /// As [`Timer::stop`], and keeps the trace and span that were timed as an [exemplar](crate::Exemplar), as
-    /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar) does; for some nanoseconds more.
+    /// Like [`Timer::stop`], but also attaches the trace and span IDs as an [exemplar](crate::Exemplar), which takes a few more
+    /// nanoseconds. See [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -94,7 +95,7 @@ impl<'a> Timer<'a> {
         elapsed
     }
 
-    /// Ends the timer without recording: the operation failed, or is not to be counted.
+    /// Stops the timer without recording, for example because the operation failed.
     pub fn discard(self) {
         mem::forget(self);
     }
@@ -106,13 +107,13 @@ impl Drop for Timer<'_> {
     }
 }
 
-/// A timer on one call in N on average, recorded with weight N. For paths too hot to time each call.
+/// A timer that samples one in N calls on average and records with weight N. Use it where timing every call costs too much.
 ///
-/// Which calls are timed is drawn at random (gaps uniform from 1 to 2N − 1, the first one as if many calls had gone
-/// before), separately for each histogram and thread, so that a workload with a period of its own is not sampled in step
-/// with it. Count and sum are unbiased estimates of what timing every call would give, for a timer that is rarely started
-/// too. A thread without a shard of its own times every call. An N above
-/// [`MAX_SAMPLE_EVERY`] is taken as that.
+/// Calls are sampled at random, independently for each histogram and thread, so sampling does not synchronize with a periodic
+/// workload. The gaps between samples are uniform from 1 to 2N − 1, and the first call is as likely to be sampled as any other.
+/// The count and sum are therefore unbiased estimates, even for a timer that is rarely started.
+///
+/// A thread without a shard times every call. N is capped at [`MAX_SAMPLE_EVERY`].
 #[derive(Debug)]
 #[must_use = "a timer that is dropped at once measures nothing"]
 pub struct SampledTimer<'a> {
@@ -130,14 +131,14 @@ impl<'a> SampledTimer<'a> {
         SampledTimer { histogram, start, weight }
     }
 
-    /// Stops, and records if this call is one of the sample.
+    /// Stops the timer and records its duration if this call was sampled.
     #[inline(always)]
     pub fn stop(self) {
         self.finish();
         mem::forget(self);
     }
 
-    /// Ends the timer without recording.
+    /// Stops the timer without recording.
     pub fn discard(self) {
         mem::forget(self);
     }

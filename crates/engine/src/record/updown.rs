@@ -5,11 +5,10 @@ use super::handle::scalar_handle;
 use tachometer_kernel::record::try_add;
 
 scalar_handle! {
-    /// A count that threads add to and subtract from: connections, queued items, bytes in use.
+    /// A count that can increase and decrease, such as the number of connections, queued items or bytes in use.
     ///
-    /// Sharded like a [`Counter`](crate::Counter) and as cheap; one thread may add what another subtracts. A
-    /// complete snapshot does not show a decrement without the increment that happened before it.
-    /// Exported as a gauge.
+    /// It is sharded like a [`Counter`](crate::Counter), has the same cost, and is exported as a gauge. One thread may subtract
+    /// what another added. A complete snapshot does not show a decrement without the increment that happened before it.
     ///
     /// ```
     /// use tachometer::UpDownCounter;
@@ -18,7 +17,7 @@ scalar_handle! {
     /// OPEN.dec();
     /// ```
     UpDownCounter,
-    /// An up-down counter's place: what a family's look-up gives, and what a [`Group`](crate::Group) takes.
+    /// A borrowed reference to an up-down counter. Family lookups return it, and [`Group`](crate::Group) methods accept it.
     UpDownCounterRef,
     UpDownCounter
 }

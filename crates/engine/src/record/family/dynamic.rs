@@ -20,16 +20,17 @@ use std::time::Duration;
 use tachometer_kernel::record::{Access, Entry, GaugeChange, Traced, Update};
 use tachometer_kernel::sync::held::Busy;
 
-/// A family with `N` labels whose values are only known at run time: peers, topics, tenants.
+/// A family with `N` labels whose values are known only at run time, such as peers, topics or tenants.
 ///
 /// [`Family::at`] looks the values up in a table that all threads share. It takes a lock and allocates only to create a series.
 /// A handle from [`Family::handle`] avoids the lookup.
 ///
-/// A family has a limit of series ([`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT) unless set). Values past
-/// it, and values longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), go to one series labelled
-/// `overflow="true"`, whose records `tachometer_overflow_series_records_total` counts. With [`Family::expire_after`], series
-/// that nobody records in and nobody holds a handle of disappear; they start from zero when they come back. Series of what
-/// has a membership, as peers do, go with it: see [`Family::member`] and [`Family::forget`].
+/// The number of series is limited, by default to [`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT). Further label
+/// values, and values longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), share one series labelled
+/// `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of that series.
+///
+/// With [`Family::expire_after`], idle series that have no handle are removed, and restart from zero if they are used again. To
+/// remove a series together with the thing that it describes, such as a peer, use [`Family::member`] or [`Family::forget`].
 ///
 /// ```
 /// use tachometer::{Counter, Family};
@@ -54,7 +55,7 @@ pub struct Family<M: Metric, const N: usize> {
 }
 
 impl<M: Metric, const N: usize> Family<M, N> {
-    /// A family for a `static`: registered in [`Registry::global`] on its first use; see
+    /// Creates a family for use in a `static`. It registers itself in [`Registry::global`] on first use. See
     /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str, keys: [&'static str; N]) -> Self {
         Family {
@@ -95,7 +96,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Sets how finely a histogram's values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+    /// Sets the precision of the family's histograms. Defaults to the [registry's setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -106,7 +107,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Sets the bounds that a histogram's page shows.
+    /// Sets the histogram bucket bounds for export formats that need fixed bounds.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -117,7 +118,7 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Sets how many series the family may have; else the [registry's default](crate::RegistrySettings) holds.
+    /// Sets the maximum number of series. Defaults to the [registry's setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -128,9 +129,11 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Removes series without a record for this long and without a handle. Those of an [`UpDownCounter`] go at zero only: what
-    /// is still to be taken off is in use. A [`Gauge`](crate::Gauge) shows what holds until it is told otherwise: its series goes
-    /// only when somebody had a [handle](Family::handle) and dropped it, or [forgets](Family::forget) it.
+    /// Removes series that have no handle and have not been updated for the given time.
+    ///
+    /// An [`UpDownCounter`] series expires only when its value is zero, because any other value means that it is still in use. A
+    /// [`Gauge`](crate::Gauge) stays valid until it is set again, so its series expires only after a [handle](Family::handle) to
+    /// it has been created and dropped, or after a call to [`forget`](Family::forget).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -141,10 +144,10 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Registers a `static` family now.
+    /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// The name is invalid, or registered with another definition.
+    /// Returns an error if the name is invalid or is already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
         // A family that came from a registry or from `clone` has no name of its own.
         if !self.name.is_empty() || self.registered().is_none() {
@@ -220,23 +223,27 @@ impl<M: Metric, const N: usize> Family<M, N> {
         })
     }
 
-    /// The series of `values`, in the order of the family's labels: record through it at once.
+    /// Selects the series with the label values `values`, for an immediate update. The values must be in the order of the
+    /// family's labels.
     #[inline(always)]
     pub fn at<'a>(&'a self, values: [&'a str; N]) -> Lookup<'a, M, N> {
         Lookup { family: self, values }
     }
 
-    /// A handle of the series of `values`, to keep. The series does not expire while a handle exists.
+    /// Returns an owned handle to the series with the label values `values`. The series does not expire while a handle exists.
     pub fn handle(&self, values: [&str; N]) -> M {
         self.handle_from(|members| members.handle(&values))
     }
 
-    /// A handle that the series of `values` belongs to: when the last one is dropped, the series goes, whatever
-    /// [`Family::expire_after`] says. For what has a membership: keep the handle where the member is kept.
+    /// Returns a handle that owns the series with the label values `values`.
     ///
-    /// What was recorded last is in at least one complete snapshot; two generations later the series is in none, and push
-    /// targets are told its end. With a new handle it comes back: from zero, or from where it was if it had not gone yet.
-    /// A record by [`Family::at`] keeps it, too, but only to the next generation without one.
+    /// The series is removed when its last handle is dropped, regardless of [`Family::expire_after`]. Store the handle with the
+    /// thing that it describes, such as a peer.
+    ///
+    /// The last update appears in at least one complete snapshot. Two snapshots later, the series is removed and push targets are
+    /// notified that it has ended. A new handle restores the series: it continues from its previous value if it has not been
+    /// removed yet, and starts from zero otherwise. Updates through [`Family::at`] also keep the series alive, but only until the
+    /// first snapshot without a new update.
     ///
     /// ```
     /// use std::time::Duration;
@@ -256,18 +263,20 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self.handle_from(|members| members.own(&values))
     }
 
-    /// Lets all series go whose label `label` is `value`: of a member that has gone. A series of which somebody has a
-    /// handle goes once that is dropped, one that is recorded in when a generation has no record of it.
+    /// Removes all series whose label `label` has the value `value`, for example after a peer has left.
     ///
-    /// Whoever asks for such a series later brings it back, as told at [`Family::member`]. A label that the family does not
-    /// have is none of its series'.
+    /// A series that has handles is removed once they are dropped. A series that is still being updated is removed after the
+    /// first snapshot without a new update.
+    ///
+    /// Using a removed series again restores it, as described for [`Family::member`]. This method does nothing if the family has
+    /// no label named `label`.
     pub fn forget(&self, label: &str, value: &str) {
         self.members().forget(label, value);
     }
 }
 
 impl<M: Metric, const N: usize> Clone for Family<M, N> {
-    /// The same family; a `static` is registered if it was not.
+    /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         Self::from_members(self.members().clone())
     }
@@ -279,7 +288,7 @@ impl<M: Metric, const N: usize> fmt::Debug for Family<M, N> {
     }
 }
 
-/// A series of a [`Family`] by its label values, looked up when something is recorded.
+/// A series of a [`Family`], identified by its label values. The lookup happens when the series is updated.
 #[derive(Clone, Copy, Debug)]
 #[must_use = "looks nothing up until something is recorded through it"]
 pub struct Lookup<'a, M: Metric, const N: usize> {
@@ -380,7 +389,7 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
         self.apply(|slot| Update::Record { slot, value, n });
     }
 
-    /// Records `value` once, with where it came from; see [`Histogram::record_with_exemplar`].
+    /// Records `value` with an exemplar; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
         let traced = Traced::new(value, trace_id, span_id);
         self.apply(|slot| Update::Traced { slot, traced });

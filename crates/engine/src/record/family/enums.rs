@@ -1,4 +1,4 @@
-//! Families whose labels are Rust enums: every series exists from the start, and a look-up is an index.
+//! Families whose labels are Rust enums. Registration creates every series, and a lookup is an index calculation.
 
 use super::{Metric, SeriesAt};
 use crate::declare::Label;
@@ -11,29 +11,29 @@ use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
 
-/// A label whose values are a closed set. Written by [`labels!`](crate::labels).
+/// A label with a fixed set of values. The [`labels!`](crate::labels) macro implements this trait.
 pub trait LabelEnum: Copy + 'static {
     /// The label's name.
     const NAME: &'static str;
-    /// Its values, in the order of [`LabelEnum::index`].
+    /// The label's values, in the order of [`LabelEnum::index`].
     const VALUES: &'static [&'static str];
-    /// All of them, in the same order.
+    /// All variants, in the same order.
     const ALL: &'static [Self];
-    /// The position of this value. One that is none of them has no series, and what is recorded for it is in none.
+    /// Returns the index of this value. An index that is out of range has no series, and its updates are discarded.
     fn index(self) -> usize;
 }
 
-/// One label enum, or a tuple of up to three: the labels of an [`EnumFamily`].
+/// The labels of an [`EnumFamily`]: one label enum, or a tuple of up to three.
 pub trait EnumLabels: Copy + 'static {
     /// The number of combinations.
     const COUNT: usize;
-    /// The position of this combination.
+    /// Returns the index of this combination.
     fn index(self) -> usize;
-    /// Names and values of the combination at `index`.
+    /// Returns the label names and values of the combination at `index`.
     fn pairs(index: usize) -> Vec<(String, String)>;
-    /// The combination at `index`.
+    /// Returns the combination at `index`.
     fn nth(index: usize) -> Self;
-    /// The labels, each with all its values.
+    /// Returns each label with all of its values.
     fn labels() -> Vec<Label>;
 }
 
@@ -110,7 +110,7 @@ impl<A: LabelEnum, B: LabelEnum, C: LabelEnum> EnumLabels for (A, B, C) {
     }
 }
 
-/// Declares enums, one or several, whose values are the values of a label.
+/// Declares one or more enums whose variants are the values of a label.
 ///
 /// ```
 /// tachometer::labels! {
@@ -148,10 +148,10 @@ macro_rules! labels {
     )+};
 }
 
-/// A family whose labels are Rust enums: one of them, or a tuple of up to three.
+/// A family whose labels are one Rust enum or a tuple of up to three.
 ///
-/// Every combination is a series from the start, at zero. A look-up is an index, so a record costs about what it costs
-/// through a plain handle.
+/// Registration creates a series for every combination, starting at zero. A lookup is an index calculation, so an update costs
+/// about as much as one through a plain handle.
 pub struct EnumFamily<M: Metric, L: EnumLabels> {
     place: HandleSlot,
     buckets: Buckets,
@@ -160,8 +160,8 @@ pub struct EnumFamily<M: Metric, L: EnumLabels> {
 }
 
 impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
-    /// A family for a `static`: registered in [`Registry::global`](crate::Registry::global) on its first use; see
-    /// [`Counter::new`](crate::Counter::new).
+    /// Creates a family for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
+    /// See [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         Self::from_slot(HandleSlot::unbound(name, help))
     }
@@ -179,7 +179,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self
     }
 
-    /// Sets how finely a histogram's values are told apart; else the [registry's default](crate::RegistrySettings) holds.
+    /// Sets the precision of the family's histograms. Defaults to the [registry's setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -188,7 +188,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self
     }
 
-    /// Sets the bounds that a histogram's page shows.
+    /// Sets the histogram bucket bounds for export formats that need fixed bounds.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -199,10 +199,10 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self
     }
 
-    /// Registers a `static` family now.
+    /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// The name is invalid, or registered with another definition.
+    /// Returns an error if the name is invalid or is already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
         self.place.register(M::KIND, &self.buckets, combinations::<L>)
     }
@@ -240,7 +240,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         }
     }
 
-    /// The series of `labels`.
+    /// Returns a reference to the series for `labels`.
     #[inline(always)]
     pub fn at(&self, labels: L) -> M::Ref<'_> {
         let at = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
@@ -252,7 +252,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         }
     }
 
-    /// A handle of its own for the series of `labels`, to keep or to send elsewhere.
+    /// Returns an owned handle to the series for `labels`, which can be stored or sent to another thread.
     pub fn handle(&self, labels: L) -> M {
         M::handle(self.place.share(self.route_to(labels.index())))
     }
@@ -264,7 +264,7 @@ pub(crate) fn combinations<L: EnumLabels>() -> Combinations {
 }
 
 impl<M: Metric, L: EnumLabels> Clone for EnumFamily<M, L> {
-    /// The same family; a `static` is registered if it was not.
+    /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
         self.resolve();
         EnumFamily { place: self.place.duplicate(), buckets: self.buckets, types: PhantomData }

@@ -1,8 +1,8 @@
-//! Families: one metric, many series, told apart by labels.
+//! Families: metrics with several series that are distinguished by labels.
 //!
-//! [`EnumFamily`] is for label sets that the program knows: Rust enums, a dense index, no hash. [`Family`] is for values
-//! that only the run time knows: looked up in a shared table, without a lock or an allocation for a known series, with
-//! a limit on the number of series and optional expiry.
+//! [`EnumFamily`] takes its label values from Rust enums and finds a series by index, without hashing. [`Family`] takes values
+//! that are known only at run time, and finds an existing series in a shared table without locking or allocating. It limits the
+//! number of series and can expire idle ones.
 
 pub(crate) mod dynamic;
 pub(crate) mod enums;
@@ -17,11 +17,11 @@ use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
 
-/// A type of metric that a family can have: [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`].
+/// A metric type that a family can contain: [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`].
 ///
-/// Sealed: the engine knows these four.
+/// This trait is sealed and cannot be implemented for other types.
 pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
-    /// What a look-up in an [`EnumFamily`](crate::EnumFamily) gives.
+    /// The reference type that a lookup in an [`EnumFamily`](crate::EnumFamily) returns.
     type Ref<'a>: Copy + fmt::Debug;
     #[doc(hidden)]
     const KIND: Kind;
