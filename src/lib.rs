@@ -54,15 +54,15 @@
 //!    later update without the earlier one. For example, `finished` does not exceed `started`.
 //! 3. It contains all updates of a [`group`] or none, and a histogram's count, sum and buckets
 //!    describe the same observations. A group counts as one update at the moment when it closes.
-//! 4. It contains every update that finished before the call that took it.
+//! 4. It contains every update that finished before the snapshot was requested.
 //!
 //! Point 4 also holds for an incomplete snapshot, and for the one from [`Engine::stop`]. In every
 //! snapshot, no update is counted twice, and counts do not decrease while their series exists. A
 //! snapshot does not correspond to one instant of wall-clock time: of two concurrent updates, it
 //! may contain either one without the other.
 //!
-//! A snapshot waits for updates and groups that are in progress. A preempted thread delays it, by
-//! up to [`MAX_PREEMPTION`](limits::MAX_PREEMPTION), and does not make it inconsistent.
+//! A snapshot waits for updates and groups that are in progress. A preempted thread can delay it by
+//! up to [`MAX_PREEMPTION`](limits::MAX_PREEMPTION) without making it inconsistent.
 //!
 //! The guarantee has these exceptions:
 //!
@@ -76,9 +76,9 @@
 //!   send. Messages *received* inside a group are always covered.
 //! - **Values that are read, not recorded.** Callback gauges and the engine's own overflow and loss
 //!   counters are read after the cut, and can be newer than the other series.
-//! - **Exhausted limits.** An observation is lost, and counted as lost, if the system has no memory
-//!   for its bucket. In a full [`Family`], an increment can go to the overflow series and the
-//!   matching decrement to a new series.
+//! - **Exhausted limits.** If there is no memory for an observation's bucket, the observation is
+//!   dropped and counted as lost. In a full [`Family`] of up-down counters, an increment can be
+//!   recorded in the overflow series and the matching decrement in a new series.
 //!
 //! In the repository, `docs/concepts.md` explains the guarantee and `docs/verification.md`
 //! describes how it is tested. The crate documentation of `tachometer-kernel` has the protocol.
@@ -93,8 +93,8 @@
 //! snapshot, in two buffers. Each buffer has 8 bytes per counter and a journal of up to 512 KiB for
 //! histogram values. If the journal fills up, the thread counts values in buckets instead, which
 //! take about 1 KiB per histogram and power-of-two range at the default precision. Only the pages
-//! that a thread has used take memory. As snapshots are taken, the memory of threads that have
-//! exited and the histogram storage of idle threads are returned to the system.
+//! that a thread has used take memory. Within a few snapshots, the engine releases the memory of
+//! exited threads and the histogram storage of idle threads.
 //!
 //! # Limits
 //!
