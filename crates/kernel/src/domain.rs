@@ -66,10 +66,9 @@ pub(crate) fn domain() -> &'static Domain {
     DOMAIN.get().expect("the execution has begun")
 }
 
-/// Gives the execution of a model an empty process.
+/// Gives the execution of a model an empty domain.
 #[cfg(tachometer_loom)]
-pub fn begin_execution() {
-    crate::storage::modelled::begin();
+pub(crate) fn begin() {
     DOMAIN.set(Some(crate::storage::modelled::keep(empty_domain!())));
 }
 

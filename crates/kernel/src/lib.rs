@@ -46,7 +46,7 @@
 //! whole groups is closed under causality, and a recorder that never blocks cannot create a gap. The cut looks for a gap until its
 //! timeout, and then settles for claim 5.
 
-#![cfg_attr(tachometer_loom, allow(dead_code))]
+#![cfg_attr(tachometer_loom, allow(dead_code, unused_imports, improper_ctypes_definitions))]
 #![allow(
     clippy::len_without_is_empty,
     clippy::new_without_default,
@@ -66,12 +66,15 @@ pub mod lease;
 pub mod limits;
 #[cfg(not(tachometer_loom))]
 pub mod locks;
+#[cfg(tachometer_loom)]
+pub mod model;
 mod platform;
 pub mod publish;
 pub mod record;
 mod retired;
 mod shard;
 mod shared;
+#[cfg(not(tachometer_loom))]
 pub mod sizes;
 pub mod slots;
 mod storage;
@@ -81,9 +84,9 @@ pub mod table;
 mod tests;
 mod update;
 
-#[cfg(tachometer_loom)]
-pub use domain::begin_execution;
 pub use domain::{Usage, count, has_recorded, statistic};
+#[cfg(tachometer_loom)]
+use model::sizes;
 pub use platform::clock::{monotonic, thread_time, uptime};
 pub use retired::retire;
 pub use shared::Statistic;

@@ -16,7 +16,28 @@ impl Retired {
     }
 }
 
+#[cfg(not(tachometer_loom))]
 pub(crate) static RETIRED: ForkLock<Retired> = ForkLock::new(Retired::new());
+#[cfg(tachometer_loom)]
+pub(crate) static RETIRED: PerModel = PerModel;
+
+/// A list for each model. Loom does not see its lock, so a model retires on the thread that cuts.
+#[cfg(tachometer_loom)]
+pub(crate) struct PerModel;
+
+#[cfg(tachometer_loom)]
+impl PerModel {
+    pub(crate) fn begin(&self) {
+        *self.lock() = Retired::new();
+    }
+
+    pub(crate) fn lock(&self) -> crate::sync::held::Held<'static, Retired> {
+        thread_local! {
+            static LIST: &'static ForkLock<Retired> = Box::leak(Box::new(ForkLock::new(Retired::new())));
+        }
+        LIST.with(|list| *list).lock()
+    }
+}
 
 /// Gives up a range of slots that no update which begins from now on will use.
 pub fn retire(range: Range) {

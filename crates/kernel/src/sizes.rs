@@ -64,10 +64,7 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
 /// The plans to try for the shared storage, largest first. Its capacity is that of the process.
 pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
     let part = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
-    let largest = match cfg!(tachometer_loom) {
-        true => 2 * arena_bytes(),
-        false => address_space_limit().map_or(SHARED_ARENA_BYTES, part),
-    };
+    let largest = address_space_limit().map_or(SHARED_ARENA_BYTES, part);
     let capacity = capacity(arena_bytes());
     let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
     let plans = sizes.map(move |bytes| Plan::within(bytes, capacity, Shared::COLUMNS));

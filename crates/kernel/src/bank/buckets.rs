@@ -122,6 +122,10 @@ fn block_bytes(first: u64) -> usize {
 
 /// The most bytes of a pool that one histogram needs.
 pub(crate) fn most_bytes(shape: Shape) -> usize {
+    if cfg!(tachometer_loom) {
+        // A model sizes its pools for the values that it records.
+        return POOL_UNIT;
+    }
     let block = |position: usize| block_bytes(1 << position.min(shape.half_bits() as usize));
     HEAD_BYTES + (0..POSITIONS).map(block).sum::<usize>()
 }

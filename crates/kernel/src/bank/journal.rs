@@ -52,7 +52,7 @@ pub(crate) fn read(bank: Cells, mut each: impl FnMut(usize, u64, u64)) -> usize 
     let head = bank.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
     let tail = bank.load(JOURNAL_TAIL) as usize;
     let bytes = (head as usize + JOURNAL_BYTES - tail) % JOURNAL_BYTES;
-    let word = |at: usize| bank.load(JOURNAL + at % JOURNAL_BYTES);
+    let word = |at: usize| bank.load_stable(JOURNAL + at % JOURNAL_BYTES);
     let mut at = tail;
     while at < tail + bytes {
         let first = word(at);

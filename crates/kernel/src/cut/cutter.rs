@@ -97,12 +97,6 @@ impl Cutter {
         }
     }
 
-    /// The cutter of a model's execution.
-    #[cfg(tachometer_loom)]
-    pub fn for_model() -> Self {
-        Cutter::new(0)
-    }
-
     /// Forgets the totals, in a forked child.
     pub(crate) fn restart(&mut self) {
         *self = Cutter { retired: std::mem::take(&mut self.retired), ..Cutter::new(self.cuts()) };
@@ -167,7 +161,7 @@ impl Cutter {
             cut.lost_barrier |= !barrier::heavy();
         }
         cell.store(old.flipped());
-        if !is_weak(Site::HeavyBarrier) {
+        if !is_weak(Site::FlipFence) {
             fence(Ordering::SeqCst);
         }
         let mut left: Vec<_> = Stamped::up_to(epoch).collect();

@@ -92,8 +92,8 @@ impl Group {
     /// It is called once for each group, and not while the thread has an [`Access`].
     #[inline(always)]
     pub unsafe fn close(&self) {
-        // If the gate is still open, nothing that the group has seen comes after the flip.
-        compiler_fence(Ordering::SeqCst);
+        // If the gate is still open, nothing that the group has seen comes after the flip, and whoever sees the flip sees its gauges.
+        barrier::light();
         match self.bank.is_above::<GAUGE_GATE>(0) {
             true => leave(self.bank, 0),
             false => close_slowly(),

@@ -211,3 +211,34 @@ pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let slot = slot as usize;
     (slot < shard.arena.histograms()).then(|| shard.sampling.word(8 * slot))
 }
+
+/// The state of a thread, which a model prepares before it spawns the thread.
+#[cfg(tachometer_loom)]
+#[derive(Debug)]
+pub struct ThreadState(Local);
+
+#[cfg(tachometer_loom)]
+impl ThreadState {
+    /// That of a thread which has not recorded.
+    pub fn new() -> Self {
+        ThreadState(new_local!())
+    }
+
+    /// Exchanges it with the state of the calling thread.
+    pub fn swap(&mut self) {
+        LOCAL.with(|local| {
+            let Local { bank, ownership, is_choosing, nested, guest_groups } = &self.0;
+            local.bank.swap(bank);
+            local.ownership.swap(ownership);
+            local.is_choosing.swap(is_choosing);
+            local.nested.swap(nested);
+            local.guest_groups.swap(guest_groups);
+        });
+    }
+}
+
+/// Whether the calling thread is holding updates back.
+#[cfg(tachometer_loom)]
+pub fn is_staging() -> bool {
+    LOCAL.with(|local| local.seat()).is_some_and(|seat| seat.shard.staging.iter().next().is_some())
+}

@@ -19,6 +19,8 @@ pub use group::Group;
 #[cfg(any(test, tachometer_loom))]
 pub use local::end_thread;
 pub use local::sampling_word;
+#[cfg(tachometer_loom)]
+pub use local::{ThreadState, is_staging};
 pub(crate) use prepare::prepare_thread;
 
 /// Proof that the thread is inside an update, which every cut waits for. What it reads meanwhile is not freed.

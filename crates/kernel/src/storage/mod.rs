@@ -22,6 +22,12 @@ impl Cells {
         self.word(offset).load(Ordering::Relaxed)
     }
 
+    /// A relaxed load of a word that no other thread writes now. A model fails if one does.
+    #[inline(always)]
+    pub(crate) fn load_stable(self, offset: usize) -> u64 {
+        if cfg!(tachometer_loom) { self.read_own(offset) } else { self.load(offset) }
+    }
+
     /// Whether the gate at offset `GATE` is above `value`. A relaxed load.
     #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
     #[inline(always)]
@@ -38,14 +44,14 @@ impl Cells {
     /// Adds to a word that no other thread writes now. This compiles to one instruction without a lock prefix.
     #[inline(always)]
     pub(crate) fn bump(self, offset: usize, n: u64) {
-        self.store(offset, self.load(offset).wrapping_add(n));
+        self.store(offset, self.load_stable(offset).wrapping_add(n));
     }
 
     /// Returns a word that no other thread writes now, and leaves zero. A word that is zero is not written, so its page need not be
     /// resident.
     #[inline(always)]
     pub(crate) fn take(self, offset: usize) -> u64 {
-        let value = self.load(offset);
+        let value = self.load_stable(offset);
         if value != 0 {
             self.store(offset, 0);
         }

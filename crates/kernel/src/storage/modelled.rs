@@ -59,8 +59,10 @@ impl Cells {
         &self.0[offset / 8]
     }
 
+    /// Fails the model if a store races with it.
     pub(crate) fn read_own(self, offset: usize) -> u64 {
-        self.load(offset)
+        // SAFETY: loom checks for a race instead of having one.
+        unsafe { self.word(offset).unsync_load() }
     }
 
     pub(crate) fn set_mark(self, offset: usize) {

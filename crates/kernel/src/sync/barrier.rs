@@ -6,11 +6,17 @@
 //!
 //! Without `membarrier` the process is in [`Mode::Fence`]: gates never open, and every update passes a real fence.
 //!
-//! Under loom both halves are `fence(SeqCst)`. The stress tests cover what that leaves out: the system and the compiler.
+//! Loom runs a model of `membarrier`. The stress tests cover what that leaves out: the system and the compiler.
+
+#[cfg(tachometer_loom)]
+pub(crate) mod modelled;
 
 use super::weaken::{Site, is_weak};
 use super::{Ordering, fence};
-use crate::platform;
+#[cfg(not(tachometer_loom))]
+use crate::platform::barrier as system;
+#[cfg(tachometer_loom)]
+use modelled as system;
 use std::sync::atomic::AtomicU8;
 use std::time::Duration;
 
@@ -41,7 +47,7 @@ const MEMBARRIER: u8 = 2;
 const FENCE: u8 = 3;
 
 // Relaxed throughout: a change after the first decision is published by the cut's next store to the epoch.
-static MODE: AtomicU8 = AtomicU8::new(if cfg!(tachometer_loom) { MEMBARRIER } else { UNKNOWN });
+static MODE: AtomicU8 = AtomicU8::new(UNKNOWN);
 
 /// How long the cut waits in place of a `membarrier` that failed. A CPU drains its store buffer within microseconds.
 const STORE_BUFFER_DELAY: Duration = Duration::from_millis(20);
@@ -52,7 +58,7 @@ pub(crate) fn light() {
     #[cfg(not(tachometer_loom))]
     std::sync::atomic::compiler_fence(Ordering::SeqCst);
     #[cfg(tachometer_loom)]
-    fence(Ordering::SeqCst);
+    modelled::light();
 }
 
 /// The half of a thread that has no open gate to tell it the mode.
@@ -72,10 +78,10 @@ pub(crate) fn heavy() -> bool {
         return true;
     }
     fence(Ordering::SeqCst);
-    if cfg!(tachometer_loom) || mode() == Mode::Fence {
+    if mode() == Mode::Fence {
         return true;
     }
-    if platform::barrier::run() || platform::barrier::register() {
+    if system::run() || system::register() {
         return true;
     }
     MODE.store(FENCE, Ordering::Relaxed);
@@ -86,12 +92,16 @@ pub(crate) fn heavy() -> bool {
 /// Registers the process for `membarrier`, which can sleep, without deciding the mode.
 pub(crate) fn prepare() {
     if MODE.load(Ordering::Relaxed) == UNKNOWN {
-        advance(UNKNOWN, if platform::barrier::register() { AVAILABLE } else { FENCE });
+        advance(UNKNOWN, if system::register() { AVAILABLE } else { FENCE });
     }
 }
 
 /// The mode of this process. The first call decides it: `membarrier` if the system has it.
 pub fn mode() -> Mode {
+    #[cfg(tachometer_loom)]
+    if crate::model::settings().mode == Mode::Fence {
+        return Mode::Fence;
+    }
     loop {
         match MODE.load(Ordering::Relaxed) {
             MEMBARRIER => return Mode::Membarrier,

@@ -14,6 +14,8 @@ pub enum Site {
     None,
     /// The cut's half of the asymmetric barrier.
     HeavyBarrier,
+    /// The fence between the flip and the wait.
+    FlipFence,
     /// Closing the gates before the flip.
     CloseGates,
     /// The release store that ends an update or a group.

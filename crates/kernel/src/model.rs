@@ -1,0 +1,75 @@
+//! The process of a loom model: its settings, and the state that is static in a real build.
+//!
+//! Loom runs all threads of a model on one thread of the system, so a thread-local of the standard library belongs to one model.
+
+use crate::cut::Cutter;
+use crate::slots::Slots;
+use crate::sync::barrier::{self, Mode};
+use std::cell::Cell;
+
+/// What a real process takes from its configuration and its system. Each word of a pool makes an execution slower.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    pub mode: Mode,
+    pub has_journal: bool,
+    /// The bytes of each pool of a shard.
+    pub pool: usize,
+    /// The bytes of each shared pool.
+    pub shared_pool: usize,
+}
+
+thread_local!(static SETTINGS: Cell<Option<Settings>> = const { Cell::new(None) });
+
+pub(crate) fn settings() -> Settings {
+    SETTINGS.get().expect("the execution has begun")
+}
+
+/// Gives the execution of a model an empty process.
+pub fn begin_execution(settings: Settings) -> (Cutter, Slots) {
+    SETTINGS.set(Some(settings));
+    crate::storage::modelled::begin();
+    crate::domain::begin();
+    crate::retired::RETIRED.begin();
+    barrier::modelled::begin();
+    (Cutter::new(0), Slots::new())
+}
+
+/// Runs `body` after the flip of a cut that has no bank to wait for, so that a model can begin with a staged group.
+pub fn during_empty_cut<T>(body: impl FnOnce() -> T) -> T {
+    let epoch = &crate::domain::domain().epoch;
+    epoch.store(epoch.load().flipped());
+    let result = body();
+    epoch.store(epoch.load().finished());
+    result
+}
+
+/// Makes the slots that cuts have freed available again.
+pub fn recycle(cutter: &mut Cutter, slots: &mut Slots) {
+    cutter.recycled.drain(..).for_each(|range| slots.recycle(range));
+}
+
+/// Replaces the module that sizes the arenas of a real process.
+pub(crate) mod sizes {
+    use super::settings;
+    use crate::limits::MAX_SHARDS;
+    use crate::shard::Shard;
+    use crate::shared::Shared;
+    use crate::storage::arena::Plan;
+    use crate::storage::layout::Extent;
+
+    pub(crate) const MEDIUM_SHARDS: usize = MAX_SHARDS;
+
+    pub(crate) fn max_shards() -> usize {
+        MAX_SHARDS
+    }
+
+    pub(crate) fn shard_plan(_existing: usize) -> Plan {
+        let (pool, has_journal) = (settings().pool, settings().has_journal);
+        Plan { capacity: Extent::LARGE, columns: Shard::COLUMNS, pool, has_journal }
+    }
+
+    pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
+        let (columns, pool) = (Shared::COLUMNS, settings().shared_pool);
+        std::iter::once(Plan { capacity: Extent::LARGE, columns, pool, has_journal: false })
+    }
+}
