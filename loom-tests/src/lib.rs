@@ -1,41 +1,44 @@
-//! Runs models, and canaries: models that must fail.
+//! Runs loom models of the kernel, and canaries: models that must fail.
 //!
-//! The models stand in `tests/models`, one file a protocol. What they show, and what they cannot, is told in
-//! `docs/verification.md`. Run them with
-//! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --release --target-dir target/loom`.
+//! The models are in `tests/models`, and `docs/verification.md` describes them. Run them with
+//! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir target/loom`.
 
 #![cfg(tachometer_loom)]
 
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
+use tachometer_kernel::sync::weaken::set as weaken;
 
 mod process;
+mod threads;
 
 pub use process::*;
-pub use tachometer_kernel::sync::weaken::{Site, set as weaken};
+pub use tachometer_kernel::sync::weaken::Site;
+pub use threads::*;
 
-/// Models set limits of the process, so they run one after the other.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+// Loom runs all threads of a model on the thread of its test.
+thread_local! {
+    static EXECUTIONS: Cell<usize> = const { Cell::new(0) };
+    static REACHED: RefCell<BTreeMap<&'static str, bool>> = const { RefCell::new(BTreeMap::new()) };
+}
 
 /// Explores every execution.
 pub fn exhaustively(model: impl Fn() + Send + Sync + 'static) {
     explore(None, model);
 }
 
-/// As [`exhaustively`], with [`Site::PlainAnnouncement`].
-pub fn plainly(model: impl Fn() + Send + Sync + 'static) {
-    weaken(Site::PlainAnnouncement);
-    explore(None, model);
-    weaken(Site::None);
+/// Explores the executions with at most `preemptions`, plus the number in `TACHOMETER_EXTRA_PREEMPTIONS`.
+pub fn bounded(preemptions: usize, model: impl Fn() + Send + Sync + 'static) {
+    let extra = std::env::var("TACHOMETER_EXTRA_PREEMPTIONS")
+        .map_or(0, |extra| extra.parse().expect("TACHOMETER_EXTRA_PREEMPTIONS must be a number"));
+    explore(Some(preemptions + extra), model);
 }
 
-/// Explores every execution in which the scheduler takes the processor from a thread, against its will, at most
-/// `preemptions` times; with `TACHOMETER_UNBOUNDED` in the environment, every execution.
-pub fn bounded(preemptions: usize, model: impl Fn() + Send + Sync + 'static) {
-    let unbounded = std::env::var_os("TACHOMETER_UNBOUNDED").is_some();
-    explore((!unbounded).then_some(preemptions), model);
+/// Fails the model unless `condition` holds in at least one execution. This shows that its bound lets it reach a case.
+pub fn sometimes(case: &'static str, condition: bool) {
+    REACHED.with_borrow_mut(|reached| *reached.entry(case).or_default() |= condition);
 }
 
 /// Explores `model` with `site` weakened; it must fail, with a message that has `complaint` in it.
@@ -57,19 +60,20 @@ pub fn canary(
 }
 
 fn explore(preemptions: Option<usize>, model: impl Fn() + Send + Sync + 'static) {
-    let _one = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let mut builder = loom::model::Builder::new();
-    builder.preemption_bound = preemptions.or(builder.preemption_bound);
+    builder.preemption_bound = preemptions;
     builder.max_branches = 10_000;
-    let executions = Arc::new(AtomicUsize::new(0));
-    let count = executions.clone();
+    EXECUTIONS.set(0);
+    REACHED.take();
     let began = Instant::now();
     builder.check(move || {
-        count.fetch_add(1, Ordering::Relaxed);
+        EXECUTIONS.set(EXECUTIONS.get() + 1);
         model();
     });
     let test = std::thread::current();
     let name = test.name().unwrap_or_default();
-    let executions = executions.load(Ordering::Relaxed);
-    println!("{name}: {executions} executions in {:.1?}", began.elapsed());
+    println!("{name}: {} executions in {:.1?}", EXECUTIONS.get(), began.elapsed());
+    for (case, is_reached) in REACHED.take() {
+        assert!(is_reached, "no execution reached this case: {case}");
+    }
 }

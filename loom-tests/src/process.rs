@@ -1,328 +1,171 @@
-//! One process in a model: its threads and its cutter, each a thin name for the code that runs in production.
-//!
-//! Nothing here decides anything: an order of steps that the models rely on is the order in the function that is called.
+//! A process with a few series. It calls the kernel as the engine does.
 
-use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::cutter::{Cutter, SlotView};
-use tachometer_kernel::cut::exemplars::Exemplar;
-use tachometer_kernel::cut::sums::octaves;
-use tachometer_kernel::limits::{MAX_SCALARS, NEAR_SCALARS};
-use tachometer_kernel::shard::entry::{self, Bank};
-use tachometer_kernel::shard::exemplar::{self, Traced};
-use tachometer_kernel::shard::layout::{
-    Class, EXEMPLAR_BYTES, EXEMPLAR_OCTAVES, Extent, NO_SLOT, Range, SNUG, Shape, head, scalar,
-};
-use tachometer_kernel::shard::list::Node;
-use tachometer_kernel::shard::write::Record;
-use tachometer_kernel::shard::{Domain, modelled, sizes, tenancy};
+use tachometer_kernel::cut::{Cut, Cutter};
+use tachometer_kernel::model::{self, Settings};
+use tachometer_kernel::record::{self, GaugeChange, Group, Update};
+use tachometer_kernel::slots::{Class, Range, Slots};
+use tachometer_kernel::sync::barrier::Mode;
 
-/// The slot of a scalar.
-pub const A: usize = scalar(0);
-/// The slot of another scalar.
-pub const B: usize = scalar(1);
-/// That of one which the cut reads where a mark says that it changed: in a [`Process::with_many_scalars`].
-pub const MARKED: usize = scalar(2);
+/// The bytes of a histogram's head and of one block of buckets.
+pub const ONE_BLOCK: usize = 48 + 72;
 
-const SHAPE: Shape = Shape::new(2);
+/// For counters and gauges.
+pub const SCALARS: Settings =
+    Settings { mode: Mode::Membarrier, has_journal: true, pool: 0, shared_pool: 0 };
+/// Histogram values go to the journal, and then to the shared bank.
+pub const JOURNAL: Settings = Settings { shared_pool: ONE_BLOCK, ..SCALARS };
+/// Histogram values go to the buckets of the shard, and then to the shared bank.
+pub const BUCKETS: Settings = Settings { has_journal: false, pool: ONE_BLOCK, ..JOURNAL };
 
-/// Bytes of the blocks that `octaves` need in one bank.
-pub fn room(octaves: &[usize]) -> usize {
-    octaves.iter().map(|&octave| SHAPE.block_bytes(octave)).sum()
+/// What [`Series::increment`] records in a histogram.
+const VALUE: u64 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Counter,
+    /// A gauge that is added to.
+    Gauge,
+    /// A gauge that is set to one, so it can be incremented only once.
+    SetGauge,
+    Histogram,
 }
 
-/// Bytes of the block that exemplars need in one bank.
-pub const EXEMPLAR_ROOM: usize = EXEMPLAR_BYTES * EXEMPLAR_OCTAVES;
+/// A series of any kind, used as a count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Series {
+    pub kind: Kind,
+    pub slot: u32,
+}
 
-/// One process, in one execution of a model.
-#[derive(Clone, Debug)]
+impl Series {
+    /// Allocates a slot.
+    pub fn register(slots: &mut Slots, kind: Kind) -> Series {
+        let range = slots.allot(Series { kind, slot: 0 }.range().class, 1).expect("a free slot");
+        Series { kind, slot: range.slot as u32 }
+    }
+
+    pub fn range(self) -> Range {
+        let class = if self.kind == Kind::Histogram { Class::Histogram(1) } else { Class::Scalar };
+        Range { class, slot: self.slot as usize, len: 1 }
+    }
+
+    /// The update that adds one.
+    pub fn update(self) -> Update {
+        let slot = self.slot;
+        match self.kind {
+            Kind::Counter => Update::Add { slot, n: 1 },
+            Kind::Gauge => Update::Gauge { slot, change: GaugeChange::Add(1.0) },
+            Kind::SetGauge => Update::Gauge { slot, change: GaugeChange::Set(1f64.to_bits()) },
+            Kind::Histogram => Update::Record { slot, value: VALUE, n: 1 },
+        }
+    }
+
+    /// Adds one.
+    pub fn increment(self) {
+        update(self.update());
+    }
+
+    /// Adds one through a group.
+    pub fn increment_in(self, group: &Group) {
+        let is_done = match self.update() {
+            Update::Add { slot, n } => group.try_add(slot, n),
+            Update::Record { slot, value, n } => group.try_record(slot, value, n),
+            _ => false,
+        };
+        if !is_done {
+            record::apply(self.update());
+        }
+    }
+}
+
+/// Makes an update as a handle does: by the fast path if that is open.
+pub fn update(update: Update) {
+    let is_done = match update {
+        Update::Add { slot, n } => record::try_add(slot, n),
+        Update::Gauge { slot, change } => record::try_change_gauge(slot, change),
+        Update::Record { slot, value, n } => record::try_record(slot, value, n),
+        Update::Traced { .. } => false,
+    };
+    if !is_done {
+        record::apply(update);
+    }
+}
+
+/// Runs `body` in a group.
+pub fn group<T>(body: impl FnOnce(&Group) -> T) -> T {
+    let group = Group::open();
+    let result = body(&group);
+    close(group);
+    result
+}
+
+/// Closes a group.
+pub fn close(group: Group) {
+    // SAFETY: this consumes the group, and no model closes one while it has an `Access`.
+    unsafe { group.close() };
+}
+
+/// The state of one execution. The model's main thread makes the cuts, and has no shard.
+#[derive(Debug)]
 pub struct Process {
-    domain: Arc<Domain>,
-    scalars: usize,
-    histograms: usize,
+    pub cutter: Cutter,
+    pub slots: Slots,
 }
 
 impl Process {
-    /// A process in which at most `shards` threads have a shard, each with `room` bytes of blocks. Without room there is
-    /// no histogram.
-    pub fn new(shards: usize, room: usize) -> Self {
-        let process = Process::without_series(shards, room);
-        process.register();
-        process
+    /// Begins an execution, and registers a series of each of `kinds`.
+    pub fn new<const N: usize>(settings: Settings, kinds: [Kind; N]) -> (Process, [Series; N]) {
+        let needs_pool = kinds.contains(&Kind::Histogram) && settings.shared_pool == 0;
+        let shared_pool = if needs_pool { ONE_BLOCK } else { settings.shared_pool };
+        let (cutter, mut slots) = model::begin_execution(Settings { shared_pool, ..settings });
+        record::end_thread();
+        let series = kinds.map(|kind| Series::register(&mut slots, kind));
+        (Process { cutter, slots }, series)
     }
 
-    /// A process that has [`MARKED`] too, and no histogram.
-    pub fn with_many_scalars(shards: usize) -> Self {
-        let process = Process { scalars: MAX_SCALARS, ..Process::without_series(shards, 0) };
-        process.register();
-        process
-    }
-
-    /// A process in which no series has registered yet.
-    pub fn without_series(shards: usize, room: usize) -> Self {
-        modelled::begin();
-        assert!(sizes::configure(Some(SNUG.blocks() + room), shards));
-        let domain = Arc::new(Domain::new());
-        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
-        unsafe { domain.regions.set(0, SNUG.blocks()) };
-        Process { domain, scalars: NEAR_SCALARS, histograms: usize::from(room > 0) }
-    }
-
-    /// Opens the cells of all series, as the registration does that gives their slots out.
-    pub fn register(&self) {
-        assert!(self.domain.open_slots(Extent { scalars: self.scalars, heads: self.histograms }));
-    }
-
-    /// As a registration does.
-    pub fn open_shared(self) -> Self {
-        self.domain.open_shared();
-        self
-    }
-
-    /// Whether the calling thread sees the shared arena, without which a gauge cannot be set.
-    pub fn has_shared_arena(&self) -> bool {
-        self.domain.shared().is_some()
-    }
-
-    /// A thread at its first record: takes a shard, or becomes a guest if there is none.
-    pub fn thread(&self) -> Thread {
-        Thread { domain: self.domain.clone(), shard: self.domain.take_shard() }
-    }
-
-    /// A thread that will never have a shard: its thread-local is gone.
-    pub fn guest(&self) -> Thread {
-        Thread { domain: self.domain.clone(), shard: None }
-    }
-
-    /// The process's cutter.
-    pub fn aggregator(&self) -> Aggregator {
-        let shapes = vec![SHAPE; self.histograms];
-        let (domain, scalars) = (self.domain.clone(), self.scalars);
-        Aggregator { domain, cutter: Cutter::new(), scalars, shapes }
-    }
-
-    /// Shards that were ever made.
-    pub fn shards(&self) -> usize {
-        self.domain.shards.len()
-    }
-}
-
-/// A recording thread.
-#[derive(Debug)]
-pub struct Thread {
-    domain: Arc<Domain>,
-    shard: Option<&'static Node>,
-}
-
-impl Thread {
-    /// Enters, as a record or a group does.
-    pub fn enter(&self) -> Entry<'_> {
-        let bank = match self.shard {
-            Some(node) => entry::enter(node.cells(), &self.domain.epoch),
-            None => self.domain.guests.enter(&self.domain.epoch),
-        };
-        Entry { thread: self, bank }
-    }
-
-    /// One record of a counter.
-    pub fn add(&self, slot: usize, n: u64) {
-        let entry = self.enter();
-        entry.add(slot, n);
-        entry.leave();
-    }
-
-    /// One record of the histogram.
-    pub fn record(&self, value: u64) {
-        let entry = self.enter();
-        entry.record(value);
-        entry.leave();
-    }
-
-    /// One record of the histogram, with an exemplar whose trace and span are `value` too.
-    pub fn record_traced(&self, value: u64) {
-        let entry = self.enter();
-        entry.record_traced(value);
-        entry.leave();
-    }
-
-    /// Whether the cells of the scalars are open in its shard.
-    pub fn may_record(&self) -> bool {
-        self.shard.is_some_and(|node| node.arena.extent().scalars >= NEAR_SCALARS)
-    }
-
-    /// Whether the thread has a shard.
-    pub fn has_shard(&self) -> bool {
-        self.shard.is_some()
-    }
-
-    /// The thread ends.
-    pub fn exit(self) {
-        self.shard.into_iter().for_each(Node::release);
-    }
-}
-
-/// An entry: what is recorded before [`Entry::leave`] is one group.
-#[derive(Debug)]
-pub struct Entry<'a> {
-    thread: &'a Thread,
-    bank: Bank,
-}
-
-impl Entry<'_> {
-    fn write(&self, record: Record) {
-        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
-        unsafe { record.write(&self.thread.domain, self.thread.shard.map(Node::cells), self.bank) };
-    }
-
-    /// Adds to a counter.
-    pub fn add(&self, slot: usize, n: u64) {
-        self.write(Record::Add { slot, n });
-    }
-
-    /// Records in the histogram.
-    pub fn record(&self, value: u64) {
-        self.write(Record::Histogram { slot: head(0), shape: SHAPE, value, n: 1 });
-    }
-
-    /// Records in the histogram, with an exemplar whose trace and span are `value` too.
-    pub fn record_traced(&self, value: u64) {
-        self.record(value);
-        let own = self.thread.shard.map(Node::cells);
-        let traced = Traced { value, trace: [value; 2], span: value };
-        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
-        unsafe { exemplar::keep(&self.thread.domain, own, head(0) + self.bank, traced) };
-    }
-
-    /// Ends the entry.
-    pub fn leave(self) {
-        match self.thread.shard {
-            Some(node) => entry::leave(node.cells(), self.bank),
-            None => self.thread.domain.guests.leave(self.bank),
-        }
-    }
-}
-
-/// A slot that can be taken back from a handle that is kept.
-#[derive(Debug)]
-pub struct Lease(tenancy::Lease);
-
-impl Lease {
-    /// A lease of `slot`.
-    pub fn new(slot: usize) -> Self {
-        Lease(tenancy::Lease::new(slot))
-    }
-
-    /// Adds to the slot inside `entry`; `false` if it was taken back, and nothing was added.
-    pub fn add(&self, entry: &Entry<'_>, n: u64) -> bool {
-        let slot = self.0.slot();
-        if slot != NO_SLOT {
-            entry.add(slot, n);
-        }
-        slot != NO_SLOT
-    }
-
-    /// Takes the slot back.
-    pub fn revoke(&self) {
-        self.0.revoke();
-    }
-
-    /// Gives a slot.
-    pub fn renew(&self, slot: usize) {
-        self.0.renew(slot);
-    }
-}
-
-/// The process's cutter.
-#[derive(Debug)]
-pub struct Aggregator {
-    domain: Arc<Domain>,
-    cutter: Cutter,
-    scalars: usize,
-    shapes: Vec<Shape>,
-}
-
-/// What a cut found.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Generation {
-    /// Whether it claims to be a causal cut.
-    pub complete: bool,
-    /// Shards whose cells were read.
-    pub read: usize,
-    /// The total of [`A`].
-    pub a: u64,
-    /// The total of [`B`].
-    pub b: u64,
-    /// The total of [`MARKED`].
-    pub marked: u64,
-    /// Values in the histogram's buckets.
-    pub count: u64,
-    /// The sums of its octaves.
-    pub sum: u64,
-    /// The smallest and the largest value since the last cut.
-    pub extremes: Option<(u64, u64)>,
-    /// The words of the latest exemplar that is known: value, trace, span. Zeros for none.
-    pub exemplar: [u64; 4],
-}
-
-impl Aggregator {
     /// A cut that waits for as long as it takes.
-    pub fn cut(&mut self) -> Generation {
+    pub fn cut(&mut self) -> Cut {
         self.cut_within(Duration::MAX)
     }
 
-    /// A cut that looks once and waits for nobody.
-    pub fn hasty_cut(&mut self) -> Generation {
+    /// A cut that gives up on any thread that is in an update or a group.
+    pub fn cut_without_waiting(&mut self) -> Cut {
         self.cut_within(Duration::ZERO)
     }
 
-    fn cut_within(&mut self, limit: Duration) -> Generation {
-        let view = || SlotView { scalars: self.scalars, shapes: &self.shapes };
-        let cut = self.cutter.cut(&self.domain, limit, |fit| fit(view()));
-        let (count, sum) = self.cutter.head(head(0)).map_or((0, 0), |(shape, banks)| {
-            let blocks = banks.iter().flat_map(|bank| {
-                octaves(bank.mask).filter_map(move |octave| bank.block(shape, octave))
-            });
-            blocks
-                .filter_map(|block| block.split_last())
-                .fold((0, 0), |(count, sum), (more, of)| {
-                    (of.iter().sum::<u64>() + count, more + sum)
-                })
-        });
-        let seen = self.cutter.take_extremes(head(0));
-        let exemplars = self.cutter.exemplars(head(0), Duration::ZERO);
-        Generation {
-            exemplar: exemplars.map_or([0; 4], |known| words(&known[0])),
-            complete: cut.is_complete(),
-            read: cut.read,
-            a: self.cutter.scalar(A),
-            b: self.cutter.scalar(B),
-            marked: self.cutter.scalar(MARKED),
-            count,
-            sum,
-            extremes: (!seen.is_empty()).then_some((!seen.not_min, seen.max)),
+    fn cut_within(&mut self, timeout: Duration) -> Cut {
+        let cut = self.cutter.cut(timeout);
+        model::recycle(&mut self.cutter, &mut self.slots);
+        cut
+    }
+
+    /// The increments of a series as of the last cut.
+    pub fn value(&self, series: Series) -> u64 {
+        let bits = self.cutter.scalar(series.slot as usize);
+        match series.kind {
+            Kind::Counter => bits,
+            Kind::Gauge | Kind::SetGauge => f64::from_bits(bits) as u64,
+            Kind::Histogram => self.count_and_sum(series).0,
         }
     }
 
-    /// Gives a scalar's slot up.
-    pub fn retire(&mut self, slot: usize) {
-        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
-        unsafe { self.cutter.retire([Range { class: Class::Scalar, slot, len: 1 }]) };
+    /// The totals of a histogram as of the last cut.
+    pub fn count_and_sum(&self, series: Series) -> (u64, u64) {
+        let counts = self.cutter.counts(series.slot as usize);
+        counts.map_or((0, 0), |counts| (counts.count(), counts.sum() as u64))
     }
 
-    /// Gives the histogram's slot up.
-    pub fn retire_histogram(&mut self) {
-        // SAFETY: the model passes its own slots, and its cells are bounds-checked.
-        unsafe { self.cutter.retire([Range { class: Class::Head(SHAPE), slot: head(0), len: 1 }]) };
+    /// Checks the final values, when all threads have ended. Gauges are saved by the parity of the epoch, so they get two cuts.
+    pub fn assert_totals(&mut self, expected: &[(Series, u64)]) {
+        loom::skip_branch();
+        let has_gauge =
+            expected.iter().any(|(one, _)| matches!(one.kind, Kind::Gauge | Kind::SetGauge));
+        for _ in 0..=u8::from(has_gauge) {
+            assert!(self.cut().is_complete(), "incomplete without any thread");
+            for &(series, total) in expected {
+                assert_eq!(self.value(series), total, "lost or doubled in {series:?}");
+            }
+        }
     }
-
-    /// How many slots may be given out again now, and were not at the last call.
-    pub fn take_zeroed(&mut self) -> usize {
-        self.cutter.take_zeroed().len()
-    }
-}
-
-fn words(exemplar: &Exemplar) -> [u64; 4] {
-    let trace = u128::from_be_bytes(exemplar.trace_id);
-    let span = u64::from_be_bytes(exemplar.span_id);
-    [exemplar.value, (trace >> 64) as u64, trace as u64, span]
 }

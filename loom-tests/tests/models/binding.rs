@@ -1,48 +1,66 @@
 //! A `static` handle is registered by one thread while another records through it.
 
-use crate::cut::last;
-use loom::thread;
-use loom_tests::{Process, Site, canary, exhaustively, room};
+use crate::{canaries, models};
+use loom_tests::Kind::{self, Counter, Histogram, SetGauge};
+use loom_tests::Start::{self, Cold, Guest, Warm};
+use loom_tests::{JOURNAL, Process, Series, Thread, sometimes};
 use std::sync::Arc;
-use tachometer_kernel::shard::binding::{Binding, Route};
-use tachometer_kernel::shard::layout::head;
+use tachometer_kernel::binding::{Binding, Route};
+use tachometer_kernel::record::gauge;
 
-/// The recording thread has no shard, so its record needs the shared arena that the registration creates.
-fn first_record() {
-    let process = Process::without_series(0, room(&[0, 0]));
+/// The first registration creates the shared storage, and opens the slot in the shards that exist.
+fn first_use(kind: Kind, start: Start) {
+    let (mut process, []) = Process::new(JOURNAL, []);
+    let thread = Thread::new(&mut process, start);
     let binding = Arc::new(Binding::new(Route::UNBOUND));
-    let registration = {
-        let (process, binding) = (process.clone(), binding.clone());
-        thread::spawn(move || {
-            process.register();
-            process.open_shared();
-            binding.publish(Route::histogram(head(0), 3, 5));
-        })
-    };
-    let route = binding.load();
-    if route.is_bound() {
-        assert_eq!((route.slot(), route.tag(), route.is_ready()), (head(0), 5, true));
-        // Before the record, whose fence would make up for a relaxed load. Setting a gauge has no fence.
-        assert!(process.has_shared_arena(), "a gauge's value would be lost");
-        process.guest().record(3);
+    let handle = binding.clone();
+    let thread = thread.spawn(move || {
+        if start == Cold {
+            // Its shard is created while the slot is being opened.
+            drop(tachometer_kernel::record::Access::enter());
+        }
+        let route = handle.load();
+        if route.is_ready() {
+            Series { kind, slot: route.slot() }.increment();
+        }
+        route.is_ready()
+    });
+    let series = Series::register(&mut process.slots, kind);
+    binding.publish(Route::new(series.slot as usize, 0));
+    let has_recorded = thread.join().unwrap();
+    sometimes("the thread sees the slot", has_recorded);
+    if start != Guest {
+        let overflow = tachometer_kernel::statistic(tachometer_kernel::Statistic::OverflowRecords);
+        assert_eq!(overflow, 0, "the slot is not open in the shard");
     }
-    registration.join().unwrap();
-    let expected = if route.is_bound() { (1, 3) } else { (0, 0) };
-    let now = last(&mut process.aggregator());
-    assert_eq!((now.count, now.sum), expected, "the record was lost");
+    process.assert_totals(&[(series, has_recorded.into())]);
 }
 
-#[test]
-fn a_thread_that_sees_the_slot_can_record_in_it() {
-    exhaustively(first_record);
+/// Reading a gauge has no fence that could make up for a weak binding.
+fn read_gauge() {
+    let (mut process, []) = Process::new(JOURNAL, []);
+    let binding = Arc::new(Binding::new(Route::UNBOUND));
+    let handle = binding.clone();
+    let thread = Thread::new(&mut process, Cold).spawn(move || {
+        let route = handle.load();
+        if route.is_ready() {
+            assert_eq!(f64::from_bits(gauge(route.slot())), 1.0, "the registration is not visible");
+        }
+    });
+    let series = Series::register(&mut process.slots, SetGauge);
+    series.increment();
+    binding.publish(Route::new(series.slot as usize, 0));
+    thread.join().unwrap();
 }
 
-#[test]
-fn canary_binding_publish() {
-    canary(Site::BindingPublish, "would be lost", None, first_record);
+models! {
+    counter_in_an_older_shard: 3, first_use(Counter, Warm);
+    histogram_in_a_new_shard: 3, first_use(Histogram, Cold);
+    gauge_of_a_guest: 3, first_use(SetGauge, Guest);
+    a_gauge_is_read: 3, read_gauge();
 }
 
-#[test]
-fn canary_binding_load() {
-    canary(Site::BindingLoad, "would be lost", None, first_record);
+canaries! {
+    canary_binding_publish: BindingPublish, "not visible", 3, read_gauge();
+    canary_binding_load: BindingLoad, "not visible", 3, read_gauge();
 }

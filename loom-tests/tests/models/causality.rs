@@ -1,64 +1,80 @@
-//! What several models have threads do: start something and finish it, and record in groups.
+//! Claim 3: a cut that has an update also has those that happened before it, on any thread.
 
-use crate::cut::last;
-use loom::sync::Arc;
-use loom::sync::atomic::{AtomicUsize, Ordering};
-use loom::thread::{self, JoinHandle};
-use loom_tests::{A, B, Generation, Process, Thread};
+use crate::{canaries, models};
+use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
+use loom_tests::Start::{self, Cold, Guest, Idle, Warm};
+use loom_tests::{Message, Process, SCALARS, Thread, finish, sometimes};
 
-/// One thread starts something and hands a token on, another finishes it, and says whether it did. Each gets what it records
-/// through once it runs.
-pub(crate) fn start_and_finish(
-    starter: impl FnOnce() -> Thread + Send + 'static,
-    finisher: impl FnOnce() -> Thread + Send + 'static,
-) -> (JoinHandle<()>, JoinHandle<bool>) {
-    let token = Arc::new(AtomicUsize::new(0));
-    let handed = token.clone();
-    let starts = thread::spawn(move || {
-        let starter = starter();
-        starter.add(A, 1);
-        handed.store(1, Ordering::Release);
+/// One thread commits something and says so, and another then applies it.
+fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
+    let (mut process, [committed, applied]) = Process::new(SCALARS, kinds);
+    let [leader, follower] = starts.map(|start| Thread::new(&mut process, start));
+    let (sender, receiver) = Message::pair();
+    let leader = leader.spawn(move || {
+        committed.increment();
+        sender.send(1);
     });
-    let finishes = thread::spawn(move || {
-        let finisher = finisher();
-        let has_token = token.load(Ordering::Acquire) == 1;
-        if has_token {
-            finisher.add(B, 1);
+    let follower = follower.spawn(move || {
+        let received = receiver.receive();
+        if received == 1 {
+            applied.increment();
         }
-        has_token
+        received
     });
-    (starts, finishes)
+    assert!(process.cut().is_complete());
+    assert!(process.value(applied) <= process.value(committed), "applied but not committed");
+    sometimes("the cut has both", process.value(applied) == 1);
+    finish(leader);
+    let received = finish(follower);
+    process.assert_totals(&[(committed, 1), (applied, received)]);
 }
 
-/// As [`start_and_finish`], with cuts meanwhile: never more finished than started.
-pub(crate) fn started_and_finished(
-    process: &Process,
-    starter: impl FnOnce() -> Thread + Send + 'static,
-    finisher: impl FnOnce() -> Thread + Send + 'static,
-) {
-    let (starts, finishes) = start_and_finish(starter, finisher);
-    let mut aggregator = process.aggregator();
-    let mut before = Generation::default();
+/// A gauge is changed in the old epoch while another thread saves it for the new one. An update follows the first change.
+fn late_gauge(start: Start) {
+    let (mut process, [gauge, applied]) = Process::new(SCALARS, [Gauge, Counter]);
+    let [late, other] = [start, Guest].map(|start| Thread::new(&mut process, start));
+    let late = late.spawn(move || {
+        gauge.increment();
+        applied.increment();
+    });
+    let other = other.spawn(move || gauge.increment());
+    process.cut();
+    assert!(process.value(applied) <= process.value(gauge), "applied but not committed");
+    [late, other].into_iter().for_each(finish);
+    process.assert_totals(&[(gauge, 2), (applied, 1)]);
+}
+
+/// One thread alternates between two series during two cuts.
+fn alternating(kinds: [Kind; 2], start: Start) {
+    let (mut process, [first, second]) = Process::new(SCALARS, kinds);
+    let thread = Thread::new(&mut process, start)
+        .spawn(move || [first, second, first, second].into_iter().for_each(|one| one.increment()));
     for _ in 0..2 {
-        let now = aggregator.cut();
-        assert!(now.b <= now.a, "finished more than was started");
-        assert!(now.a >= before.a && now.b >= before.b, "a counter went back");
-        before = now;
+        process.cut();
+        let (first, second) = (process.value(first), process.value(second));
+        assert!(first == second || first == second + 1, "not a prefix: {first} and {second}");
     }
-    starts.join().unwrap();
-    let finished = finishes.join().unwrap();
-    let now = last(&mut aggregator);
-    assert_eq!((now.a, now.b), (1, u64::from(finished)), "lost or doubled");
+    finish(thread);
+    process.assert_totals(&[(first, 2), (second, 2)]);
 }
 
-/// A thread records the same in two counters, under one entry, twice.
-pub(crate) fn record_groups(thread: Thread) -> JoinHandle<()> {
-    thread::spawn(move || {
-        for _ in 0..2 {
-            let group = thread.enter();
-            group.add(A, 1);
-            group.add(B, 1);
-            group.leave();
-        }
-    })
+models! {
+    counters: 2, commit_and_apply([Counter, Counter], [Warm, Warm]);
+    slow_path_then_fast_path: 2, commit_and_apply([Counter, Counter], [Idle, Warm]);
+    fast_path_then_slow_path: 2, commit_and_apply([Counter, Counter], [Warm, Idle]);
+    guest_then_shard: 2, commit_and_apply([Counter, Counter], [Guest, Warm]);
+    shard_then_guest: 2, commit_and_apply([Counter, Counter], [Warm, Guest]);
+    new_shards: 2, commit_and_apply([Counter, Counter], [Cold, Cold]);
+    histograms: 2, commit_and_apply([Histogram, Histogram], [Warm, Warm]);
+    gauges: 2, commit_and_apply([SetGauge, SetGauge], [Warm, Warm]);
+    gauge_then_counter: 2, commit_and_apply([Gauge, Counter], [Warm, Warm]);
+    counter_then_gauge: 2, commit_and_apply([Counter, Gauge], [Warm, Warm]);
+    histogram_then_gauge_of_a_guest: 2, commit_and_apply([Histogram, SetGauge], [Warm, Guest]);
+    a_gauge_that_is_saved_meanwhile: 1, late_gauge(Warm);
+    gauge_and_counter_of_one_thread: 1, alternating([Gauge, Counter], Warm);
+    gauge_and_counter_of_one_guest: 1, alternating([Gauge, Counter], Guest);
+}
+
+canaries! {
+    canary_save_gauge: SaveGauge, "not a prefix", 1, alternating([Gauge, Counter], Warm);
 }

@@ -1,153 +1,131 @@
-//! A series expires, and its slot serves another.
-//!
-//! The family's way (`registry::members`): revoke the tenancy · a complete cut has everything the series ever counted ·
-//! retire the slot · the next cuts zero it, bank by bank · give it out again, under the registry's lock.
+//! Series are added to a table and removed from it while a thread looks them up. Their memory and slots are reused.
 
-use crate::cut::last;
-use loom::sync::Mutex;
-use loom::thread;
-use loom_tests::{A, Process, Site, Thread, bounded, canary, exhaustively};
+use crate::{RACE, canaries, models};
+use loom::cell::UnsafeCell;
+use loom_tests::Kind::{self, Counter, Gauge, Histogram};
+use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
 use std::sync::Arc;
-use tachometer_kernel::shard::tenancy::Tenancy;
+use tachometer_kernel::cut::Cut;
+use tachometer_kernel::record::{Access, Entry};
+use tachometer_kernel::retire;
+use tachometer_kernel::table::{Hashed, Table};
 
-/// What the next series adds, to tell its records from those of the series that went.
-const NEXT: u64 = 100;
+/// All entries have the same hash. Loom reports any race on `series`.
+struct Labelled {
+    key: u8,
+    series: UnsafeCell<Option<Series>>,
+}
 
-/// `hasty`: a cut before the revocation does not wait, nor does the first while the slot is zeroed.
-fn reuse(process: Process, user: Thread, hasty: bool) {
-    let mut aggregator = process.aggregator();
-    // Counts in both banks.
-    user.add(A, 1);
-    aggregator.cut();
-    user.add(A, 1);
+// SAFETY: loom runs one thread at a time, and fails the model on a race.
+unsafe impl Sync for Labelled {}
 
-    let tenancy = Arc::new(Tenancy::new(1));
-    // What a look-up finds in the registry: the version, once the slot has its next tenant.
-    let registry = Arc::new(Mutex::new(None));
-    let remembered = tenancy.version();
-    let uses = thread::spawn({
-        let (tenancy, registry) = (tenancy.clone(), registry.clone());
-        move || {
-            let record = |version, n| {
-                let entry = user.enter();
-                let valid = tenancy.valid(version);
-                if valid {
-                    entry.add(A, n);
-                }
-                entry.leave();
-                u64::from(valid)
-            };
-            let old = record(remembered, 1);
-            let version = *registry.lock().unwrap();
-            let new = version.map_or(0, |version| record(version, NEXT));
-            (old, new)
-        }
+impl Hashed for Labelled {
+    fn hash(&self) -> u64 {
+        0
+    }
+}
+
+impl Labelled {
+    fn new(key: u8, series: Series) -> Arc<Labelled> {
+        Arc::new(Labelled { key, series: UnsafeCell::new(Some(series)) })
+    }
+
+    fn series(&self) -> Series {
+        // SAFETY: loom checks the access.
+        self.series.with(|series| unsafe { *series }).expect("the entry was freed")
+    }
+
+    /// Stands for freeing the entry.
+    fn poison(&self) {
+        // SAFETY: loom checks the access.
+        self.series.with_mut(|series| unsafe { *series = None });
+    }
+}
+
+/// Returns `false` if the table does not have the key.
+fn increment(table: &Table<Labelled>, key: u8) -> bool {
+    let is_it = |labelled: &Labelled| labelled.key == key;
+    if let Some(entry) = Entry::try_enter()
+        && table.get(&entry, 0, is_it).is_some_and(|found| entry.try_apply(found.series().update()))
+    {
+        return true;
+    }
+    let access = Access::enter();
+    table.get(&access, 0, is_it).map(|found| access.apply(found.series().update())).is_some()
+}
+
+/// The third entry replaces the table's array, and a cut frees the old one.
+fn growing() {
+    let (mut process, [old, new]) = Process::new(SCALARS, [Counter; 2]);
+    let table = Arc::new(Table::new());
+    table.insert(Labelled::new(0, old));
+    let reader = table.clone();
+    let thread =
+        Thread::new(&mut process, Warm).spawn(move || [1, 0].map(|key| increment(&reader, key)));
+    table.insert(Labelled::new(1, new));
+    table.insert(Labelled::new(2, new));
+    process.cut();
+    let [has_new, has_old] = finish(thread);
+    assert!(has_old, "an entry was not found");
+    sometimes("the new entry is found", has_new);
+    process.assert_totals(&[(old, 1), (new, has_new.into())]);
+}
+
+/// A series is removed and its slot is retired. The next series in that slot has none of its updates.
+fn reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> Cut) {
+    let (mut process, [old]) = Process::new(SCALARS, [kind]);
+    let (table, entry) = (Arc::new(Table::new()), Labelled::new(0, old));
+    table.insert(entry.clone());
+    let reader = table.clone();
+    let thread = Thread::new(&mut process, start).spawn(move || match is_grouped {
+        true => group(|_| increment(&reader, 0)),
+        false => increment(&reader, 0),
     });
-
-    if hasty {
-        aggregator.hasty_cut();
+    if is_grouped {
+        // Lets the group be staged.
+        cut(&mut process);
     }
-    tenancy.revoke();
-    let end = aggregator.cut();
-    aggregator.retire(A);
-    if hasty {
-        aggregator.hasty_cut();
+    table.remove(&entry);
+    retire(old.range());
+    let is_complete = cut(&mut process).is_complete();
+    if Arc::strong_count(&entry) == 1 {
+        entry.poison();
     }
-    while aggregator.take_zeroed() == 0 {
-        aggregator.cut();
-    }
-    *registry.lock().unwrap() = Some(tenancy.version());
-    let (old, new) = uses.join().unwrap();
-    let now = last(&mut aggregator);
-    assert_eq!(now.a, NEXT * new, "the next series has other counts than its own");
-    assert_eq!(end.a, 2 + old, "a record of the series that went is lost");
+    let new = Series::register(&mut process.slots, kind);
+    assert_eq!(new == old, is_complete, "a slot is reused after a complete cut");
+    new.increment();
+    let has_recorded = finish(thread);
+    sometimes("the slot is reused after an update", has_recorded && new == old);
+    process.assert_totals(&[(new, 1)]);
+    assert_eq!(Arc::strong_count(&entry), 1, "the entry was never freed");
 }
 
-fn owner(hasty: bool) {
-    let process = Process::new(1, 0);
-    let user = process.thread();
-    reuse(process, user, hasty);
+/// A group holds back an update of a series whose slot is retired.
+fn reused_after_staging(kind: Kind) {
+    let (mut process, [old]) = Process::new(SCALARS, [kind]);
+    let (thread, group) = Thread::with_staged_group(&[old]);
+    let thread = thread.spawn(move || close(group));
+    retire(old.range());
+    process.cut();
+    assert_eq!(Series::register(&mut process.slots, kind), old, "the slot is not reused");
+    finish(thread);
+    process.assert_totals(&[(old, 0)]);
 }
 
-fn guest(hasty: bool) {
-    let process = Process::new(0, 0).open_shared();
-    let user = process.guest();
-    reuse(process, user, hasty);
+models! {
+    a_table_grows: 2, growing();
+    counter: 2, reused(Counter, Warm, false, Process::cut);
+    gauge: 2, reused(Gauge, Warm, false, Process::cut);
+    histogram: 2, reused(Histogram, Warm, false, Process::cut);
+    gauge_of_a_guest: 2, reused(Gauge, Guest, false, Process::cut);
+    a_group: 1, reused(Counter, Warm, true, Process::cut);
+    a_staged_group: 3, reused_after_staging(Counter);
+    a_staged_gauge: 3, reused_after_staging(Gauge);
+    a_stuck_group: 1, reused(Counter, Warm, true, Process::cut_without_waiting);
+    a_stuck_guest: 2, reused(Counter, Guest, true, Process::cut_without_waiting);
 }
 
-#[test]
-fn a_slot_forgets_its_series() {
-    exhaustively(|| owner(false));
-}
-
-#[test]
-fn a_slot_that_guests_used_forgets_its_series() {
-    exhaustively(|| guest(false));
-}
-
-#[test]
-fn a_series_goes_whole_after_an_incomplete_cut() {
-    exhaustively(|| owner(true));
-    bounded(4, || guest(true));
-}
-
-#[test]
-fn canary_tenancy() {
-    let complaint = "the next series has other counts than its own";
-    canary(Site::Tenancy, complaint, None, || owner(false));
-}
-
-#[test]
-fn canary_zero_both_banks() {
-    let complaint = "the next series has other counts than its own";
-    canary(Site::ZeroBothBanks, complaint, None, || owner(false));
-}
-
-#[test]
-fn canary_heavy_barrier() {
-    let complaint = "a record of the series that went is lost";
-    canary(Site::HeavyBarrier, complaint, None, || owner(false));
-}
-
-#[test]
-fn canary_second_turn() {
-    let complaint = "a record of the series that went is lost";
-    canary(Site::SecondTurn, complaint, Some(4), || guest(true));
-}
-
-/// As above for a histogram: its buckets, sums and extremes go too.
-#[test]
-fn a_histogram_s_slot_forgets_its_series() {
-    exhaustively(|| {
-        let process = Process::new(1, loom_tests::room(&[0, 0]));
-        let mut aggregator = process.aggregator();
-        let user = process.thread();
-        user.record(3);
-        aggregator.cut();
-        user.record(3);
-        // Nobody records under the old tenancy any more; the user only waits for the slot's next tenant.
-        let registry = Arc::new(Mutex::new(false));
-        let asked = registry.clone();
-        let uses = thread::spawn(move || {
-            let given_out = *asked.lock().unwrap();
-            if given_out {
-                user.record(2);
-            }
-            given_out
-        });
-        assert_eq!((aggregator.cut().count, aggregator.cut().count), (2, 2));
-        aggregator.retire_histogram();
-        while aggregator.take_zeroed() == 0 {
-            aggregator.cut();
-        }
-        *registry.lock().unwrap() = true;
-        let mut extremes = aggregator.cut().extremes;
-        let new = u64::from(uses.join().unwrap());
-        for _ in 0..2 {
-            let now = aggregator.cut();
-            extremes = extremes.or(now.extremes);
-            assert!(now.count <= new && now.sum == 2 * now.count);
-        }
-        assert_eq!(extremes, (new == 1).then_some((2, 2)), "extremes of the series that went");
-    });
+canaries! {
+    canary_table_publish: TablePublish, RACE, 2, growing();
 }

@@ -1,74 +1,81 @@
-//! Cuts that give up waiting: what they show is marked, and what comes after them is right again.
+//! A cut that gives up on a thread still has every finished update, and the next complete cut is exact again.
 
-use crate::causality::{record_groups, start_and_finish};
-use crate::cut::last;
-use loom_tests::{Aggregator, Generation, Process, Site, Thread, bounded, canary, exhaustively};
+use crate::{canaries, models};
+use loom_tests::Kind::{self, Counter, Gauge, Histogram};
+use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::{BUCKETS, Message, Process, SCALARS, Thread, finish, group, sometimes};
+use tachometer_kernel::model::Settings;
 
-/// A cut that looks once, and one that waits.
-fn cut_twice(aggregator: &mut Aggregator, check: impl Fn(Generation)) {
-    let mut before = Generation::default();
-    for waits in [false, true] {
-        let now = if waits { aggregator.cut() } else { aggregator.hasty_cut() };
-        assert!(now.complete || !waits);
-        assert!(now.a >= before.a && now.b >= before.b, "a counter went back");
-        if now.complete {
-            check(now);
+/// A thread makes two updates during a cut that does not wait, and then during another one.
+fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool) {
+    let (mut process, [series]) = Process::new(settings, [kind]);
+    let (progress, finished) = Message::pair();
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        for done in 1..=2 {
+            series.increment();
+            progress.send(done);
         }
+    });
+    let mut before = 0;
+    for waits in [false, second_waits] {
+        let finished = finished.receive();
+        let cut = if waits { process.cut() } else { process.cut_without_waiting() };
+        sometimes("a cut gives up", !cut.is_complete());
+        let now = process.value(series);
+        assert!(now >= finished, "a finished update is missing");
+        assert!((before..=2).contains(&now), "went from {before} to {now}");
         before = now;
     }
+    finish(thread);
+    process.assert_totals(&[(series, 2)]);
 }
 
-fn groups(process: &Process, thread: Thread) {
-    let groups = record_groups(thread);
-    let mut aggregator = process.aggregator();
-    cut_twice(&mut aggregator, |now| assert_eq!(now.a, now.b, "half a group"));
-    groups.join().unwrap();
-    let now = last(&mut aggregator);
-    assert_eq!((now.a, now.b), (2, 2), "lost or doubled");
-}
-
-fn owner() {
-    let process = Process::new(1, 0);
-    let thread = process.thread();
-    groups(&process, thread);
-}
-
-fn guest() {
-    let process = Process::new(0, 0).open_shared();
-    let thread = process.guest();
-    groups(&process, thread);
-}
-
-#[test]
-fn a_group_is_whole_again_after_an_incomplete_cut() {
-    exhaustively(owner);
-}
-
-#[test]
-fn a_guest_s_group_is_whole_again_after_an_incomplete_cut() {
-    bounded(4, guest);
-}
-
-#[test]
-fn canary_second_turn() {
-    canary(Site::SecondTurn, "half a group", None, owner);
-}
-
-#[test]
-fn canary_second_turn_waits_for_guests() {
-    canary(Site::SecondTurn, "half a group", None, guest);
-}
-
-/// What the incomplete cut missed of the starter must not be missed by the next, which has what the finisher did.
-#[test]
-fn never_more_finished_than_started_after_an_incomplete_cut() {
-    bounded(4, || {
-        let process = Process::new(2, 0);
-        let (starter, finisher) = (process.thread(), process.thread());
-        let (starts, finishes) = start_and_finish(|| starter, || finisher);
-        let mut aggregator = process.aggregator();
-        cut_twice(&mut aggregator, |now| assert!(now.b <= now.a, "finished more than was started"));
-        starts.join().unwrap();
-        finishes.join().unwrap();
+/// A cut gives up on a group. Any complete cut has it whole, and every cut has the update that a guest made earlier.
+fn stuck_group(start: Start, second_waits: bool) {
+    let (mut process, [counter, gauge, earlier]) = Process::new(SCALARS, [Counter, Gauge, Counter]);
+    earlier.increment();
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        group(|group| [counter, gauge].into_iter().for_each(|one| one.increment_in(group)));
     });
+    for waits in [false, second_waits] {
+        let cut = if waits { process.cut() } else { process.cut_without_waiting() };
+        sometimes("a cut gives up", !cut.is_complete());
+        assert_eq!(process.value(earlier), 1, "a finished update is missing");
+        let is_whole = process.value(counter) == process.value(gauge);
+        assert!(is_whole || !cut.is_complete(), "part of a group");
+    }
+    finish(thread);
+    process.assert_totals(&[(counter, 1), (gauge, 1), (earlier, 1)]);
+}
+
+/// A thread is stuck in a gauge update across two cuts, while the main thread changes the gauge between them.
+fn stuck_gauge(start: Start) {
+    let (mut process, [gauge]) = Process::new(SCALARS, [Gauge]);
+    let thread = Thread::new(&mut process, start).spawn(move || gauge.increment());
+    loom::thread::yield_now();
+    sometimes("a cut gives up", !process.cut_without_waiting().is_complete());
+    gauge.increment();
+    process.cut();
+    assert!(process.value(gauge) >= 1, "a finished update is missing");
+    finish(thread);
+    process.assert_totals(&[(gauge, 2)]);
+}
+
+models! {
+    counter: 2, stuck_update(SCALARS, Counter, Warm, false);
+    counter_of_a_guest: 2, stuck_update(SCALARS, Counter, Guest, true);
+    gauge: 1, stuck_update(SCALARS, Gauge, Warm, false);
+    gauge_of_a_guest: 2, stuck_update(SCALARS, Gauge, Guest, false);
+    journal: 1, stuck_update(SCALARS, Histogram, Warm, false);
+    buckets: 1, stuck_update(BUCKETS, Histogram, Warm, false);
+    shared_buckets: 1, stuck_update(SCALARS, Histogram, Guest, false);
+    a_group_and_a_cut_that_waits: 1, stuck_group(Warm, true);
+    a_group_across_two_cuts: 1, stuck_group(Warm, false);
+    a_group_of_a_guest: 2, stuck_group(Guest, true);
+    a_thread_that_is_saving_a_gauge: 2, stuck_gauge(Warm);
+    a_guest_that_is_saving_a_gauge: 2, stuck_gauge(Guest);
+}
+
+canaries! {
+    canary_shared_pending: SharedPending, "missing", 1, stuck_group(Warm, true);
 }

@@ -1,134 +1,79 @@
-//! A handle that is kept loses its slot to an idle series' end, and gets another, or the same back.
-//!
-//! The `metrics` facade's way (`facade::metrics`): revoke the lease · a complete cut has everything that was ever counted ·
-//! retire the slot · the next cuts zero it · give it out again. Whoever finds the lease revoked asks under a lock.
+//! An idle series expires while a thread uses its lease. The update prevents the expiry or learns of it, and is never lost.
 
-use crate::cut::last;
-use loom::sync::Mutex;
-use loom::thread;
-use loom_tests::{A, Lease, Process, Site, Thread, bounded, canary, exhaustively};
+use crate::{canaries, models};
+use loom_tests::Kind::{self, Counter, Gauge, Histogram};
+use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
 use std::sync::Arc;
+use tachometer_kernel::cut::Cut;
+use tachometer_kernel::lease::Lease;
+use tachometer_kernel::record::{Access, Entry};
 
-/// What the handle adds once it is back, to tell it from what it added before.
-const BACK: u64 = 100;
-
-fn record(user: &Thread, lease: &Lease, n: u64) -> u64 {
-    let entry = user.enter();
-    let taken = lease.add(&entry, n);
-    entry.leave();
-    u64::from(taken)
+/// Returns `false` if the lease has ended.
+fn increment(lease: &Lease, kind: Kind) -> bool {
+    let update = |slot| Series { kind, slot }.update();
+    if Entry::try_enter().is_some_and(|entry| entry.try_apply(update(lease.peek(&entry)))) {
+        return true;
+    }
+    let access = Access::enter();
+    lease.claim().map(|slot| access.apply(update(slot))).is_some()
 }
 
-/// `hasty`: a cut before the revocation does not wait, nor does the first while the slot is zeroed.
-fn goes_and_comes_back(process: Process, user: Thread, hasty: bool) {
-    let mut aggregator = process.aggregator();
-    let lease = Arc::new(Lease::new(A));
-    // Counts in both banks.
-    record(&user, &lease, 1);
-    aggregator.cut();
-    record(&user, &lease, 1);
+fn increment_in_group(lease: &Lease, kind: Kind) -> bool {
+    group(|_| increment(lease, kind))
+}
 
-    // The slot that there is to be had, once there is one.
-    let free = Arc::new(Mutex::new(None));
-    let uses = thread::spawn({
-        let (lease, free) = (lease.clone(), free.clone());
-        move || {
-            let before = record(&user, &lease, 1);
-            let Some(slot) = *free.lock().unwrap() else { return (before, 0) };
-            lease.renew(slot);
-            (before, record(&user, &lease, BACK))
-        }
-    });
-
-    if hasty {
-        aggregator.hasty_cut();
+/// `is_second`: an earlier cut lets the thread stage a group, or get stuck.
+fn expire(
+    (kind, start): (Kind, Start),
+    body: fn(&Lease, Kind) -> bool,
+    cut: fn(&mut Process) -> Cut,
+    is_second: bool,
+) {
+    let (mut process, [series]) = Process::new(SCALARS, [kind]);
+    let lease = Arc::new(Lease::new(series.slot));
+    let handle = lease.clone();
+    let thread = Thread::new(&mut process, start).spawn(move || body(&handle, kind));
+    if is_second {
+        cut(&mut process);
     }
     lease.revoke();
-    let end = aggregator.cut();
-    aggregator.retire(A);
-    if hasty {
-        aggregator.hasty_cut();
-    }
-    while aggregator.take_zeroed() == 0 {
-        aggregator.cut();
-    }
-    *free.lock().unwrap() = Some(A);
-    let (before, back) = uses.join().unwrap();
-    let now = last(&mut aggregator);
-    assert_eq!(now.a, BACK * back, "the series that came back has other counts than its own");
-    assert_eq!(end.a, 2 + before, "a record of the series that went is lost");
+    let has_expired = cut(&mut process).is_settled() && process.value(series) == 0 && lease.end();
+    let has_recorded = finish(thread);
+    assert!(!(has_expired && has_recorded), "an update went to an expired series");
+    assert!(has_expired || has_recorded, "a live lease was refused");
+    sometimes("the series expires", has_expired);
+    sometimes("the series is kept", has_recorded);
+    process.assert_totals(&[(series, has_recorded.into())]);
 }
 
-fn owner(hasty: bool) {
-    let process = Process::new(1, 0);
-    let user = process.thread();
-    goes_and_comes_back(process, user, hasty);
+/// A group has found the lease live and holds its update back.
+fn staged(cut: fn(&mut Process) -> Cut) {
+    let (mut process, [series]) = Process::new(SCALARS, [Counter]);
+    let (thread, group) = Thread::with_staged_group(&[series]);
+    let thread = thread.spawn(move || close(group));
+    let is_idle = cut(&mut process).is_settled() && process.value(series) == 0;
+    assert!(!is_idle, "the series would expire with an update held back");
+    finish(thread);
+    process.assert_totals(&[(series, 1)]);
 }
 
-fn guest(hasty: bool) {
-    let process = Process::new(0, 0).open_shared();
-    let user = process.guest();
-    goes_and_comes_back(process, user, hasty);
+const WAITING: fn(&mut Process) -> Cut = Process::cut;
+const GIVING_UP: fn(&mut Process) -> Cut = Process::cut_without_waiting;
+
+models! {
+    counter: 2, expire((Counter, Warm), increment, WAITING, false);
+    gauge: 2, expire((Gauge, Warm), increment, WAITING, false);
+    gauge_by_the_slow_path: 2, expire((Gauge, Idle), increment, WAITING, false);
+    histogram_of_a_guest: 2, expire((Histogram, Guest), increment, WAITING, false);
+    a_group: 2, expire((Counter, Warm), increment_in_group, WAITING, false);
+    a_staged_group: 3, staged(WAITING);
+    a_stuck_staged_group: 3, staged(GIVING_UP);
+    a_stuck_group: 2, expire((Counter, Warm), increment_in_group, GIVING_UP, true);
+    a_stuck_group_with_a_gauge: 2, expire((Gauge, Warm), increment_in_group, GIVING_UP, false);
+    a_stuck_guest: 2, expire((Counter, Guest), increment_in_group, GIVING_UP, true);
 }
 
-#[test]
-fn a_kept_handle_goes_and_comes_back() {
-    exhaustively(|| owner(false));
-}
-
-#[test]
-fn a_kept_handle_that_guests_use_goes_and_comes_back() {
-    exhaustively(|| guest(false));
-}
-
-#[test]
-fn a_kept_handle_goes_whole_after_an_incomplete_cut() {
-    exhaustively(|| owner(true));
-    bounded(4, || guest(true));
-}
-
-/// It was in use after all: the same slot is given back, and goes on from where it stood.
-#[test]
-fn a_slot_that_was_not_given_up_goes_on() {
-    exhaustively(|| {
-        let process = Process::new(1, 0);
-        let mut aggregator = process.aggregator();
-        let user = process.thread();
-        let lease = Arc::new(Lease::new(A));
-        let lock = Arc::new(Mutex::new(()));
-        let uses = thread::spawn({
-            let (lease, lock) = (lease.clone(), lock.clone());
-            move || {
-                let counted = record(&user, &lease, 1);
-                if counted == 0 {
-                    let _tenure = lock.lock().unwrap();
-                    lease.renew(A);
-                }
-                counted + record(&user, &lease, 1)
-            }
-        });
-        {
-            let _tenure = lock.lock().unwrap();
-            lease.revoke();
-        }
-        aggregator.cut();
-        {
-            let _tenure = lock.lock().unwrap();
-            lease.renew(A);
-        }
-        let counted = uses.join().unwrap();
-        assert_eq!(last(&mut aggregator).a, counted, "a record is lost or doubled");
-    });
-}
-
-#[test]
-fn canary_lease() {
-    let complaint = "the series that came back has other counts than its own";
-    canary(Site::Lease, complaint, None, || owner(false));
-}
-
-#[test]
-fn canary_heavy_barrier() {
-    let complaint = "a record of the series that went is lost";
-    canary(Site::HeavyBarrier, complaint, None, || owner(false));
+canaries! {
+    canary_lease: Lease, "expired series", 2, expire((Counter, Warm), increment, WAITING, false);
 }

@@ -1,0 +1,93 @@
+//! The threads of a model, and the messages between them.
+
+use crate::{Process, Series};
+use loom::sync::atomic::{AtomicU64, Ordering};
+use loom::thread::JoinHandle;
+use std::sync::Arc;
+use tachometer_kernel::model::during_empty_cut;
+use tachometer_kernel::record::{Access, Group, ThreadState, end_thread, is_staging};
+
+/// How a thread begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// It has a shard with open gates, so it takes the fast path.
+    Warm,
+    /// It has a shard but no bank, so it takes the slow path.
+    Idle,
+    /// It has not asked for a shard yet.
+    Cold,
+    /// It gets no shard.
+    Guest,
+}
+
+/// A thread that has not been spawned. Until the first thread is, loom has only one order to explore.
+#[derive(Debug)]
+pub struct Thread(ThreadState);
+
+impl Thread {
+    /// Prepares a thread of `process`.
+    pub fn new(process: &mut Process, start: Start) -> Thread {
+        let mut thread = Thread(ThreadState::new());
+        thread.run(|| match start {
+            Start::Warm => drop(Access::enter()),
+            Start::Idle => process.slots.prepare_thread().expect("a shard"),
+            Start::Cold => {}
+            Start::Guest => end_thread(),
+        });
+        thread
+    }
+
+    /// Prepares a thread that has a group open and has staged an increment of each of `series`. It must be the first thread.
+    pub fn with_staged_group(series: &[Series]) -> (Thread, Group) {
+        let mut thread = Thread(ThreadState::new());
+        let group = during_empty_cut(|| {
+            thread.run(|| {
+                let group = Group::open();
+                series.iter().for_each(|one| one.increment_in(&group));
+                assert_eq!(is_staging(), !series.is_empty());
+                group
+            })
+        });
+        (thread, group)
+    }
+
+    /// Runs `body` now, as this thread.
+    pub fn run<T>(&mut self, body: impl FnOnce() -> T) -> T {
+        self.0.swap();
+        let result = body();
+        self.0.swap();
+        result
+    }
+
+    /// Runs `body` concurrently. The thread keeps its shard unless `body` calls `end_thread`.
+    pub fn spawn<T: 'static>(mut self, body: impl FnOnce() -> T + 'static) -> JoinHandle<T> {
+        loom::thread::spawn(move || self.run(body))
+    }
+}
+
+/// Waits for a thread after the last cut that races with it. Loom explores one order of what follows.
+pub fn finish<T>(thread: JoinHandle<T>) -> T {
+    loom::skip_branch();
+    thread.join().unwrap()
+}
+
+/// A number that one thread releases and others acquire.
+#[derive(Clone, Debug, Default)]
+pub struct Message(Arc<AtomicU64>);
+
+impl Message {
+    /// Both ends of a message that has not been sent.
+    pub fn pair() -> (Message, Message) {
+        let message = Message::default();
+        (message.clone(), message)
+    }
+
+    pub fn send(&self, value: u64) {
+        self.0.store(value, Ordering::Release);
+    }
+
+    /// The number, or zero if none has arrived.
+    pub fn receive(&self) -> u64 {
+        self.0.load(Ordering::Acquire)
+    }
+}

@@ -1,0 +1,148 @@
+//! Claim 5: a complete cut has all of a group or none of it.
+
+use crate::{canaries, models};
+use loom::thread::yield_now;
+use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
+use loom_tests::Start::{self, Guest, Idle, Warm};
+use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
+use tachometer_kernel::model::Settings;
+use tachometer_kernel::record::{GaugeChange, Update, is_staging};
+use tachometer_kernel::sync::barrier::Mode;
+
+const FENCES: Settings = Settings { mode: Mode::Fence, ..SCALARS };
+
+/// Runs `body`, which increments each series once in a group, during a cut.
+fn whole<const N: usize>(
+    settings: Settings,
+    kinds: [Kind; N],
+    start: Start,
+    body: fn([Series; N]),
+) {
+    let (mut process, series) = Process::new(settings, kinds);
+    let thread = Thread::new(&mut process, start).spawn(move || body(series));
+    assert!(process.cut().is_complete(), "gave up on one group");
+    let values = series.map(|one| process.value(one));
+    assert!(values == [0; N] || values == [1; N], "part of a group: {values:?}");
+    finish(thread);
+    process.assert_totals(&series.map(|one| (one, 1)));
+}
+
+fn plain<const N: usize>(series: [Series; N]) {
+    group(|group| series.into_iter().for_each(|one| one.increment_in(group)));
+}
+
+fn staged(series: [Series; 2]) {
+    group(|group| {
+        series.into_iter().for_each(|one| one.increment_in(group));
+        sometimes("the group is staged", is_staging());
+    });
+}
+
+/// The last update is an ordinary one, which joins the open group.
+fn nested([first, second, third]: [Series; 3]) {
+    group(|outer| {
+        first.increment_in(outer);
+        group(|inner| second.increment_in(inner));
+        third.increment();
+    });
+}
+
+/// A model has room for two staged updates.
+fn overflowing([first, second, third]: [Series; 3]) {
+    group(|group| {
+        first.increment_in(group);
+        second.increment_in(group);
+        sometimes("the staging is full", is_staging());
+        third.increment_in(group);
+    });
+}
+
+/// A thread is nearly always inside a group, so the cut flips again and the later groups are staged or deferred.
+fn back_to_back(kinds: [Kind; 2]) {
+    let (mut process, [first, second]) = Process::new(SCALARS, kinds);
+    let thread = Thread::new(&mut process, Warm).spawn(move || {
+        for _ in 0..3 {
+            group(|group| {
+                first.increment_in(group);
+                yield_now();
+                second.increment_in(group);
+            });
+        }
+    });
+    yield_now();
+    let cut = process.cut();
+    // Adding to a gauge can tear a staged group, but only if another thread changes that gauge too.
+    assert!(cut.is_complete(), "gave up on a thread that makes progress");
+    assert_eq!(process.value(first), process.value(second), "part of a group");
+    sometimes("a group is deferred across the last flip", cut.deferred > 0);
+    finish(thread);
+    process.assert_totals(&[(first, 3), (second, 3)]);
+}
+
+/// A group adds to a gauge that another thread saves and changes. That thread's changes are even, so the lowest bit is the group's.
+fn contended_gauge(is_staged: bool) {
+    let (mut process, [counter, gauge]) = Process::new(SCALARS, [Counter, Gauge]);
+    let staged = is_staged.then(|| Thread::with_staged_group(&[counter, gauge]));
+    let other = Thread::new(&mut process, Guest);
+    let grouped = match staged {
+        Some((thread, group)) => thread.spawn(move || close(group)),
+        None => Thread::new(&mut process, Warm).spawn(move || plain([counter, gauge])),
+    };
+    let change = GaugeChange::Add(2.0);
+    let other = other.spawn(move || loom_tests::update(Update::Gauge { slot: gauge.slot, change }));
+    assert!(process.cut().is_complete());
+    assert_eq!(process.value(gauge) % 2, process.value(counter), "part of a group");
+    [grouped, other].into_iter().for_each(finish);
+    process.assert_totals(&[(counter, 1), (gauge, 3)]);
+}
+
+/// A group that was staged during an earlier cut closes during this one. It is committed to either epoch, or across the flip.
+fn committed(kinds: [Kind; 2]) {
+    let (mut process, series) = Process::new(SCALARS, kinds);
+    let (thread, group) = Thread::with_staged_group(&series);
+    let thread = thread.spawn(move || close(group));
+    assert!(process.cut().is_complete());
+    let values = series.map(|one| process.value(one));
+    assert!(values == [0; 2] || values == [1; 2], "part of a group: {values:?}");
+    finish(thread);
+    process.assert_totals(&series.map(|one| (one, 1)));
+}
+
+/// The same group makes a third update, for which there is no room or no more need to stage.
+fn unstaged() {
+    let (mut process, series) = Process::new(SCALARS, [Gauge, Counter, SetGauge]);
+    let (thread, group) = Thread::with_staged_group(&series[..2]);
+    let thread = thread.spawn(move || {
+        series[2].increment_in(&group);
+        close(group);
+    });
+    assert!(process.cut().is_complete());
+    let values = series.map(|one| process.value(one));
+    assert!(values == [0; 3] || values == [1; 3], "part of a group: {values:?}");
+    finish(thread);
+    process.assert_totals(&series.map(|one| (one, 1)));
+}
+
+models! {
+    counter_and_histogram: 2, whole(SCALARS, [Counter, Histogram], Warm, staged);
+    counter_and_gauge: 2, whole(SCALARS, [Counter, Gauge], Warm, staged);
+    two_gauges: 2, whole(SCALARS, [SetGauge, Gauge], Idle, staged);
+    of_a_guest: 3, whole(SCALARS, [Counter, Gauge], Guest, plain);
+    without_membarrier: 1, whole(FENCES, [Counter, Gauge], Warm, staged);
+    nested_groups: 1, whole(SCALARS, [Counter, Gauge, Counter], Warm, nested);
+    nested_groups_of_a_guest: 3, whole(SCALARS, [Counter, Gauge, Counter], Guest, nested);
+    too_large_to_stage: 1, whole(SCALARS, [Gauge, Counter, SetGauge], Warm, overflowing);
+    staged_counter_and_gauge: 3, committed([Counter, Gauge]);
+    staged_histogram_and_gauge: 3, committed([Histogram, SetGauge]);
+    staged_and_then_direct: 2, unstaged();
+    counters_back_to_back: 0, back_to_back([Counter, Counter]);
+    gauges_back_to_back: 0, back_to_back([Gauge, Counter]);
+    direct_with_a_contended_gauge: 1, contended_gauge(false);
+    staged_with_a_contended_gauge: 2, contended_gauge(true);
+}
+
+canaries! {
+    canary_straddle: Straddle, "part of a group", 1, contended_gauge(false);
+    canary_amend_gauge: AmendGauge, "part of a group", 3, committed([Counter, Gauge]);
+    canary_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
+}

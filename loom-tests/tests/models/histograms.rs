@@ -1,0 +1,156 @@
+//! Where histogram values go: the journal, the buckets of a shard, the shared bank, and exemplars.
+
+use crate::{RACE, canaries, models};
+use loom_tests::Kind::Histogram;
+use loom_tests::Start::{Guest, Warm};
+use loom_tests::{BUCKETS, JOURNAL, ONE_BLOCK, Process, Series, Thread, finish, sometimes, update};
+use std::time::Duration;
+use tachometer_kernel::model::Settings;
+use tachometer_kernel::record::{Traced, Update, apply, record_all};
+use tachometer_kernel::{Statistic, statistic};
+
+/// A value and its weight. Values are below 8.
+type Weighted = (u64, u64);
+
+fn record(series: Series, (value, n): Weighted) {
+    let record = Update::Record { slot: series.slot, value, n };
+    // A canary cannot unwind through the fast path's call for a weighted value.
+    if n == 2 { apply(record) } else { update(record) }
+}
+
+/// Checks that the last cut has exactly the first few of `values`, and returns how many.
+fn prefix(process: &Process, series: Series, values: &[Weighted]) -> usize {
+    let totals = |len: usize| {
+        values[..len].iter().fold((0, 0), |(count, sum), (value, n)| (count + n, sum + value * n))
+    };
+    let found = process.count_and_sum(series);
+    let len = (0..=values.len()).find(|&len| totals(len) == found);
+    let len = len.unwrap_or_else(|| panic!("not a prefix: {found:?}"));
+    if let Some(counts) = process.cutter.counts(series.slot as usize) {
+        let values = || values[..len].iter().map(|(value, _)| *value);
+        let extremes = counts.extremes();
+        assert_eq!((Some(!extremes.not_min), Some(extremes.max)), (values().min(), values().max()));
+    }
+    len
+}
+
+/// The journal of a model holds three words, and a weighted value takes all of them.
+fn polled(values: &'static [Weighted], is_cut: bool) {
+    let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
+    let (mut process, [series]) = Process::new(settings, [Histogram]);
+    let thread = Thread::new(&mut process, Warm)
+        .spawn(move || values.iter().for_each(|&value| record(series, value)));
+    process.cutter.poll();
+    if is_cut {
+        process.cut();
+        prefix(&process, series, values);
+    } else {
+        process.cutter.poll();
+    }
+    thread.join().unwrap();
+    let has_overflowed = statistic(Statistic::OverflowRecords) > 0;
+    sometimes("the journal wraps around", !has_overflowed);
+    sometimes("the journal is full", has_overflowed);
+    process.cut();
+    assert_eq!(prefix(&process, series, values), values.len(), "lost");
+}
+
+/// The shard has room for one block, so the value of another magnitude goes to the shared bank.
+fn dense() {
+    const VALUES: [Weighted; 4] = [(4, 1), (7, 2), (2, 1), (5, 1)];
+    let (mut process, [series]) =
+        Process::new(Settings { shared_pool: 2 * ONE_BLOCK, ..BUCKETS }, [Histogram]);
+    let thread = Thread::new(&mut process, Warm)
+        .spawn(move || VALUES.into_iter().for_each(|value| record(series, value)));
+    for _ in 0..2 {
+        process.cut();
+        prefix(&process, series, &VALUES);
+    }
+    finish(thread);
+    sometimes("a value goes to the shared bank", statistic(Statistic::OverflowRecords) > 0);
+    process.cut();
+    assert_eq!(prefix(&process, series, &VALUES), VALUES.len(), "lost");
+}
+
+/// A busy pool keeps its blocks when it is drained, and the thread uses them again.
+fn kept_blocks() {
+    const VALUES: [Weighted; 3] = [(7, 100), (4, 100), (5, 1)];
+    let (mut process, [series]) = Process::new(BUCKETS, [Histogram]);
+    let mut thread = Thread::new(&mut process, Warm);
+    thread.run(|| record(series, VALUES[0]));
+    let thread = thread.spawn(move || VALUES[1..].iter().for_each(|&value| record(series, value)));
+    for _ in 0..2 {
+        process.cut();
+        prefix(&process, series, &VALUES);
+    }
+    finish(thread);
+    process.cut();
+    assert_eq!(prefix(&process, series, &VALUES), VALUES.len(), "lost");
+}
+
+/// A batch that is larger than the journal is one update.
+fn batch() {
+    let (mut process, [series]) = Process::new(JOURNAL, [Histogram]);
+    let thread =
+        Thread::new(&mut process, Warm).spawn(move || record_all(series.slot, &[4, 5, 6, 7]));
+    process.cut();
+    assert!([(0, 0), (4, 22)].contains(&process.count_and_sum(series)), "part of a batch");
+    finish(thread);
+    process.assert_totals(&[(series, 4)]);
+}
+
+/// Two guests race to allocate the same head and block.
+fn shared_block() {
+    let settings = Settings { shared_pool: 2 * ONE_BLOCK, ..JOURNAL };
+    let (mut process, [series]) = Process::new(settings, [Histogram]);
+    let guests = [4, 7].map(|value| (Thread::new(&mut process, Guest), value));
+    let guests = guests.map(|(guest, value)| guest.spawn(move || record(series, (value, 1))));
+    guests.into_iter().for_each(|guest| guest.join().unwrap());
+    process.cut();
+    assert_eq!(prefix(&process, series, &[(4, 1), (7, 1)]), 2, "lost");
+}
+
+/// The second exemplar overwrites the first if they are in the same epoch.
+fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
+    let (mut process, [series]) =
+        Process::new(Settings { pool: ONE_BLOCK, ..JOURNAL }, [Histogram]);
+    let thread = Thread::new(&mut process, Warm).spawn(move || {
+        for id in [4, 5] {
+            let traced = Traced::new(id.into(), [id; 16], [id; 8]);
+            update(Update::Traced { slot: series.slot, traced });
+        }
+    });
+    let latest = |process: &mut Process| {
+        let exemplar = process.cutter.exemplars(series.slot as usize, Duration::ZERO)?[0];
+        let id = exemplar.value as u8;
+        assert_eq!((exemplar.trace_id, exemplar.span_id), ([id; 16], [id; 8]), "half an exemplar");
+        Some(id)
+    };
+    let is_complete = cut(&mut process).is_complete();
+    let (found, counted) = (latest(&mut process), process.value(series));
+    let expected = [None, Some(4), Some(5)][counted as usize];
+    assert!(found == expected || !is_complete && found < expected, "{found:?} of {counted} values");
+    finish(thread);
+    process.assert_totals(&[(series, 2)]);
+    assert_eq!(latest(&mut process), Some(5));
+}
+
+const SHORT: &[Weighted] = &[(1, 1), (4, 1), (5, 1), (6, 1), (7, 1)];
+
+models! {
+    short_entries_wrap_around: 3, polled(SHORT, false);
+    long_entries_wrap_around: 3, polled(&[(1, 1), (4, 1), (5, 2)], false);
+    polled_before_a_cut: 2, polled(&SHORT[..4], true);
+    buckets_and_the_shared_bank: 1, dense();
+    blocks_that_are_kept: 2, kept_blocks();
+    a_batch_is_whole: 2, batch();
+    guests_share_a_block: 1, shared_block();
+    exemplars_are_whole: 2, exemplars(Process::cut);
+    exemplars_outlast_an_incomplete_cut: 2, exemplars(Process::cut_without_waiting);
+}
+
+canaries! {
+    canary_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
+    canary_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
+    canary_block_publish: BlockPublish, "not a prefix", 1, shared_block();
+}
