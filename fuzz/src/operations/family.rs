@@ -2,7 +2,7 @@
 //!
 //! A member joins when it is first asked for, if there is room. It is idle when a generation finds it as the last did, and
 //! nobody holds a handle. Idle for long enough, it is leaving: to ask for it brings it back, and if nobody has until the
-//! next complete cut, it is gone after that.
+//! next cut, it is gone after that.
 
 use super::metrics::FamilyRule;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +79,6 @@ impl FamilyModel {
     pub fn expire(
         &mut self,
         now: Duration,
-        complete: bool,
         activity: impl Fn(&Labels) -> Option<u64>,
     ) -> Vec<Labels> {
         let Some(idle) = self.expire_after else { return Vec::new() };
@@ -91,7 +90,7 @@ impl FamilyModel {
             let held = member.handles > 0 || self.singles.contains(values);
             match member.active {
                 Some(active) if seen == member.seen && !held => {
-                    if member.leaving && complete {
+                    if member.leaving {
                         gone.push(values.clone());
                     } else if now.saturating_sub(active) >= idle {
                         member.leaving = true;

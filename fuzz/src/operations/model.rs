@@ -1,9 +1,7 @@
 //! The oracle: one thread, maps, additions.
 //!
-//! A record counts at once (`sure`), unless its thread has a group open: then it is *pending* until the last of the
-//! thread's groups closes; and then, if a cut had to give up on it, *late* until the next complete cut, as an incomplete
-//! one reads only one of the two banks. A complete snapshot must show exactly what is sure and late; there is none while
-//! a group is open. An incomplete one must show at least what is sure, and at most all that was recorded.
+//! A record counts at once. A snapshot is incomplete exactly if a group is open, and then has that group's records too: no worker
+//! runs during a cut, so no group is staged.
 
 use super::plan::{Amount, Farewell, Metric, TENANTS, WORKERS};
 use super::tenant::{Change, Key, Tenant};
@@ -38,12 +36,6 @@ pub struct Model {
     incarnations: u64,
     kept: Vec<Kept>,
     open: [usize; WORKERS],
-    pending: [Vec<Change>; WORKERS],
-    /// By worker: a cut gave up on its groups.
-    straddling: [bool; WORKERS],
-    late: Vec<Change>,
-    /// The last cut of the process, in any registry, was not complete.
-    disturbed: bool,
 }
 
 impl Model {
@@ -53,10 +45,6 @@ impl Model {
             incarnations: TENANTS as u64,
             kept: Vec::new(),
             open: [0; WORKERS],
-            pending: Default::default(),
-            straddling: [false; WORKERS],
-            late: Vec::new(),
-            disturbed: false,
         }
     }
 
@@ -70,15 +58,12 @@ impl Model {
                 self.record(worker, tenant, metric, amount, Way::Group);
             }
             Task::Open => self.open[worker] += 1,
-            Task::Close(_) => {
-                self.open[worker] -= 1;
-                self.settle(worker);
-            }
+            Task::Close(_) => self.open[worker] -= 1,
             Task::Advance(tenant, by) => self.tenants[tenant].elapsed += by,
             Task::Register(tenant, metric) => self.tenants[tenant].register(metric),
             Task::Take(tenant, metric) => self.take(tenant, metric),
-            Task::Use(at, amount) => self.use_kept(worker, at, amount, Way::Plain),
-            Task::UseInGroup(_, at, amount) => self.use_kept(worker, at, amount, Way::Group),
+            Task::Use(at, amount) => self.use_kept(at, amount, Way::Plain),
+            Task::UseInGroup(_, at, amount) => self.use_kept(at, amount, Way::Group),
             Task::Drop(at) => self.drop_kept(at),
             Task::Exit(tenant, ref farewell) => self.exit(worker, tenant, farewell),
             Task::Past(..) => {}
@@ -114,43 +99,21 @@ impl Model {
         let incarnation = tenant.incarnation;
         let open = self.open[worker] > 0;
         tenant.note(&key, if open { Event::RecordedInGroup } else { Event::Recorded });
-        self.change(worker, Change { incarnation, key, delta });
+        self.apply(&Change { incarnation, key, delta });
     }
 
-    fn use_kept(&mut self, worker: usize, at: usize, amount: Amount, way: Way) {
+    fn use_kept(&mut self, at: usize, amount: Amount, way: Way) {
         let Kept { incarnation, key, zero, .. } = &self.kept[at];
         let mut delta = zero.clone();
         delta.record(amount, way == Way::Group);
         let change = Change { incarnation: *incarnation, key: key.clone(), delta };
-        self.change(worker, change);
-    }
-
-    fn change(&mut self, worker: usize, change: Change) {
-        // Gauges have no part in groups.
-        if self.open[worker] == 0 || matches!(change.delta, Value::Set(_) | Value::Raise(_)) {
-            self.apply(&change);
-        } else {
-            self.pending[worker].push(change);
-        }
+        self.apply(&change);
     }
 
     fn apply(&mut self, change: &Change) {
         let tenant = self.tenants.iter_mut().find(|t| t.incarnation == change.incarnation);
         let series = tenant.map(|t| t.series.get_mut(&change.key).expect("it was recorded in"));
         series.into_iter().for_each(|value| value.add(&change.delta));
-    }
-
-    /// A worker closed a group: if that was the last, all of its records count.
-    fn settle(&mut self, worker: usize) {
-        if self.open[worker] > 0 {
-            return;
-        }
-        let closed = std::mem::take(&mut self.pending[worker]);
-        if std::mem::take(&mut self.straddling[worker]) {
-            self.late.extend(closed);
-        } else {
-            closed.iter().for_each(|change| self.apply(change));
-        }
     }
 
     fn take(&mut self, index: usize, metric: Metric) {
@@ -179,7 +142,6 @@ impl Model {
         let way = if self.open[worker] > 0 { Way::Group } else { Way::Plain };
         self.record(worker, tenant, farewell.in_group.0, farewell.in_group.1, way);
         self.open[worker] = 0;
-        self.settle(worker);
         self.tenants.iter_mut().for_each(|tenant| tenant.note_all(Event::ThreadEnded));
         let (metric, amount) = farewell.after_groups;
         self.record(worker, tenant, metric, amount, Way::Plain);
@@ -190,32 +152,15 @@ impl Model {
         let snapshot = snapshot.expect("a cut makes a snapshot");
         let complete = snapshot.is_complete();
         let open = self.open.iter().any(|&open| open > 0);
-        assert!(!(complete && open), "complete in spite of an open group");
-        assert!(complete || open || self.disturbed, "incomplete without an open group");
-        let unsure = if complete { self.all_is_sure() } else { self.unsure() };
+        assert_eq!(complete, !open, "complete, with open groups: {:?}", self.open);
+        if !complete {
+            self.tenants.iter_mut().for_each(|tenant| tenant.fresh_is_known = false);
+        }
         let tenant = &mut self.tenants[index];
         tenant.note_all(if complete { Event::Cut } else { Event::IncompleteCut });
-        tenant.check(snapshot, unsure.as_deref());
-        tenant.expire(snapshot, complete);
+        tenant.check(snapshot);
+        tenant.expire(snapshot);
         tenant.fresh_is_known = complete;
-        self.disturbed = !complete;
-    }
-
-    /// A complete cut has everything.
-    fn all_is_sure(&mut self) -> Option<Vec<Change>> {
-        for change in std::mem::take(&mut self.late) {
-            self.apply(&change);
-        }
-        None
-    }
-
-    /// What an incomplete cut may have or not.
-    fn unsure(&mut self) -> Option<Vec<Change>> {
-        self.tenants.iter_mut().for_each(|tenant| tenant.fresh_is_known = false);
-        for worker in (0..WORKERS).filter(|&worker| self.open[worker] > 0) {
-            self.straddling[worker] = true;
-        }
-        Some(self.pending.iter().flatten().chain(&self.late).cloned().collect())
     }
 }
 

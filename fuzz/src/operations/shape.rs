@@ -1,6 +1,5 @@
 //! What a step means: every index resolved, what cannot be done left out.
 
-use super::metrics::FAMILIES;
 use super::plan::{Farewell, Metric, Step, Subject, WORKERS, What};
 use super::world::Task;
 use std::time::Duration;
@@ -31,7 +30,7 @@ impl Shape {
         if !matches!(step.what, What::Expire) {
             return self.resolve_one(step).map(|task| (worker, task)).into_iter().collect();
         }
-        // Seen active, seen idle, gone after that; with no group open, since only complete cuts let series go.
+        // Seen active, seen idle, gone after that.
         let mut tasks = self.close_all();
         let tenant = self.last.0;
         let moved = Task::Advance(tenant, LONGEST_EXPIRY);
@@ -60,12 +59,10 @@ impl Shape {
         Some(match step.what.clone() {
             What::Record(metric, amount) => {
                 let metric = this(metric);
-                allowed(open, metric)?;
                 Task::Record(tenant, metric, amount)
             }
             What::InGroup(group, metric, amount) => {
                 let metric = this(metric);
-                allowed(open, metric)?;
                 Task::InGroup(of(group, open)?, tenant, metric, amount)
             }
             What::Register(metric) => {
@@ -116,12 +113,4 @@ impl Shape {
             What::Expire => return None,
         })
     }
-}
-
-/// Whether `open` groups leave the model able to follow: it cannot see how much of what happened to a gauge an
-/// incomplete cut has seen, on which its expiry depends.
-fn allowed(open: usize, metric: Metric) -> Option<()> {
-    let Metric::Family(family, ..) = metric else { return Some(()) };
-    let gauge = usize::from(family) % FAMILIES.len() == 3;
-    (!gauge || open == 0).then_some(())
 }

@@ -166,23 +166,16 @@ impl Tenant {
         keys.iter().for_each(|key| self.note(key, event));
     }
 
-    /// Compares; `unsure` is what an incomplete snapshot may have or not.
-    pub fn check(&mut self, snapshot: &Snapshot, unsure: Option<&[Change]>) {
+    /// Panics unless `snapshot` has exactly the series and values of the model.
+    pub fn check(&mut self, snapshot: &Snapshot) {
         self.generation += 1;
         assert_eq!(snapshot.generation(), self.generation, "generation");
         assert_eq!(snapshot.elapsed(), self.elapsed, "elapsed");
         assert_eq!(snapshot.len(), self.series.len(), "number of series");
         for ((key, expected), seen) in self.series.iter_mut().zip(snapshot.series()) {
             assert_eq!((&*seen.definition.name, seen.labels), (&*key.0, &*key.1), "series");
-            match unsure {
-                None => expected.check(key, seen.value),
-                Some(changes) => {
-                    let of_key = |c: &&Change| c.incarnation == self.incarnation && c.key == *key;
-                    let changes = changes.iter().filter(of_key).map(|change| &change.delta);
-                    expected.check_between(changes, key, seen.value);
-                }
-            }
-            if self.fresh_is_known && unsure.is_none() {
+            expected.check(key, seen.value);
+            if self.fresh_is_known {
                 assert_eq!(seen.generation_extremes(), expected.fresh(), "{key:?}: fresh extremes");
             }
             expected.end_generation();
@@ -190,11 +183,11 @@ impl Tenant {
     }
 
     /// Lets idle members of families go, by what the snapshot shows of them.
-    pub fn expire(&mut self, snapshot: &Snapshot, complete: bool) {
+    pub fn expire(&mut self, snapshot: &Snapshot) {
         let constant = (self.index == 1).then_some(NODE);
         let mut left = Vec::new();
         for (family, rule) in self.families.iter_mut().zip(&FAMILIES) {
-            let gone = family.expire(self.elapsed, complete, |values| {
+            let gone = family.expire(self.elapsed, |values| {
                 let pairs: Vec<_> = rule.keys.iter().copied().zip(values.iter().copied()).collect();
                 let mut found = snapshot.select(rule.name, &pairs);
                 Value::activity(found.next().expect("compared before").value)

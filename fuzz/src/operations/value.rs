@@ -88,44 +88,6 @@ impl Value {
         }
     }
 
-    /// Panics unless `seen` is this with some of `changes`.
-    pub fn check_between<'a>(
-        &self,
-        changes: impl IntoIterator<Item = &'a Value>,
-        key: &Key,
-        seen: tachometer::Value<'_>,
-    ) {
-        match (self, seen) {
-            (Value::Counter(least), tachometer::Value::Counter(seen)) => {
-                let most = changes.into_iter().try_fold(*least, |sum, change| match change {
-                    Value::Counter(more) => sum.checked_add(*more),
-                    _ => Some(sum),
-                });
-                // One that may have wrapped can be anything.
-                assert!(most.is_none_or(|most| (*least..=most).contains(&seen)), "{key:?}: {seen}");
-            }
-            (Value::UpDown(sure), tachometer::Value::UpDownCounter(seen)) => {
-                let (mut least, mut most) = (*sure, *sure);
-                for change in changes {
-                    let Value::UpDown(by) = change else { continue };
-                    least += (*by).min(0);
-                    most += (*by).max(0);
-                }
-                assert!((least..=most).contains(&seen), "{key:?} is {seen}");
-            }
-            (Value::Histogram(sure), tachometer::Value::Histogram(seen)) => {
-                let mut all = sure.clone();
-                for change in changes {
-                    if let Value::Histogram(more) = change {
-                        all.add(more);
-                    }
-                }
-                sure.check_between(&all, seen);
-            }
-            (mine, seen) => mine.check(key, seen),
-        }
-    }
-
     /// What a generation that saw `value` can tell of its series' being in use; nothing of a gauge's.
     pub fn activity(value: tachometer::Value<'_>) -> Option<u64> {
         match value {
