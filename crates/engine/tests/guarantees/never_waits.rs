@@ -206,10 +206,11 @@ fn a_known_label_while_other_series_are_added_and_expire() {
                 visit(200);
                 registry.counter("other_total", "Other.").unwrap();
                 requests.forget("client", "200");
-                (0..4).map(|_| snapshot()).last()
+                (0..3).for_each(|_| drop(snapshot()));
+                snapshot()
             },
         );
-        assert_eq!(last.unwrap().select("requests_total", &[]).count(), 1);
+        assert_eq!(last.select("requests_total", &[]).count(), 1);
         let rounds = recorder.finish();
         assert_eq!(engine.stop().counter("requests_total").unwrap(), rounds);
     });
