@@ -76,5 +76,5 @@ models! {
 }
 
 canaries! {
-    canary_save_gauge: SaveGauge, "not a prefix", 1, alternating([Gauge, Counter], Warm);
+    canary_save_gauge: SaveGauge, "not a prefix", 2, alternating([Gauge, Counter], Warm);
 }

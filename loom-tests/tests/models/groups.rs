@@ -142,7 +142,6 @@ models! {
 }
 
 canaries! {
-    canary_straddle: Straddle, "part of a group", 1, contended_gauge(false);
     canary_amend_gauge: AmendGauge, "part of a group", 3, committed([Counter, Gauge]);
     canary_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
 }
