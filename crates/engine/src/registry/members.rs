@@ -45,6 +45,8 @@ pub(crate) struct Members {
     departures: AtomicU64,
     /// No member can join, and the overflow series is shown. Released after the last member was inserted.
     is_full: AtomicBool,
+    /// It became full below its limit, because the process had no slot. Released after `is_full` was set.
+    lacks_slots: AtomicBool,
     is_overflow_shown: AtomicBool,
     /// Records went to the overflow series before it was shown.
     unsettled: AtomicBool,
@@ -292,6 +294,7 @@ impl Members {
         let Some(bound) = bound else {
             self.show_overflow_in(&mut state);
             self.is_full.store(true, Ordering::Release);
+            self.lacks_slots.store(tenants.all.len() < self.limit, Ordering::Release);
             return None;
         };
         // It may have been full for want of slots alone, which others have given back.

@@ -80,6 +80,26 @@ fn an_arena_without_room_for_any_bucket() {
 }
 
 #[test]
+fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
+    own_process(|| {
+        ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
+        let (registry, other) = (Registry::new(), Registry::new());
+        let engine = by_hand_with_own_metrics(&registry);
+        let sizes: Family<Histogram, 1> =
+            registry.metric("size", "Sizes.").family(["peer"]).unwrap();
+        let register = |index: &usize| other.histogram(&format!("other_{index}"), "Other.").is_ok();
+        assert!((0..).take_while(register).count() > 0);
+        sizes.at(["a"]).record(1);
+        drop(other);
+        engine.refresh();
+        sizes.at(["b"]).record(2);
+        let now = engine.refresh();
+        let sum = |label| now.histogram_with("size", &[label]).unwrap().sum();
+        assert_eq!((sum(("overflow", "true")), sum(("peer", "b"))), (1, 2));
+    });
+}
+
+#[test]
 fn cuts_of_an_arena_without_room() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();

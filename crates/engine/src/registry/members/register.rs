@@ -157,6 +157,7 @@ impl Members {
             expire_after: options.expire_after,
             registry: Arc::downgrade(&registry.inner),
             is_full: AtomicBool::new(false),
+            lacks_slots: AtomicBool::new(false),
             is_overflow_shown: AtomicBool::new(false),
             departures: AtomicU64::new(NONE),
             unsettled: AtomicBool::new(false),

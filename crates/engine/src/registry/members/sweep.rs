@@ -17,6 +17,12 @@ use tachometer_kernel::locks;
 impl Members {
     /// Called after each cut. Takes the locks for one chunk of members at a time.
     pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
+        if self.lacks_slots.load(Ordering::Relaxed)
+            && self.lacks_slots.swap(false, Ordering::Acquire)
+        {
+            // Other metrics may have freed slots, so the next new label tries again.
+            self.is_full.store(false, Ordering::Relaxed);
+        }
         // Relaxed: whoever sets it later is served by the next generation.
         let (departures, let_go) = (self.departures.load(Ordering::Relaxed), let_go());
         if self.expire_after.is_none() && [NONE, let_go].contains(&departures) {
