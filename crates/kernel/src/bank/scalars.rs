@@ -13,6 +13,14 @@ pub(crate) fn add(bank: Cells, slot: usize, n: u64) {
     set_mark(bank, slot);
 }
 
+/// Like [`add`], but a signal handler cannot interrupt the addition.
+#[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
+#[inline(always)]
+pub(crate) fn add_in_one_instruction(bank: Cells, slot: usize, n: u64) {
+    bank.bump_in_one_instruction::<{ cell(0) }>(slot, n);
+    set_mark(bank, slot);
+}
+
 /// Adds to a counter in a shared bank.
 pub(crate) fn add_shared(bank: Cells, slot: usize, n: u64) {
     bank.word(cell(slot)).fetch_add(n, Ordering::Relaxed);

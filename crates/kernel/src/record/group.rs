@@ -35,9 +35,12 @@ impl Group {
     pub fn open() -> Group {
         let bank = current_bank();
         if bank.load(STATE) == 0 {
-            bank.store(STATE, GROUPED);
+            // Not `GROUPED` yet: a signal handler would join the group, in a bank that the cut may be draining.
+            bank.store(STATE, UPDATING);
             barrier::light();
             if bank.is_above::<GAUGE_GATE>(0) {
+                compiler_fence(Ordering::SeqCst);
+                leave(bank, GROUPED);
                 return Group { bank, not_send: PhantomData };
             }
             leave(bank, 0);
@@ -50,9 +53,23 @@ impl Group {
     pub fn try_add(&self, slot: u32, n: u64) -> bool {
         let is_open = self.bank.is_above::<SCALAR_GATE>(slot.into());
         if is_open {
-            scalars::add(self.bank, slot as usize, n);
+            self.add(slot as usize, n);
         }
         is_open
+    }
+
+    /// A signal handler joins the group and may add to the same counter, so it must not run between a load and a store.
+    #[inline(always)]
+    fn add(&self, slot: usize, n: u64) {
+        #[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
+        scalars::add_in_one_instruction(self.bank, slot, n);
+        #[cfg(not(all(target_arch = "x86_64", not(any(miri, tachometer_loom)))))]
+        {
+            self.bank.store(STATE, UPDATING);
+            compiler_fence(Ordering::SeqCst);
+            scalars::add(self.bank, slot, n);
+            leave(self.bank, GROUPED);
+        }
     }
 
     /// Records a value `n` times in a histogram, like [`Group::try_add`].

@@ -96,6 +96,24 @@ impl Cells {
         true
     }
 
+    /// Adds to word `index` of the array at offset `ARRAY`, which no other thread writes now. Unlike [`Cells::bump`], this is one
+    /// instruction at every level of optimization.
+    #[cfg(all(target_arch = "x86_64", not(miri)))]
+    #[inline(always)]
+    pub(crate) fn bump_in_one_instruction<const ARRAY: usize>(self, index: usize, n: u64) {
+        // SAFETY: the type's invariant. An aligned load and an aligned store are each atomic on this architecture.
+        unsafe {
+            std::arch::asm!(
+                "add qword ptr [{bank} + 8 * {index} + {array}], {n}",
+                bank = in(reg) self.0.as_ptr(),
+                index = in(reg) index,
+                array = const ARRAY,
+                n = in(reg) n,
+                options(nostack),
+            );
+        }
+    }
+
     /// Sets one byte. Marks are read as words.
     #[inline(always)]
     pub(crate) fn set_mark(self, offset: usize) {

@@ -7,6 +7,8 @@ mod memory;
 mod model;
 mod process;
 mod recording;
+#[cfg(target_arch = "x86_64")]
+mod signals;
 mod slots;
 mod stuck;
 mod table;
