@@ -156,6 +156,12 @@ impl Arena {
         let [scalars, histograms, pool] = [&self.scalars, &self.histograms, &self.pool]
             .map(|size| size.swap(0, Ordering::Relaxed));
         self.banks[0].reset(self.plan.bytes() - self.plan.bank(0));
+        // Opening thousands of shards in parts would use up the mappings of the process.
+        let is_whole =
+            Extent { scalars, histograms } == self.plan.capacity && pool == self.plan.pool;
+        if is_whole && self.open_all() {
+            return;
+        }
         self.open_headers();
         self.open_slots(Extent { scalars, histograms });
         self.open_pool(pool);

@@ -49,6 +49,23 @@ fn the_parts_of_an_arena_do_not_overlap() {
     }
 }
 
+#[test]
+fn an_arena_that_is_open_whole_has_as_few_mappings_after_it_is_wiped() {
+    let plan = Plan { has_journal: true, ..Plan::within(8 << 20, Extent::SMALL, Shard::COLUMNS) };
+    let arena = &*Arena::create(plan, |arena| arena).unwrap();
+    let start = std::ptr::from_ref(arena).addr();
+    let closed_mappings = || {
+        let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
+        let closed = maps.lines().filter(|line| line.contains(" ---p "));
+        let starts = closed.map(|line| usize::from_str_radix(line.split('-').next().unwrap(), 16));
+        starts.filter(|at| (start..start + plan.bytes()).contains(at.as_ref().unwrap())).count()
+    };
+    assert!(closed_mappings() > 0 && arena.open_all());
+    assert_eq!(closed_mappings(), 0);
+    arena.wipe();
+    assert_eq!(closed_mappings(), 0);
+}
+
 /// The plans of the first shard and of the shared storage under `ulimit -v`. A sanitizer could not allocate meanwhile.
 fn plans_within(bytes: u64) -> [Plan; 2] {
     let mut old = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
