@@ -15,6 +15,7 @@ use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use crate::update::Update;
 use std::cell::Cell;
+use std::mem::MaybeUninit;
 use std::ops::Range;
 
 /// The stamp of an empty bank.
@@ -127,30 +128,32 @@ pub(crate) fn close_gates(bank: Cells) {
 #[derive(Debug)]
 pub(crate) struct Staging {
     len: Cell<usize>,
-    updates: [Cell<Update>; MAX_STAGED_UPDATES],
+    /// The first `len` are initialized.
+    updates: &'static [Cell<MaybeUninit<Update>>],
 }
 
 impl Staging {
     /// Holds an update back. Returns `false` if there is no room.
     pub(crate) fn push(&self, update: Update) -> bool {
         if let Update::Add { slot, n } = update {
-            for staged in &self.updates[..self.len.get()] {
-                if let Update::Add { slot: other, n: earlier } = staged.get()
+            for (place, staged) in self.updates.iter().zip(self.iter()) {
+                if let Update::Add { slot: other, n: earlier } = staged
                     && other == slot
                 {
-                    staged.set(Update::Add { slot, n: earlier.wrapping_add(n) });
+                    place.set(MaybeUninit::new(Update::Add { slot, n: earlier.wrapping_add(n) }));
                     return true;
                 }
             }
         }
         let Some(free) = self.updates.get(self.len.get()) else { return false };
-        free.set(update);
+        free.set(MaybeUninit::new(update));
         self.len.set(self.len.get() + 1);
         true
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Update> + '_ {
-        self.updates[..self.len.get()].iter().map(Cell::get)
+        // SAFETY: `push` has initialized these.
+        self.updates[..self.len.get()].iter().map(|update| unsafe { update.get().assume_init() })
     }
 
     pub(crate) fn clear(&self) {
@@ -168,19 +171,18 @@ impl Shards {
         if self.len() >= limit {
             return None;
         }
-        let nothing = Update::Add { slot: 0, n: 0 };
         let shard = Arena::create(plan, |arena| Shard {
             sampling: arena.column(0),
+            staging: Staging {
+                len: Cell::new(0),
+                updates: arena.scratch::<_, MAX_STAGED_UPDATES>(),
+            },
             arena,
             index: 0,
             next: None,
             owner: AtomicU32::new(thread),
             stamps: [FREE; 2].map(AtomicU64::new),
             prefaulted_journal: AtomicUsize::new(0),
-            staging: Staging {
-                len: Cell::new(0),
-                updates: [nothing; MAX_STAGED_UPDATES].map(Cell::new),
-            },
         })?;
         loop {
             shard.next = self.iter().next();

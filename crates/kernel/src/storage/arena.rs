@@ -8,6 +8,11 @@ use super::layout::{
     ALIGNMENT, Extent, JOURNAL, JOURNAL_BYTES, LINE, MARKS, POOL_UNIT, cell, head, mark,
 };
 use crate::sync::{AtomicUsize, Ordering};
+use std::cell::Cell;
+use std::mem::MaybeUninit;
+
+/// The room for the structure that owns an arena. Its [scratch array](Arena::scratch) follows.
+const OWNER_BYTES: usize = 512;
 
 /// The sizes of an arena's parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,12 +73,12 @@ impl Arena {
         plan: Plan,
         owner: impl FnOnce(Arena) -> T,
     ) -> Option<&'static mut T> {
-        const { assert!(size_of::<T>() <= 4096 || cfg!(tachometer_loom)) };
+        const { assert!(size_of::<T>() <= OWNER_BYTES || cfg!(tachometer_loom)) };
         let base = Cells::reserve(plan.bytes())?;
         let banks = [0, 1].map(|index| base.at(plan.bank(index)));
         let [scalars, histograms, pool] = [0; 3].map(AtomicUsize::new);
         let arena = Arena { base, plan, banks, scalars, histograms, pool };
-        if !(base.open(0..size_of::<T>()) && arena.open_headers()) {
+        if !(base.open(0..plan.bank(0)) && arena.open_headers()) {
             base.unreserve(plan.bytes());
             return None;
         }
@@ -83,6 +88,12 @@ impl Arena {
 
     fn open_headers(&self) -> bool {
         self.banks.iter().all(|bank| bank.open(0..MARKS))
+    }
+
+    /// The owner's array of `LEN` values, which lies before the banks. An owner has only one.
+    pub(crate) fn scratch<T, const LEN: usize>(&self) -> &'static [Cell<MaybeUninit<T>>] {
+        const { assert!(OWNER_BYTES + LEN * size_of::<T>() <= ALIGNMENT || cfg!(tachometer_loom)) };
+        self.base.scratch(OWNER_BYTES, LEN)
     }
 
     /// One of the arrays beside the banks.

@@ -2,6 +2,8 @@
 
 use super::layout::GAUGES;
 use crate::platform::memory;
+use std::cell::Cell;
+use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -54,6 +56,12 @@ impl Cells {
             self.0.cast().write(value);
             self.0.cast().as_mut()
         }
+    }
+
+    /// Room for `len` values at `offset`, which takes no memory until it is written.
+    pub(crate) fn scratch<T>(self, offset: usize, len: usize) -> &'static [Cell<MaybeUninit<T>>] {
+        // SAFETY: the caller has opened enough aligned bytes that nothing else uses, and any content is valid.
+        unsafe { NonNull::slice_from_raw_parts(self.0.add(offset).cast(), len).as_ref() }
     }
 
     #[inline(always)]

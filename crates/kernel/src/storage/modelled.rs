@@ -4,6 +4,7 @@ use super::layout::HISTOGRAM_GATE;
 use crate::sync::AtomicU64;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
+use std::mem::MaybeUninit;
 use std::ops::Range;
 
 thread_local! {
@@ -49,6 +50,10 @@ impl Cells {
 
     pub(crate) fn place<T: 'static>(self, value: T) -> &'static mut T {
         keep(value)
+    }
+
+    pub(crate) fn scratch<T>(self, _: usize, len: usize) -> &'static [Cell<MaybeUninit<T>>] {
+        keep((0..len).map(|_| Cell::new(MaybeUninit::uninit())).collect::<Vec<_>>())
     }
 
     pub(crate) fn at(self, offset: usize) -> Cells {

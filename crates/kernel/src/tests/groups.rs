@@ -118,9 +118,25 @@ fn a_staged_group_is_written_when_it_closes() {
         cut();
         assert_eq!(
             (total(counter), total(other), level(gauge), summary(histogram).0),
-            (192, 6, 3.0, 1)
+            (2 * MAX_STAGED_UPDATES as u64, 6, 3.0, 1)
         );
         assert_eq!(epoch(), 3);
+    });
+}
+
+#[test]
+fn a_staged_group_holds_a_batch_of_a_thousand_values() {
+    fresh(|| {
+        let (slot, holder) = (histogram(), Worker::new());
+        holder.run(begin_update);
+        let running = begin_cut();
+        open();
+        record::record_all(slot, &Vec::from_iter(1..=1_000));
+        assert_eq!(state(), STAGED);
+        close();
+        holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        assert!(running.join().unwrap().is_complete() && cut().is_complete());
+        assert_eq!(summary(slot), (1_000, 500_500));
     });
 }
 
