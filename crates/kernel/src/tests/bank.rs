@@ -47,6 +47,14 @@ fn journal_entries_wrap_around_at_any_word() {
 }
 
 #[test]
+fn the_fast_path_appends_values_of_up_to_44_bits() {
+    let (bank, most) = (pool(0).bank, (1 << 44) - 1);
+    assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, 1, 0, 1));
+    assert!(journal::try_append(bank, 2, most) && !journal::try_append(bank, 3, most + 1));
+    assert_eq!(entries(bank), (vec![(1, 0, 1), (2, most, 1)], 16));
+}
+
+#[test]
 fn a_full_journal_keeps_one_word_free() {
     let bank = pool(0).bank;
     for (head, tail) in [(64, 104), (JOURNAL_BYTES - 40, 0), (JOURNAL_BYTES - 24, 16)] {
@@ -100,7 +108,7 @@ fn buckets_equal_their_values_at_each_precision() {
         for record in [buckets::record, buckets::record_shared] {
             let pool = pool(1 << 20);
             // The second round reuses the blocks of the first.
-            for edges in [&[0, 1, 2, 3, u64::MAX, 1 << 63][..], &[1, 2, u64::MAX - 1]] {
+            for edges in [&[1, 0, 2, 3, u64::MAX, 1 << 63][..], &[1, 2, u64::MAX - 1]] {
                 let mut values = edges.to_vec();
                 for position in [4, 5, 11, 40] {
                     values.extend((0..6).map(|_| (random.next() | 1 << 63) >> (63 - position)));

@@ -202,3 +202,36 @@ fn a_shared_pool_is_returned_after_an_epoch_that_did_not_use_it() {
         }
     });
 }
+
+fn is_resident(bank: Cells, offset: usize) -> bool {
+    let mut state = 0;
+    // SAFETY: asks about one page of an arena, and writes one byte.
+    unsafe {
+        let page = libc::sysconf(libc::_SC_PAGESIZE) as usize;
+        let start = bank.word(offset).as_ptr().map_addr(|address| address / page * page);
+        assert_eq!(libc::mincore(start.cast(), 1, &mut state), 0);
+    }
+    state & 1 == 1
+}
+
+#[test]
+fn a_registration_makes_only_its_own_cells_resident() {
+    fresh(|| {
+        allot(Class::Scalar, 100_000);
+        allot(Class::Histogram(1), 998);
+        Worker::new().run(|| {
+            let first = allot(Class::Scalar, 40_000) as usize;
+            let last = first + 39_999;
+            let marks = [first, last].map(|slot| mark(slot) / 8 * 8);
+            for bank in own_shard().arena.banks {
+                let used = [cell(first), cell(last), JOURNAL, JOURNAL + 127_992];
+                assert!(used.into_iter().chain(marks).all(|offset| is_resident(bank, offset)));
+                let unused = [cell(first - 10_000), cell(last + 10_000), JOURNAL + 200_000];
+                // Some sandboxes report every page as resident.
+                if !is_resident(bank, own_shard().arena.plan.pool_start() + (128 << 10)) {
+                    assert!(!unused.into_iter().any(|offset| is_resident(bank, offset)));
+                }
+            }
+        });
+    });
+}

@@ -65,6 +65,15 @@ fn a_forked_child_starts_from_zero() {
 }
 
 #[test]
+fn a_fork_before_the_first_update_frees_the_shards_of_other_threads() {
+    fresh(|| {
+        let worker = Worker::new();
+        worker.run(|| _ = scalar());
+        in_child(|| assert_eq!((Usage::now().shards, Usage::now().owned), (1, 0)));
+    });
+}
+
+#[test]
 fn a_group_stays_open_in_a_forked_child() {
     fresh(|| {
         let slot = scalar();
@@ -99,4 +108,39 @@ fn the_scheduler_tells_running_threads_from_blocked_ones() {
     while platform::thread::activity(id) != Activity::Blocked {
         thread::yield_now();
     }
+}
+
+/// Makes `membarrier` fail for the calling thread, as a sandbox may. Returns `false` if the system has no such filters.
+fn withdraw_membarrier() -> bool {
+    use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_LD, BPF_RET, BPF_W, c_ulong};
+    let step = |code: u32, k, jf| libc::sock_filter { code: code as u16, jt: 0, jf, k };
+    let mut steps = [
+        step(BPF_LD | BPF_W | BPF_ABS, 0, 0),
+        step(BPF_JMP | BPF_JEQ, libc::SYS_membarrier as u32, 1),
+        step(BPF_RET, libc::SECCOMP_RET_ERRNO | libc::EPERM as u32, 0),
+        step(BPF_RET, libc::SECCOMP_RET_ALLOW, 0),
+    ];
+    let program = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
+    let (yes, unused, filter): (c_ulong, c_ulong, c_ulong) =
+        (1, 0, libc::SECCOMP_MODE_FILTER.into());
+    // SAFETY: the system copies the program.
+    unsafe {
+        libc::prctl(libc::PR_SET_NO_NEW_PRIVS, yes, unused, unused, unused) == 0
+            && libc::prctl(libc::PR_SET_SECCOMP, filter, &raw const program) == 0
+    }
+}
+
+#[test]
+fn a_process_that_loses_membarrier_continues_with_fences() {
+    fresh(|| {
+        let slot = scalar();
+        let is_lost = has_fast_paths() && withdraw_membarrier();
+        // No gate is open, so this cut needs no barrier.
+        assert!(!cut().lost_barrier);
+        add(slot, 1);
+        assert_eq!(cut().lost_barrier, is_lost);
+        add(slot, 1);
+        assert!(!(is_lost && (has_fast_paths() || record::try_add(slot, 1))));
+        assert_eq!((cut().lost_barrier, total(slot)), (false, 2));
+    });
 }

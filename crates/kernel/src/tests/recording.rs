@@ -3,7 +3,7 @@
 use super::*;
 use crate::limits::BATCH_VALUES;
 use crate::record::{Entry, Traced};
-use crate::storage::layout::{POOL_USED, STATE};
+use crate::storage::layout::{Extent, POOL_USED, STATE, UPDATING};
 use crate::{Statistic, count, has_recorded, statistic};
 
 fn one_of_each(counter: u32, gauge: u32, histogram: u32) -> [Update; 3] {
@@ -91,7 +91,7 @@ fn a_value_goes_to_its_block_if_that_exists() {
         let slot = histogram();
         with_full_journal(|| observe(slot, 600));
         let bank = own_bank();
-        [600, 700, 500].into_iter().for_each(|value| observe(slot, value));
+        [500, 600, 700].into_iter().for_each(|value| observe(slot, value));
         record::record_all(slot, &[650, 800, 400, 300]);
         assert_eq!(bank.load(JOURNAL_HEAD), 3 * 8);
         observe(slot, u64::MAX);
@@ -170,6 +170,7 @@ fn an_update_that_interrupts_another_is_a_guest() {
             assert!(!update(one));
         }
         assert_eq!(statistic(Statistic::OverflowRecords), 2);
+        assert!(!record::try_add(UPDATING as u32 | counter, 1));
         end_update(Update::Add { slot: counter, n: 10 });
         assert!(cut().is_complete());
         assert_eq!((total(counter), level(gauge), summary(histogram)), (11, 1.0, (1, 1)));
@@ -221,5 +222,29 @@ fn sampling_words_belong_to_one_thread_and_histogram() {
             observe(slot, 1);
             assert_ne!(word(slot), own);
         });
+    });
+}
+
+#[test]
+fn a_small_shard_uses_the_shared_bank_for_later_histograms() {
+    fresh(|| {
+        allot(Class::Histogram(1), Extent::SMALL.histograms);
+        sizes::configure(Some(8 << 20), 8);
+        let beyond = Extent::SMALL.histograms as u32;
+        Worker::new().run(move || (beyond - 1..=beyond).for_each(|slot| observe(slot, 5)));
+        cut();
+        assert_eq!([beyond - 1, beyond].map(summary), [(1, 5); 2]);
+        assert_eq!(statistic(Statistic::OverflowRecords), 1);
+    });
+}
+
+#[test]
+fn the_state_of_the_closed_bank_means_nothing() {
+    fresh(|| {
+        let slot = scalar();
+        // Threads that have not entered a bank share this one, and can leave any state in it.
+        Cells::closed().store(STATE, UPDATING);
+        add(slot, 1);
+        assert_eq!((cut().read, total(slot)), (1, 1));
     });
 }

@@ -100,3 +100,32 @@ fn a_thread_whose_banks_are_both_old_is_a_guest() {
         assert_eq!((cut().read, cut().read, total(slot)), (2, 0, 3));
     });
 }
+
+#[test]
+fn a_stuck_guest_keeps_later_cuts_from_settling() {
+    fresh(|| {
+        let (slot, guest) = (scalar(), Worker::guest());
+        guest.run(open);
+        assert!(!cut().is_settled());
+        guest.run(move || add(slot, 1));
+        // This group ends the next cut after one flip, which does not wait for the guest's parity.
+        open();
+        assert!(!cut().is_settled());
+        assert_eq!((total(slot), epoch()), (1, 3));
+    });
+}
+
+#[test]
+fn half_written_extremes_are_fitted_to_the_buckets() {
+    fresh(|| {
+        let slot = histogram();
+        with_full_journal(|| observe(slot, 601));
+        let (bank, start) = (own_bank(), own_shard().arena.plan.pool_start());
+        begin_update();
+        let minimum = (start..start + 4_096).step_by(8).find(|&at| bank.load(at) == !601);
+        bank.store(minimum.unwrap(), 0);
+        cut();
+        let extremes = locks::cutter().counts(slot as usize).unwrap().extremes();
+        assert_eq!((!extremes.not_min, extremes.max), (600, 601));
+    });
+}
