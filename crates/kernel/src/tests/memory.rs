@@ -92,7 +92,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
 
         assert_eq!(plans_within(32 << 30).map(size), [(32, large), (4_096, large)]);
         assert_eq!(plans_within(400 << 20).map(size), [(8, small), (64, small)]);
-        assert!(plans_within(0)[0].has_journal);
+        assert!(plans_within(400 << 20)[0].has_journal);
 
         sizes::configure(Some(1), 5);
         let plan = sizes::shard_plan(0);

@@ -144,3 +144,19 @@ fn a_process_that_loses_membarrier_continues_with_fences() {
         assert_eq!((cut().lost_barrier, total(slot)), (false, 2));
     });
 }
+
+#[test]
+fn a_thread_without_address_space_is_told_so() {
+    fresh(|| {
+        sizes::configure(None, 0);
+        scalar();
+        sizes::configure(None, 8);
+        // The child has no other thread that could need memory.
+        in_child(|| {
+            let none = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+            // SAFETY: reads only `none`.
+            assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_AS, &none) }, 0);
+            assert_eq!(locks::setup().prepare_thread(), Err(crate::slots::Full::NoMemory));
+        });
+    });
+}

@@ -133,3 +133,22 @@ fn watchers_are_woken_once_by_many_histograms() {
         }
     });
 }
+
+#[test]
+fn a_process_without_histograms_has_no_journal_to_prepare() {
+    fresh(|| {
+        scalar();
+        assert_eq!(locks::setup().prepare_thread(), Ok(()));
+        assert_eq!(own_shard().prefaulted_journal(), 0);
+    });
+}
+
+#[test]
+fn watchers_that_were_dropped_are_forgotten() {
+    let mut slots = crate::slots::Slots::new();
+    for _ in 0..3 {
+        let wake: Arc<dyn Fn() + Send + Sync> = Arc::new(|| ());
+        slots.watch_histograms(Arc::downgrade(&wake));
+    }
+    assert_eq!(format!("{slots:?}").matches("Weak").count(), 1);
+}
