@@ -53,3 +53,8 @@ fn a_removed_entry_outlives_the_updates_in_progress() {
         assert_eq!(Arc::strong_count(&key), 1);
     });
 }
+
+#[test]
+fn an_empty_table_has_nothing_to_find_or_to_free() {
+    assert!(Table::<Key>::new().find(0, |_| true).is_none());
+}
