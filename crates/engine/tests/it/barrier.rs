@@ -77,7 +77,7 @@ fn the_mode_is_chosen_once() {
 
 #[test]
 fn a_sandbox_that_closes_after_the_start() {
-    let logged = test_support::stderr_of(|| {
+    let logged = test_support::process::stderr_of(|| {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
         // The next cut must be this thread's, which is in the sandbox.
