@@ -21,4 +21,4 @@ pub const MAX_STRAGGLERS: usize = 8;
 /// The longest that a snapshot waits, beyond its timeout, for a thread that the scheduler does not run.
 pub const MAX_PREEMPTION: Duration = Duration::from_secs(10);
 /// The most updates of a group that can be held back until it closes. Additions to the same counter count as one.
-pub const MAX_STAGED_UPDATES: usize = if cfg!(tachometer_loom) { 2 } else { 1_536 };
+pub const MAX_STAGED_UPDATES: usize = if cfg!(tachometer_loom) { 2 } else { 768 };

@@ -13,6 +13,8 @@ use std::mem::MaybeUninit;
 
 /// The room for the structure that owns an arena. Its [scratch array](Arena::scratch) follows.
 const OWNER_BYTES: usize = 512;
+/// The room for both. It is always writable, so it is resident in a process that locks its memory.
+const PREFIX_BYTES: usize = 32 << 10;
 
 /// The sizes of an arena's parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +80,7 @@ impl Arena {
         let banks = [0, 1].map(|index| base.at(plan.bank(index)));
         let [scalars, histograms, pool] = [0; 3].map(AtomicUsize::new);
         let arena = Arena { base, plan, banks, scalars, histograms, pool };
-        if !(base.open(0..plan.bank(0)) && arena.open_headers()) {
+        if !(base.open(0..PREFIX_BYTES) && arena.open_headers()) {
             base.unreserve(plan.bytes());
             return None;
         }
@@ -92,7 +94,7 @@ impl Arena {
 
     /// The owner's array of `LEN` values, which lies before the banks. An owner has only one.
     pub(crate) fn scratch<T, const LEN: usize>(&self) -> &'static [Cell<MaybeUninit<T>>] {
-        const { assert!(OWNER_BYTES + LEN * size_of::<T>() <= ALIGNMENT || cfg!(tachometer_loom)) };
+        const { assert!(OWNER_BYTES + LEN * size_of::<T>() <= PREFIX_BYTES || cfg!(tachometer_loom)) };
         self.base.scratch(OWNER_BYTES, LEN)
     }
 

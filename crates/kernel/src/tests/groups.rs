@@ -125,18 +125,18 @@ fn a_staged_group_is_written_when_it_closes() {
 }
 
 #[test]
-fn a_staged_group_holds_a_batch_of_a_thousand_values() {
+fn a_staged_group_holds_a_large_batch() {
     fresh(|| {
         let (slot, holder) = (histogram(), Worker::new());
         holder.run(begin_update);
         let running = begin_cut();
         open();
-        record::record_all(slot, &Vec::from_iter(1..=1_000));
+        record::record_all(slot, &Vec::from_iter(1..=700));
         assert_eq!(state(), STAGED);
         close();
         holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
         assert!(running.join().unwrap().is_complete() && cut().is_complete());
-        assert_eq!(summary(slot), (1_000, 500_500));
+        assert_eq!(summary(slot), (700, 245_350));
     });
 }
 
