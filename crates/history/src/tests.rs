@@ -74,7 +74,7 @@ fn bytes_are_counted_right() {
     assert!(aging.counts.aged > 0);
     assert_eq!((aging.counts.displaced, aging.counts.refused), (0, 0));
     assert_eq!(aging.packing.len(), 0, "all is packed");
-    let full = run(48 << 10, 3_000, 0);
+    let full = run(40 << 10, 3_000, 0);
     assert!(full.counts.displaced > 0);
     assert_eq!(full.counts.refused, 0);
 }

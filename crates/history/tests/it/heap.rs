@@ -10,6 +10,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{History, ManualClock, Registry};
 use test_support::by_hand_with;
+use test_support::own_process;
 
 /// All calls of `madvise`.
 static ADVICE: AtomicUsize = AtomicUsize::new(0);
@@ -35,24 +36,27 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
 /// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can zero the next block.
 #[test]
 fn a_large_query_discards_no_heap_memory() {
-    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
-    for queue in 0..120 {
-        let depth = registry.metric("depth", "Depth.").label("queue", queue.to_string());
-        depth.gauge().unwrap().set(1.0);
-    }
-    let engine = by_hand_with(&registry, &clock);
-    let history = History::builder().start(&engine).unwrap();
-    for _ in 0..3 {
-        clock.advance(Duration::from_secs(50));
-        engine.refresh();
-    }
-    // 1.2 million points: more than 16 MiB.
-    let now = history.now_ms().unwrap();
-    let query = Query::parse("depth").unwrap();
-    let answer = query.range(&history, (now - 100_000, now), 10, &Settings::default()).unwrap();
-    let Answer::Matrix(lines) = answer else { panic!("a range query returns a matrix") };
-    assert_eq!(lines.iter().map(|line| line.floats.len()).sum::<usize>(), 120 * 10_001);
-    drop(lines);
-    assert!(ADVICE.load(Relaxed) > 0, "the library's advice on its own arenas is counted");
-    assert_eq!(DISCARDS.load(Relaxed), 0);
+    own_process(|| {
+        let (registry, clock) =
+            (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+        for queue in 0..120 {
+            let depth = registry.metric("depth", "Depth.").label("queue", queue.to_string());
+            depth.gauge().unwrap().set(1.0);
+        }
+        let engine = by_hand_with(&registry, &clock);
+        let history = History::builder().start(&engine).unwrap();
+        for _ in 0..3 {
+            clock.advance(Duration::from_secs(50));
+            engine.refresh();
+        }
+        // 1.2 million points: more than 16 MiB.
+        let now = history.now_ms().unwrap();
+        let query = Query::parse("depth").unwrap();
+        let answer = query.range(&history, (now - 100_000, now), 10, &Settings::default()).unwrap();
+        let Answer::Matrix(lines) = answer else { panic!("a range query returns a matrix") };
+        assert_eq!(lines.iter().map(|line| line.floats.len()).sum::<usize>(), 120 * 10_001);
+        drop(lines);
+        assert!(ADVICE.load(Relaxed) > 0, "the library's advice on its own arenas is counted");
+        assert_eq!(DISCARDS.load(Relaxed), 0);
+    });
 }
