@@ -34,11 +34,11 @@ impl Group {
     #[inline(always)]
     pub fn open() -> Group {
         let bank = current_bank();
-        if bank.load(STATE) == 0 {
+        if bank.is_idle() {
             // Not `GROUPED` yet: a signal handler would join the group, in a bank that the cut may be draining.
             bank.store(STATE, UPDATING);
             barrier::light();
-            if bank.is_above::<GAUGE_GATE>(0) {
+            if bank.is_open::<GAUGE_GATE>() {
                 compiler_fence(Ordering::SeqCst);
                 leave(bank, GROUPED);
                 return Group { bank, not_send: PhantomData };
@@ -111,7 +111,7 @@ impl Group {
     pub unsafe fn close(&self) {
         // If the gate is still open, nothing that the group has seen comes after the flip, and whoever sees the flip sees its gauges.
         barrier::light();
-        match self.bank.is_above::<GAUGE_GATE>(0) {
+        match self.bank.is_open::<GAUGE_GATE>() {
             true => leave(self.bank, 0),
             false => close_slowly(),
         }

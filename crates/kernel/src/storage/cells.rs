@@ -122,6 +122,42 @@ impl Cells {
         }
     }
 
+    /// Whether the gate at offset `GATE` is above zero, like [`Cells::is_above`].
+    #[cfg(target_arch = "x86_64")]
+    #[inline(always)]
+    pub(crate) fn is_open<const GATE: usize>(self) -> bool {
+        // SAFETY: as in `is_above`.
+        unsafe {
+            std::arch::asm!(
+                "cmp qword ptr [{bank} + {gate}], 0",
+                "je {closed}",
+                bank = in(reg) self.0.as_ptr(),
+                gate = const GATE,
+                closed = label { return cold(false) },
+                options(nostack, readonly),
+            );
+        }
+        true
+    }
+
+    /// Whether the bank's state is zero, like [`Cells::is_above`].
+    #[cfg(target_arch = "x86_64")]
+    #[inline(always)]
+    pub(crate) fn is_idle(self) -> bool {
+        // SAFETY: as in `is_above`.
+        unsafe {
+            std::arch::asm!(
+                "cmp qword ptr [{bank} + {state}], 0",
+                "jne {busy}",
+                bank = in(reg) self.0.as_ptr(),
+                state = const super::layout::STATE,
+                busy = label { return cold(false) },
+                options(nostack, readonly),
+            );
+        }
+        true
+    }
+
     /// Sets one byte. Marks are read as words.
     #[inline(always)]
     pub(crate) fn set_mark(self, offset: usize) {

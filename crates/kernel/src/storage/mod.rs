@@ -35,6 +35,20 @@ impl Cells {
         self.load(GATE) > value
     }
 
+    /// Whether the gate at offset `GATE` is above zero.
+    #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
+    #[inline(always)]
+    pub(crate) fn is_open<const GATE: usize>(self) -> bool {
+        self.is_above::<GATE>(0)
+    }
+
+    /// Whether the bank's state is zero. A relaxed load.
+    #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
+    #[inline(always)]
+    pub(crate) fn is_idle(self) -> bool {
+        self.load(layout::STATE) == 0
+    }
+
     /// A relaxed store.
     #[inline(always)]
     pub(crate) fn store(self, offset: usize, value: u64) {
