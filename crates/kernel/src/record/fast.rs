@@ -21,7 +21,8 @@ use std::marker::PhantomData;
 fn enter<const GATE: usize>(slot: u32) -> Option<(Cells, usize)> {
     let bank = current_bank();
     let state = bank.load(STATE);
-    let slot = u64::from(slot) | state;
+    // Every state but zero is above every gate.
+    let slot = u64::from(slot) + state;
     bank.store(STATE, UPDATING);
     barrier::light();
     if bank.is_above::<GATE>(slot) {
