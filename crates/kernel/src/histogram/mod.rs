@@ -12,4 +12,4 @@ mod shape;
 pub use cells::Cells;
 pub use counts::{Counts, Octave};
 pub use extremes::Extremes;
-pub use shape::{Shape, octaves};
+pub use shape::Shape;

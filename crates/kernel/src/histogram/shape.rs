@@ -24,12 +24,7 @@ impl Shape {
             2 => 7,
             _ => 10,
         };
-        Shape::with_half_bits(if cfg!(tachometer_loom) { 1 } else { half_bits })
-    }
-
-    /// The inverse of [`Shape::half_bits`].
-    #[inline(always)]
-    pub(crate) const fn with_half_bits(half_bits: u32) -> Self {
+        let half_bits = if cfg!(tachometer_loom) { 1 } else { half_bits };
         Shape { half_bits, linear_max: (2 << half_bits) - 1 }
     }
 
@@ -55,13 +50,7 @@ impl Shape {
     pub const fn octave(self, value: u64) -> u32 {
         // `^ 63`, not `63 -`: the position of the highest bit as one instruction gives it, which the optimizer would
         // otherwise take apart and subtract in another order.
-        self.octave_at((value | self.linear_max()).leading_zeros() ^ 63)
-    }
-
-    /// The octave of the values whose highest bit stands at `position`, that of [`Shape::linear_max`] included.
-    #[inline(always)]
-    pub(crate) const fn octave_at(self, position: u32) -> u32 {
-        position - self.half_bits
+        ((value | self.linear_max()).leading_zeros() ^ 63) - self.half_bits
     }
 
     /// Buckets that octave `octave` has.
@@ -97,16 +86,6 @@ impl Shape {
     }
 }
 
-/// The octaves whose bits are set in `mask`, ascending.
-#[inline]
-pub fn octaves(mut mask: u64) -> impl Iterator<Item = usize> {
-    std::iter::from_fn(move || {
-        let octave = (mask != 0).then(|| mask.trailing_zeros() as usize)?;
-        mask &= mask - 1;
-        Some(octave)
-    })
-}
-
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests {
     use super::*;
@@ -128,11 +107,5 @@ mod tests {
             }
             assert_eq!(next, 1 << 64);
         }
-    }
-
-    #[test]
-    fn octaves_are_the_set_bits() {
-        assert_eq!(octaves(0).next(), None);
-        assert!(octaves(1 << 63 | 0b1101).eq([0, 2, 3, 63]));
     }
 }
