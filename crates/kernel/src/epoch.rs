@@ -53,3 +53,8 @@ impl EpochCell {
         self.0.store(epoch.0, Ordering::Release);
     }
 }
+
+/// Which of two alternating banks or counts belongs to the epoch of this number.
+pub(crate) fn parity(epoch: u64) -> usize {
+    epoch as usize % 2
+}

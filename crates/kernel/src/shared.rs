@@ -18,7 +18,7 @@
 //! a group must have all of its writes in one snapshot, so it *amends* the saved value.
 
 use crate::bank::{Pool, buckets, scalars};
-use crate::epoch::EpochCell;
+use crate::epoch::{EpochCell, parity};
 use crate::histogram::Shape;
 use crate::storage::Cells;
 use crate::storage::arena::{Arena, Plan};
@@ -45,10 +45,6 @@ const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 
 fn encode(bits: u64) -> u64 {
     UNSAVED ^ if bits == UNSAVED { f64::NAN.to_bits() } else { bits }
-}
-
-fn parity(epoch: u64) -> usize {
-    epoch as usize % 2
 }
 
 /// Changes a gauge's word, and releases whatever was saved before.

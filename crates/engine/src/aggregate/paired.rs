@@ -39,7 +39,7 @@ pub(super) fn row(
     let scale = |value: u64| saturate(u128::from(value) * u128::from(unit.divisor()));
     let (mut extremes, whole) = (cutter.take_extremes(second), cutter.take_extremes(slot));
     if !whole.is_empty() {
-        extremes.widen(Extremes { max: scale(whole.max), not_min: !scale(!whole.not_min) });
+        extremes.widen(Extremes::new(scale(!whole.not_min), scale(whole.max)));
     }
 
     let mut exemplars = cutter.exemplars(second, now);

@@ -4,7 +4,7 @@ use super::counter::{CounterRef, add_slowly};
 use super::gauge::GaugeRef;
 use super::histogram::{HistogramRef, record_slowly};
 use super::updown::UpDownCounterRef;
-use tachometer_kernel::record::{self, GaugeChange, Update};
+use tachometer_kernel::record;
 
 /// Updates that a complete snapshot contains together or not at all. Created by [`group`].
 ///
@@ -81,8 +81,7 @@ impl Group {
 
     /// Sets a gauge.
     pub fn set<'a>(&self, gauge: impl Into<GaugeRef<'a>>, value: f64) {
-        let (slot, change) = (gauge.into().slot, GaugeChange::Set(value.to_bits()));
-        record::apply(Update::Gauge { slot, change });
+        gauge.into().set(value);
     }
 
     /// Records `value` in a histogram, with where it came from; see

@@ -4,6 +4,7 @@ use super::clock;
 use super::details::Details;
 use super::ignored::Setter;
 use crate::Error;
+use crate::registry::members::Options;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Unit};
 use std::fmt;
 use tachometer_kernel::binding::{Binding, Route};
@@ -77,12 +78,9 @@ impl HandleSlot {
     /// The definition of a `static`, unless a setter was ignored after its registration.
     fn definition(&self, kind: Kind, buckets: Buckets) -> Option<Definition> {
         let (name, help) = (self.details.name(), self.details.help()?);
-        let precision = Registry::global().precision_of(kind, name, self.details.precision());
-        Some(Definition {
-            precision,
-            buckets,
-            ..Definition::new(name, help, kind, self.details.unit())
-        })
+        let (unit, precision) = (self.details.unit(), self.details.precision());
+        let options = Options { unit, precision, buckets, ..Options::DEFAULT };
+        Some(options.definition(Registry::global(), kind, name, help))
     }
 
     /// Registers a `static` handle, and returns the reason if the registry refuses it.

@@ -7,6 +7,7 @@ use super::trim::Trimmer;
 use super::wait::{Stamped, Stuck, Waiter};
 use crate::bank::{Pool, Read, journal};
 use crate::domain::domain;
+use crate::epoch::parity;
 use crate::histogram::{Counts, Extremes};
 use crate::limits::MAX_STRAGGLERS;
 use crate::retired::{RETIRED, Retired};
@@ -324,10 +325,6 @@ impl Cutter {
     pub fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
         self.histograms.exemplars(slot, now)
     }
-}
-
-fn parity(epoch: u64) -> usize {
-    epoch as usize % 2
 }
 
 fn pool(bank: Stamped) -> Pool<'static> {

@@ -73,9 +73,7 @@ impl Histograms {
     pub(super) fn read_journal(&mut self, bank: Cells) -> usize {
         journal::read(bank, |slot, value, n| {
             let Some(scaled) = value.checked_mul(BIN as u64).filter(|_| n == 1) else {
-                return self
-                    .change(slot, Extremes { max: value, not_min: !value })
-                    .record_n(value, n);
+                return self.change(slot, Extremes::new(value, value)).record_n(value, n);
             };
             if slot / BIN >= self.bins.len() {
                 self.bins.resize_with(slot / BIN + 1, Vec::new);
@@ -117,7 +115,7 @@ impl Histograms {
             if !values.is_empty() {
                 let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
                 let (max, min) = values.iter().fold((0, u64::MAX), widen);
-                self.change(slot, Extremes { max, not_min: !min }).record_all(values);
+                self.change(slot, Extremes::new(min, max)).record_all(values);
             }
         }
         self.scratch = sorted;

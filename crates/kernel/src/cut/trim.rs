@@ -2,6 +2,7 @@
 
 use super::wait::Stamped;
 use crate::bank::Pool;
+use crate::epoch::parity;
 use crate::shard::TRIMMING;
 use crate::shared::Shared;
 use crate::storage::layout::{JOURNAL, JOURNAL_BYTES, MARKS};
@@ -77,7 +78,7 @@ impl Trimmer {
         let pool = shared.pool(epoch);
         let is_used = pool.used() > 0;
         pool.clear();
-        if std::mem::replace(&mut self.shared[epoch as usize % 2], is_used) && !is_used {
+        if std::mem::replace(&mut self.shared[parity(epoch)], is_used) && !is_used {
             let start = shared.arena.plan.pool_start();
             pool.bank.release(start..start + shared.arena.pool());
         }

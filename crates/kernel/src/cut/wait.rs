@@ -1,6 +1,7 @@
 //! Waiting for the updates of the old epoch, and telling a stuck thread from one that was only preempted.
 
 use crate::domain::domain;
+use crate::epoch::parity;
 use crate::limits::MAX_PREEMPTION;
 use crate::platform::thread::{self, Activity};
 use crate::shard::{FREE, Shard};
@@ -130,7 +131,7 @@ impl Waiter {
         }
         self.banks.retain(|key, _| stuck.banks.iter().any(|(bank, _)| bank.key() == *key));
         if stuck.guests.is_none() {
-            self.guests[epoch as usize % 2] = None;
+            self.guests[parity(epoch)] = None;
         }
         stuck
     }
@@ -152,7 +153,7 @@ impl Waiter {
         });
         are_banks_stuck
             && stuck.guests.is_none_or(|visit| {
-                let patience = self.guests[epoch as usize % 2].get_or_insert_with(new);
+                let patience = self.guests[parity(epoch)].get_or_insert_with(new);
                 patience.is_over(timeout, || or_guess(Activity::Unknown, visit == Visit::Group))
             })
     }
