@@ -11,6 +11,7 @@
 mod aggregate;
 mod budget;
 pub mod declare;
+mod degraded;
 mod error;
 pub mod limits;
 mod moment;
@@ -61,6 +62,7 @@ pub mod inside {
     pub use crate::aggregate::time::{SystemClock, unix_now};
     pub use crate::budget::memory::{Claim, Kept, Memory, Room};
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
+    pub use crate::degraded::{Condition, Degradation, Part};
     pub use crate::page::{Page, Values, Versioned};
     pub use crate::process::ShardUse;
     pub use crate::record::lease::Lease;

@@ -31,6 +31,15 @@ pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
 pub const STRAGGLER_SERIES: usize = 64;
 /// How long such a series stays after the thread went on.
 pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
+/// How long a snapshot waits for a gauge's callback, or for one that runs before snapshots.
+pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
+/// Callbacks of one engine that can be blocked at once, each on its own thread.
+pub const MAX_BLOCKED_CALLBACKS: usize = 16;
+/// How long no data must be dropped before monitoring stops being reported as degraded. It is at least two snapshot intervals.
+pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
+/// A degradation that returns within this time is flapping. It then ends only after it has been absent for twice
+/// [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.
+pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
 /// How often the aggregator cuts unless told otherwise.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
 /// The shortest interval that the aggregator accepts.

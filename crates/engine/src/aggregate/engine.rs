@@ -5,13 +5,16 @@
 //! coalesced.
 
 use super::alarm::{Alarm, Sleeper};
+use super::callbacks::{Callbacks, is_helper_of};
 use super::generation::{Generation, Generations};
+use super::losses::Losses;
 use super::own::OwnMetrics;
 use super::pulse::{Pulse, Vital};
 use super::stragglers::Stragglers;
 use super::subscribe::{Subscriber, Subscribers};
 use super::time::{Clock, EngineClock, ManualClock, Moment};
 use crate::budget::processor::{self, KINDS, Processor, Work, Working};
+use crate::degraded::Conditions;
 use crate::limits::{CLOCK_PATIENCE, DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
 use crate::record::clock;
 use crate::registry::layout::Labels;
@@ -67,7 +70,8 @@ pub(super) struct Core {
     pub(super) clock: Arc<EngineClock>,
     own: Option<OwnMetrics>,
     /// How the thread does; `None` for an engine that is driven by hand.
-    pub(super) pulse: Option<Pulse>,
+    pub(super) pulse: Option<Arc<Pulse>>,
+    pub(super) conditions: Arc<Conditions>,
     /// The fork generation that the engine belongs to.
     pub(super) born: u64,
     pub(super) publisher: Arc<Publisher<Snapshot>>,
@@ -92,6 +96,7 @@ struct Making {
     /// Processor time of the process that was counted.
     spent: [Duration; KINDS],
     stragglers: Stragglers,
+    losses: Losses,
 }
 
 impl Making {
@@ -167,9 +172,14 @@ impl Engine {
     /// The snapshot contains every update that finished before this call. Later updates are not reported. Calling `stop` again
     /// returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
+        if !self.thread.is_foreign() && self.core.pulse.as_ref().is_some_and(is_helper_of) {
+            // The aggregator may be waiting for this callback.
+            self.core.alarm.stop();
+            return self.snapshot();
+        }
         self.thread.stop(|| self.core.alarm.stop());
         if self.thread.is_foreign() || self.thread.is_current() {
-            // A callback that stops the engine is part of a generation, which cannot wait for the last one.
+            // A subscriber that stops the engine is part of a generation, which cannot wait for the last one.
             return self.snapshot();
         }
         // If the thread panicked, too.
@@ -264,7 +274,10 @@ impl EngineBuilder {
         let clock = Arc::new(EngineClock::new(self.clock));
         let jumps = clock.jumps().0;
         let spent = Processor::now().work.map(|work| work.1);
+        let pulse = (!manual).then(|| Arc::new(Pulse::new()));
+        let conditions = Conditions::new(clock.clone(), self.interval);
         let generations = Generations {
+            callbacks: Callbacks::new(pulse.clone(), &conditions),
             registry: self.registry.clone(),
             constant,
             cut_timeout: self.cut_timeout,
@@ -279,7 +292,7 @@ impl EngineBuilder {
             interval: self.interval,
             clock,
             own: None,
-            pulse: (!manual).then(Pulse::new),
+            pulse,
             born: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
@@ -290,7 +303,9 @@ impl EngineBuilder {
                 told: None,
                 spent,
                 stragglers: Stragglers::default(),
+                losses: Losses::new(&conditions),
             }),
+            conditions,
             begun: AtomicU64::new(0),
             alarm: Arc::default(),
             closed: AtomicBool::new(false),
@@ -323,7 +338,7 @@ fn next_tick(due: Instant, interval: Duration, now: Instant) -> (Option<Instant>
 }
 
 thread_local! {
-    static IS_AGGREGATOR: Cell<bool> = const { Cell::new(false) };
+    pub(super) static IS_AGGREGATOR: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Whether what this thread makes now is a snapshot of each interval's, and none that somebody asked for.
@@ -335,7 +350,7 @@ impl Core {
     /// The aggregator's thread.
     fn run(&self) {
         IS_AGGREGATOR.set(true);
-        let _watch = self.pulse.as_ref().map(Pulse::watch);
+        let _watch = self.pulse.as_deref().map(Pulse::watch);
         clock::calibrate();
         let mut sleeper = Sleeper::new(self.alarm.clone());
         // None: further away than the clock can tell.
@@ -377,6 +392,7 @@ impl Core {
     fn leave(&self) {
         let mut making = self.lock();
         making.generations.spare = None;
+        making.generations.callbacks.stop();
         let base = making.generations.base.take();
         drop(making);
         self.registry.inner.release_engine(self.born, base);
@@ -454,6 +470,7 @@ impl Core {
         let last = self.publisher.latest();
         let Generation { snapshot, cut, panics } = making.generations.next(&*self.clock, &last);
         self.publisher.publish(snapshot.clone());
+        making.losses.check(&snapshot, self.interval, panics);
         let panics = panics + self.subscribers.show(&snapshot);
         drop(last);
         making.generations.release_old_counts();
@@ -465,7 +482,9 @@ impl Core {
         }
         // Once: one that comes in between would be told, and not counted.
         let jumps = self.clock.jumps();
+        let degradations = self.conditions.current();
         if let Some(own) = &self.own {
+            own.degraded(&degradations);
             own.record(&cut, began.elapsed(), snapshot.len(), snapshot.rejected.len());
             making.stragglers.show(&snapshot, cut.waited, own);
             own.panicked(panics);
@@ -473,7 +492,6 @@ impl Core {
             own.budget(&mut making.spent);
         }
         making.tell_jump(jumps, snapshot.elapsed());
-        making.stragglers.tell(&snapshot, self.interval);
         snapshot
     }
 }

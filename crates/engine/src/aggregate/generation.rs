@@ -3,18 +3,18 @@
 //! Call what the host wants called before a cut; lock the process's cutter; cut; read the registry's layout; take the totals;
 //! release the cutter; call the gauges' callbacks. The engine decides when, and publishes what comes of it.
 
+use super::callbacks::{Callback, Callbacks};
 use super::paired;
 use super::time::{Clock, Moment};
 use crate::page::{Page, Values, Versioned};
 use crate::registry::layout::{Identity, Labels, Layout, NO_CELL, SeriesLayout, ValueSource};
 use crate::registry::outside::Place;
-use crate::registry::{Collector, Kind, Registry, Rejected, expiry};
+use crate::registry::{Kind, Registry, Rejected, expiry};
 use crate::snapshot::Straggler;
 use crate::snapshot::columns::{Columns, HistogramRow};
 use crate::snapshot::gain::Gains;
 use crate::{Definition, Error, HistogramSnapshot, Snapshot};
 use std::collections::HashMap;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
@@ -25,6 +25,7 @@ use tachometer_kernel::{locks, statistic};
 #[derive(Debug)]
 pub(super) struct Generations {
     pub(super) registry: Registry,
+    pub(super) callbacks: Callbacks,
     pub(super) constant: Labels,
     pub(super) cut_timeout: Duration,
     /// When the engine was started.
@@ -49,7 +50,7 @@ pub struct Generation {
 impl Generations {
     /// Makes the generation after `last`.
     pub(super) fn next(&mut self, clock: &dyn Clock, last: &Snapshot) -> Generation {
-        let failed = collect(self.registry.inner.collectors());
+        let failed = self.callbacks.collect(self.registry.inner.collectors());
         let spare = self.spare.take().and_then(Arc::into_inner);
         let moment = clock.now();
         let mut cutter = locks::cutter();
@@ -74,7 +75,7 @@ impl Generations {
         snapshot.generation = last.generation + 1;
         drop(cutter);
         snapshot.stragglers = Straggler::of(&cut, moment.elapsed, &last.stragglers);
-        let (snapshot, panics) = call_back(snapshot, callbacks);
+        let (snapshot, panics) = self.call_back(snapshot, callbacks);
         let snapshot = Arc::new(snapshot);
         self.layout = Some(layout);
         if cut.is_complete() {
@@ -102,7 +103,7 @@ impl Generations {
         (cut, moment): (&Cut, Moment),
         layout: &Arc<Layout>,
         (base, mut spare): (&Snapshot, Columns),
-    ) -> (Snapshot, Vec<Callback>) {
+    ) -> (Snapshot, Vec<(usize, Callback)>) {
         let mut all = Columns::with_room_for(layout.clone());
         let mut callbacks = Vec::new();
         // Read once for all series of a page: a snapshot has all of one reading.
@@ -133,7 +134,8 @@ impl Generations {
                 }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
-                    callbacks.push((series.value, Arc::clone(&**read)));
+                    let gauge = Callback::Gauge(family.definition.clone(), Arc::clone(&**read));
+                    callbacks.push((series.value, gauge));
                     0
                 }
                 ValueSource::Outside(foreign) => {
@@ -215,30 +217,25 @@ impl Generations {
         (snapshot, callbacks)
     }
 
+    /// Calls the gauges' callbacks, outside every lock of the process; returns how many panicked.
+    fn call_back(
+        &mut self,
+        mut snapshot: Snapshot,
+        gauges: Vec<(usize, Callback)>,
+    ) -> (Snapshot, u64) {
+        let (places, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
+        let results = self.callbacks.read(gauges);
+        for (at, value) in places.into_iter().zip(results.values) {
+            snapshot.columns.scalars[at] = value.to_bits();
+        }
+        (snapshot, results.panics)
+    }
+
     fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {
         let state = self.registry.inner.lock();
         let one = |r: &Rejected| ((r.name.clone(), recorded(cutter, r)), r.error.clone());
         state.rejected.iter().map(one).unzip()
     }
-}
-
-/// Calls what the host wants called before a cut, outside every lock of the process; returns how many panicked.
-fn collect(collectors: Vec<Collector>) -> u64 {
-    let calls = collectors.into_iter();
-    calls.map(|one| u64::from(catch_unwind(AssertUnwindSafe(|| (one.call)())).is_err())).sum()
-}
-
-type Callback = (usize, Arc<dyn Fn() -> f64 + Send + Sync>);
-
-/// Calls the gauges' callbacks, outside every lock of the process; returns how many panicked.
-fn call_back(mut snapshot: Snapshot, callbacks: Vec<Callback>) -> (Snapshot, u64) {
-    let mut panics = 0;
-    for (at, read) in callbacks {
-        let value = catch_unwind(AssertUnwindSafe(|| read()));
-        panics += u64::from(value.is_err());
-        snapshot.columns.scalars[at] = value.unwrap_or(f64::NAN).to_bits();
-    }
-    (snapshot, panics)
 }
 
 /// Brings `values`, which are as of the cutter's cut number `since`, up to date. Zero stands for no values.

@@ -4,6 +4,7 @@ use super::engine::Core;
 use super::pulse::Vital;
 use super::subscribe::Subscriber;
 use super::time::{Clock, EngineClock, Moment};
+use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
 use crate::registry::layout::Labels;
 use crate::{Engine, Registry, Snapshot};
@@ -19,6 +20,7 @@ pub struct EngineHandle {
     core: Weak<Core>,
     publisher: Arc<Publisher<Snapshot>>,
     clock: Arc<EngineClock>,
+    conditions: Arc<Conditions>,
     interval: Duration,
     by_hand: bool,
     /// The fork generation that the engine belongs to.
@@ -32,10 +34,12 @@ impl std::panic::RefUnwindSafe for EngineHandle {}
 impl Default for EngineHandle {
     /// The handle of an engine that was dropped before its first snapshot.
     fn default() -> Self {
+        let clock = Arc::new(EngineClock::new(None));
         EngineHandle {
             core: Weak::new(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
-            clock: Arc::new(EngineClock::new(None)),
+            conditions: Conditions::new(clock.clone(), DEFAULT_INTERVAL),
+            clock,
             interval: DEFAULT_INTERVAL,
             by_hand: false,
             born: locks::forks(),
@@ -51,6 +55,7 @@ impl Engine {
             core: Arc::downgrade(core),
             publisher: core.publisher.clone(),
             clock: core.clock.clone(),
+            conditions: core.conditions.clone(),
             interval: core.interval,
             by_hand: core.pulse.is_none(),
             born: core.born,
@@ -107,6 +112,16 @@ impl EngineHandle {
     /// How the engine does. Waits for nothing.
     pub fn vital(&self) -> Vital {
         self.core.upgrade().map_or(Vital::Stopped, |core| core.vital())
+    }
+
+    /// Returns a new condition through which `part` reports one kind of problem. `recovery` is logged when the problem ends.
+    pub fn condition(&self, part: Part, recovery: impl Into<String>) -> Condition {
+        self.conditions.add(part, recovery.into())
+    }
+
+    /// Returns the problems that currently degrade monitoring, oldest first. Does not wait for a snapshot.
+    pub fn degradations(&self) -> Vec<Degradation> {
+        self.conditions.current()
     }
 
     /// Whether the engine has no thread: each snapshot is made by the thread that asks for it.

@@ -1,10 +1,12 @@
 //! From shards to snapshots: the cut, the merge, and the thread that makes a generation of them each interval.
 
 mod alarm;
+mod callbacks;
 pub(crate) mod engine;
 #[doc(hidden)]
 pub mod generation;
 pub(crate) mod handle;
+mod losses;
 pub(crate) mod own;
 mod paired;
 #[doc(hidden)]

@@ -6,11 +6,13 @@
 use crate::budget::memory::{Kept, Memory};
 use crate::budget::processor::{KINDS, Processor, Work};
 use crate::declare::{Bundle, Label};
+use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
 use crate::record::clock;
 use crate::registry::{Registry, Unit};
 use crate::{
-    BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, MetricBuilder,
+    BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
+    MetricBuilder,
 };
 use std::time::Duration;
 use tachometer_kernel::Usage;
@@ -58,6 +60,8 @@ crate::bundle! {
         kept: EnumFamily<Gauge, Kept> = "kept_bytes", unit(Unit::Bytes);
         /// Panics in callbacks: of gauges, which then show NaN, and of what is called before snapshots.
         callback_panics: Counter = "callback_panics_total";
+        /// Problems that degrade monitoring: data is dropped, or rules cannot be evaluated. `/health` describes them.
+        degradations: EnumFamily<Gauge, Part> = "degradations";
         /// From the flip of a cut until all shards stood still.
         wait: Histogram = "cut_wait_seconds", unit(Unit::Nanoseconds);
         /// Making one snapshot: cut, merge, publish.
@@ -180,6 +184,14 @@ impl OwnMetrics {
         }
         for (part, bytes, _) in Memory::now().parts {
             self.kept.at(part).set(bytes as f64);
+        }
+    }
+
+    pub(crate) fn degraded(&self, all: &[Degradation]) {
+        for &part in Part::ALL {
+            self.degradations
+                .at(part)
+                .set(all.iter().filter(|one| one.part == part).count() as f64);
         }
     }
 

@@ -50,8 +50,7 @@ impl Vital {
             Vital::Late(by) => {
                 let (by, seconds) = (by.as_secs_f64(), interval.as_secs_f64());
                 Some(format!(
-                    "the aggregator is {by:.3} s late at an interval of {seconds:.3} s: a gauge's callback that does \
-                     not return, or a machine without processor time"
+                    "the aggregator is {by:.3} s late at an interval of {seconds:.3} s: the machine may be short of CPU time"
                 ))
             }
             Vital::Died => {

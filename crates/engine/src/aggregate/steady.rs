@@ -32,7 +32,7 @@ pub(super) struct Reading {
 
 /// See the module. Whoever asks for the time moves it on.
 #[derive(Debug)]
-pub(super) struct Steady {
+pub(crate) struct Steady {
     /// What the time is more than the uptime.
     ahead: AtomicU64,
     /// What the wall's clock shows more than the time.

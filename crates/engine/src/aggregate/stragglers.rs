@@ -1,7 +1,6 @@
-//! Tells of the threads that hold snapshots up: an operator, once they do so for an interval; and the engine's own metrics.
+//! Shows the threads that delay snapshots in the engine's own metrics.
 
 use super::own::OwnMetrics;
-use crate::tell::{Level, Trouble};
 use crate::{Gauge, Snapshot, Straggler};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,18 +9,9 @@ use std::time::Duration;
 pub(super) struct Stragglers {
     /// Gauges of those of the last snapshot, by their names.
     shown: BTreeMap<String, Gauge>,
-    trouble: Trouble,
 }
 
 impl Stragglers {
-    /// After a snapshot.
-    pub(super) fn tell(&mut self, now: &Snapshot, interval: Duration) {
-        match now.held_up(interval) {
-            Some((what, _)) => self.trouble.began(Level::Warn, what),
-            None => self.trouble.ended("no thread holds snapshots up any more"),
-        }
-    }
-
     /// Shows for how long each does, the last time that a cut `waited` included, and that the others went on.
     pub(super) fn show(&mut self, now: &Snapshot, waited: Duration, own: &OwnMetrics) {
         let before = std::mem::take(&mut self.shown);

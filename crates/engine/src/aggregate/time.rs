@@ -123,7 +123,7 @@ impl Clock for ManualClock {
 
 /// What an engine goes by.
 #[derive(Debug)]
-pub(super) enum EngineClock {
+pub(crate) enum EngineClock {
     System(SystemClock),
     Manual(ManualClock, Steady),
 }

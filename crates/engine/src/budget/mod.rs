@@ -63,7 +63,7 @@ impl Budget {
     /// When the budget is exceeded, HTTP queries are delayed first. If that is not enough, rules
     /// are evaluated less often, and then histories store fewer rows. Both still happen at least
     /// once every [`LONGEST_STEP`](crate::limits::LONGEST_STEP). Snapshots, scrapes and pushes are
-    /// not throttled. A message is logged when throttling starts and when it ends.
+    /// not throttled. Throttling is reported as degraded monitoring, in the log and in health.
     pub fn processor(mut self, share: f64) -> Budget {
         self.processor = Some(share);
         self

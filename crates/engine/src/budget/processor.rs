@@ -4,7 +4,6 @@
 use super::open;
 use super::plan::{Plan, Turns};
 use crate::LabelEnum as _;
-use crate::tell::{Level, tell};
 use std::array::from_fn;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -41,8 +40,6 @@ const PERIOD: Duration = Duration::from_secs(1);
 const MEMORY: f64 = 5.0;
 /// Queries may take at once what they have in so many seconds.
 const BURST: f64 = 10.0;
-/// Enough is there for so long before that is told, so that a budget which just suffices is not told every second.
-const CALM: Duration = Duration::from_secs(60);
 
 /// Processor time, turns taken, and turns wanted. Each number stands for itself: relaxed.
 static SPENT: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
@@ -162,9 +159,8 @@ pub(super) struct Planner {
     load: [f64; KINDS],
     cost: [f64; KINDS],
     rate: [f64; KINDS],
-    /// Since when, or until when, something was done less; and whether that was told.
-    tight: Option<Instant>,
-    told: bool,
+    /// Whether anything was throttled when it was last planned.
+    is_tight: bool,
 }
 
 fn planner() -> Held<'static, Planner> {
@@ -181,11 +177,28 @@ pub(super) fn set(budget: Option<f64>) {
 
 /// Looks at what everything costs, each second or so.
 pub(crate) fn plan() {
-    let now = Instant::now();
-    let told = planner().look(now);
-    if let Some((level, line)) = told {
-        tell(level, line);
+    planner().look(Instant::now());
+}
+
+/// Describes what is throttled to stay within the budget, if anything is.
+pub(crate) fn throttling() -> Option<String> {
+    if !IS_BOUNDED.load(Ordering::Relaxed) {
+        return None;
     }
+    let (budget, Plan { rules, rows, .. }) = {
+        let planner = planner();
+        (planner.budget.filter(|_| planner.is_tight)?, planner.plan)
+    };
+    let every = |step: Duration| match step.is_zero() {
+        true => "with each snapshot".to_owned(),
+        false => format!("every {:.1} s", step.as_secs_f64()),
+    };
+    Some(format!(
+        "monitoring has used up its CPU budget of {budget}: queries are delayed, rules are evaluated {} and histories store a \
+         row {}; /stats shows what uses the most",
+        every(rules),
+        every(rows)
+    ))
 }
 
 impl Planner {
@@ -201,8 +214,7 @@ impl Planner {
             load: [0.0; KINDS],
             cost: [0.0; KINDS],
             rate: [0.0; KINDS],
-            tight: None,
-            told: false,
+            is_tight: false,
         }
     }
 
@@ -213,17 +225,17 @@ impl Planner {
         self.purse = (self.purse + rate * since.as_secs_f64()).min(rate * BURST);
     }
 
-    /// Averages what was counted since the last time, and plans; returns what is to be told.
-    fn look(&mut self, now: Instant) -> Option<(Level, String)> {
+    /// Averages what was counted since the last time, and plans.
+    fn look(&mut self, now: Instant) {
         let since = self.planned.map(|at| now - at);
         if since.is_some_and(|since| since < PERIOD) {
-            return None;
+            return;
         }
         self.planned = Some(now);
         let counted =
             [&SPENT, &TAKEN, &WANTED].map(|all| from_fn(|at| all[at].load(Ordering::Relaxed)));
         let before = std::mem::replace(&mut self.seen, counted);
-        let seconds = since?.as_secs_f64();
+        let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
         let weight = 1.0 - (-seconds / MEMORY).exp();
         for work in 0..KINDS {
             let [spent, taken, wanted] =
@@ -236,7 +248,8 @@ impl Planner {
             }
         }
         self.replan();
-        self.news(now)
+        let Plan { rules, rows, .. } = self.plan;
+        self.is_tight = std::mem::take(&mut self.waited) || !rules.is_zero() || !rows.is_zero();
     }
 
     fn replan(&mut self) {
@@ -247,33 +260,6 @@ impl Planner {
         self.plan = self.budget.map_or(without, |budget| {
             Plan::new(budget, fixed.iter().sum(), turns(Work::Rules), turns(Work::History))
         });
-    }
-
-    /// A line when something begins to be done less, and when that is over.
-    fn news(&mut self, now: Instant) -> Option<(Level, String)> {
-        let budget = self.budget.unwrap_or(f64::INFINITY);
-        let Plan { rules, rows, .. } = self.plan;
-        if std::mem::take(&mut self.waited) || !rules.is_zero() || !rows.is_zero() {
-            self.tight = Some(now);
-            let every = |step: Duration| match step.is_zero() {
-                true => "with each snapshot".to_owned(),
-                false => format!("every {:.1} s", step.as_secs_f64()),
-            };
-            return (!std::mem::replace(&mut self.told, true)).then(|| {
-                let line = format!(
-                    "metrics have used up their budget of {budget} processors: queries wait, rules are evaluated {}, histories get \
-                     a row {}; /stats tells what takes most",
-                    every(rules),
-                    every(rows)
-                );
-                (Level::Warn, line)
-            });
-        }
-        let is_over = self.tight.is_some_and(|at| now - at >= CALM);
-        (is_over && std::mem::take(&mut self.told)).then(|| {
-            let line = "metrics are within their budget of";
-            (Level::Info, format!("{line} {budget} processors again: nothing waits"))
-        })
     }
 }
 

@@ -184,7 +184,12 @@ impl MetricBuilder<'_> {
     }
 
     /// Registers a gauge whose value comes from `read`. The function is called for each snapshot,
-    /// after the cut, on the thread that takes the snapshot.
+    /// after the cut. It runs on a thread of the engine, or on the thread that takes the snapshot
+    /// if the engine has a manual clock.
+    ///
+    /// If `read` blocks for longer than [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT),
+    /// snapshots continue without it, the gauge is NaN until it returns, and health names the
+    /// metric. With a manual clock there is no timeout.
     ///
     /// If `read` panics, the panic is caught, the gauge is NaN, and
     /// `tachometer_callback_panics_total` is incremented.

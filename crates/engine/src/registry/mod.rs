@@ -126,12 +126,12 @@ impl Registry {
         Ok(Registry { inner: self.inner.clone(), scope: checked_labels(all, Kind::Histogram)? })
     }
 
-    /// Has `collect` called before each cut, on the thread that makes the snapshot, for as long as the registry exists: the
+    /// Has `collect` called before each cut, on the same thread as gauge callbacks, for as long as the registry exists: the
     /// place to read once what many series show (a file of /proc, a library's statistics) and to record it through
     /// handles. What it records is in that very snapshot, series that it registers included.
     ///
-    /// A snapshot waits for it, so it should take microseconds. A panic in it is caught and counted in
-    /// `tachometer_callback_panics_total`. It must not ask for a snapshot itself: that would wait for ever. If it registers
+    /// A snapshot waits for it, up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take microseconds. A
+    /// panic in it is caught and counted in `tachometer_callback_panics_total`. It must not ask for a snapshot itself. If it registers
     /// series, it should have the registry [weakly](Registry::downgrade), or neither is ever freed; handles do no harm.
     ///
     /// ```

@@ -1,0 +1,314 @@
+//! Calls the application's callbacks, those of gauges and those that run before a snapshot, so that one that blocks cannot stop
+//! snapshots.
+//!
+//! A helper thread calls them in order while the thread that takes the snapshot waits. If a call times out, its helper is left
+//! behind and a new one continues with the next callback. The blocked callback is skipped until it returns. An engine with a manual
+//! clock has no threads and calls them directly.
+
+use super::engine::{IS_AGGREGATOR, is_tick};
+use super::losses::listed;
+use super::pulse::Pulse;
+use crate::Definition;
+use crate::budget::processor::{Work, Working};
+use crate::degraded::{Condition, Conditions, Part};
+use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
+use crate::registry::Collector;
+use crate::tell::Level;
+use crate::thread::OwnThread;
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// A timeout is this many waits without progress, so that a pause of the whole process counts as only one of them.
+const WAITS: u32 = 20;
+/// The same after one call of a snapshot has timed out. Callbacks often block on the same lock.
+const FURTHER_WAITS: u32 = 4;
+/// The number of blocked callbacks of one metric at which its other callbacks are skipped, which leaves threads for other metrics.
+const BLOCKED_PER_METRIC: usize = MAX_BLOCKED_CALLBACKS / 4;
+
+thread_local! {
+    /// On a helper thread, the address of its engine's pulse.
+    static HELPS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Returns `true` if the calling thread runs callbacks for the engine that has `pulse`.
+pub(super) fn is_helper_of(pulse: &Arc<Pulse>) -> bool {
+    HELPS.get() == Arc::as_ptr(pulse).addr()
+}
+
+/// A callback of the application.
+#[derive(Clone)]
+pub(super) enum Callback {
+    Gauge(Arc<Definition>, Arc<dyn Fn() -> f64 + Send + Sync>),
+    Collector(Arc<dyn Fn() + Send + Sync>),
+}
+
+impl std::fmt::Debug for Callback {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Callback").field(&self.metric()).finish()
+    }
+}
+
+impl Callback {
+    /// Returns the callback's value, or `None` if it panics.
+    fn call(&self) -> Option<f64> {
+        let call = || match self {
+            Callback::Gauge(_, read) => read(),
+            Callback::Collector(collect) => {
+                collect();
+                0.0
+            }
+        };
+        catch_unwind(AssertUnwindSafe(call)).ok()
+    }
+
+    fn address(&self) -> usize {
+        match self {
+            Callback::Gauge(_, read) => Arc::as_ptr(read).addr(),
+            Callback::Collector(collect) => Arc::as_ptr(collect).addr(),
+        }
+    }
+
+    fn metric(&self) -> Option<&str> {
+        match self {
+            Callback::Gauge(definition, _) => Some(&definition.name),
+            Callback::Collector(_) => None,
+        }
+    }
+}
+
+/// What the calls for one snapshot returned.
+#[derive(Debug, Default)]
+pub(super) struct Results {
+    /// One value per callback. It is NaN if the callback panicked, timed out or was skipped.
+    pub(super) values: Vec<f64>,
+    pub(super) panics: u64,
+}
+
+impl Results {
+    fn push(&mut self, value: Option<f64>) {
+        self.panics += u64::from(value.is_none());
+        self.values.push(value.unwrap_or(f64::NAN));
+    }
+}
+
+/// Runs the callbacks of one engine.
+#[derive(Debug)]
+pub(super) struct Callbacks {
+    /// `None` if the engine has no threads.
+    pulse: Option<Arc<Pulse>>,
+    /// Started when it is first needed.
+    helper: Option<Helper>,
+    /// Calls that timed out, and the helpers that they hold.
+    blocked: Vec<(Callback, Helper)>,
+    /// Calls that timed out and returned before the current snapshot, and their values.
+    late: Vec<(Callback, f64)>,
+    condition: Condition,
+}
+
+impl Callbacks {
+    pub(super) fn new(pulse: Option<Arc<Pulse>>, conditions: &Arc<Conditions>) -> Callbacks {
+        let condition =
+            conditions.add(Part::Engine, "no metric callback is blocked any more".into());
+        Callbacks { pulse, helper: None, blocked: Vec::new(), late: Vec::new(), condition }
+    }
+
+    /// Begins a snapshot: calls the collectors and returns how many panicked.
+    pub(super) fn collect(&mut self, collectors: Vec<Collector>) -> u64 {
+        self.late.clear();
+        self.blocked.retain(|(callback, helper)| {
+            let value = helper.desk.lock().results.values.pop();
+            self.late.extend(value.map(|value| (callback.clone(), value)));
+            value.is_none()
+        });
+        self.run(collectors.into_iter().map(|one| Callback::Collector(one.call)).collect()).panics
+    }
+
+    /// Ends a snapshot: calls the callbacks of its gauges.
+    pub(super) fn read(&mut self, gauges: Vec<Callback>) -> Results {
+        let results = self.run(gauges);
+        self.late.clear();
+        self.report();
+        results
+    }
+
+    /// Ends the helper threads. Those that are blocked end when their callbacks return.
+    pub(super) fn stop(&mut self) {
+        self.blocked.clear();
+        if let Some(helper) = self.helper.take() {
+            helper.thread.stop(|| helper.desk.dismiss());
+        }
+    }
+
+    fn run(&mut self, callbacks: Vec<Callback>) -> Results {
+        let (callbacks, mut results) = (Arc::<[Callback]>::from(callbacks), Results::default());
+        let mut waits = WAITS;
+        while let Some(next) = callbacks.get(results.values.len()) {
+            if self.skips(next) {
+                results.values.push(f64::NAN);
+                continue;
+            }
+            let helper = self.helper.take().or_else(|| Helper::start(self.pulse.as_ref()?));
+            let (Some(helper), Some(pulse)) = (helper, &self.pulse) else {
+                results.push(next.call());
+                continue;
+            };
+            let from = results.values.len();
+            let count = callbacks[from..].iter().take_while(|one| !self.skips(one)).count();
+            let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
+            let done = helper.desk.run(batch, waits, pulse);
+            results.panics += done.panics;
+            results.values.extend(&done.values);
+            if done.values.len() == count {
+                self.helper = Some(helper);
+                continue;
+            }
+            // A callback that is always slow shows the value of its previous call.
+            let slow = &callbacks[results.values.len()];
+            let late = self.late.iter().find(|(known, _)| known.address() == slow.address());
+            results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
+            self.blocked.push((slow.clone(), helper));
+            waits = FURTHER_WAITS;
+        }
+        results
+    }
+
+    fn skips(&self, callback: &Callback) -> bool {
+        let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
+        let is_sibling =
+            |other: &&Callback| other.metric().is_some_and(|_| other.metric() == callback.metric());
+        self.blocked.len() >= MAX_BLOCKED_CALLBACKS
+            || blocked().any(|other| other.address() == callback.address())
+            || blocked().filter(is_sibling).count() >= BLOCKED_PER_METRIC
+    }
+
+    fn report(&self) {
+        if self.blocked.is_empty() {
+            return self.condition.clear();
+        }
+        let names = self.blocked.iter().map(|(callback, _)| callback.metric());
+        let names: BTreeSet<_> =
+            names.map(|name| name.unwrap_or("a `before_snapshots` callback")).collect();
+        let others = match self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
+            true => "; too many are blocked to call any other callback",
+            false => "",
+        };
+        let names = listed(names.into_iter());
+        let what = format!(
+            "metrics are not updated because their callback is blocked or takes longer than \
+             {CALLBACK_TIMEOUT:?}: {names}{others}"
+        );
+        self.condition.raise(Level::Warn, what);
+    }
+}
+
+/// A thread that calls callbacks. It ends once it is dropped and its current call returns.
+#[derive(Debug)]
+struct Helper {
+    desk: Arc<Desk>,
+    thread: OwnThread,
+}
+
+impl Helper {
+    fn start(pulse: &Arc<Pulse>) -> Option<Helper> {
+        let desk = Arc::<Desk>::default();
+        let (own, pulse) = (desk.clone(), pulse.clone());
+        let serve = move || {
+            HELPS.set(Arc::as_ptr(&pulse).addr());
+            own.serve();
+        };
+        let thread = OwnThread::spawn("tachometer-call", "start a thread for callbacks", serve);
+        Some(Helper { desk, thread: thread.ok()? })
+    }
+}
+
+impl Drop for Helper {
+    fn drop(&mut self) {
+        if !self.thread.is_foreign() {
+            self.desk.dismiss();
+        }
+    }
+}
+
+/// Where a helper receives callbacks and leaves their results.
+#[derive(Debug, Default)]
+struct Desk {
+    state: Mutex<DeskState>,
+    changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct DeskState {
+    batch: Option<Batch>,
+    results: Results,
+    is_calling: bool,
+    is_dismissed: bool,
+}
+
+/// `count` consecutive callbacks, starting at index `from`.
+#[derive(Debug)]
+struct Batch {
+    callbacks: Arc<[Callback]>,
+    from: usize,
+    count: usize,
+    is_tick: bool,
+}
+
+impl Desk {
+    fn lock(&self) -> MutexGuard<'_, DeskState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn dismiss(&self) {
+        self.lock().is_dismissed = true;
+        self.changed.notify_all();
+    }
+
+    /// Has the helper call `batch`, and returns the results up to the first call that lasts for more than `waits` waits.
+    fn run(&self, batch: Batch, waits: u32, pulse: &Pulse) -> Results {
+        const WAIT: Duration = CALLBACK_TIMEOUT.checked_div(WAITS).expect("WAITS is not zero");
+        let count = batch.count;
+        let mut state = self.lock();
+        state.batch = Some(batch);
+        self.changed.notify_all();
+        let mut stalled = 0;
+        while state.results.values.len() < count && stalled < waits {
+            let before = (state.is_calling, state.results.values.len());
+            let (woken, wait) =
+                self.changed.wait_timeout(state, WAIT).unwrap_or_else(PoisonError::into_inner);
+            state = woken;
+            let is_same_call = before == (true, state.results.values.len());
+            stalled = if is_same_call { stalled + u32::from(wait.timed_out()) } else { 0 };
+            // This wait is bounded, so the engine is alive.
+            pulse.beat();
+        }
+        state.batch = None;
+        std::mem::take(&mut state.results)
+    }
+
+    /// The helper's thread.
+    fn serve(&self) {
+        let (mut state, mut working) = (self.lock(), None);
+        while !state.is_dismissed {
+            let done = state.results.values.len();
+            let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {
+                working = None;
+                self.changed.notify_all();
+                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+                continue;
+            };
+            let callback = batch.callbacks[batch.from + done].clone();
+            IS_AGGREGATOR.set(batch.is_tick);
+            state.is_calling = true;
+            drop(state);
+            working.get_or_insert_with(|| Working::begin(Work::Cuts));
+            let value = callback.call();
+            drop(callback);
+            state = self.lock();
+            state.is_calling = false;
+            state.results.push(value);
+        }
+    }
+}

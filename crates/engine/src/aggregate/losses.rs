@@ -1,0 +1,169 @@
+//! Reports the engine's own limits as [conditions](crate::degraded), after each snapshot.
+
+use crate::budget::processor;
+use crate::degraded::{Condition, Conditions, Part};
+use crate::registry::REJECTED_RECORDS;
+use crate::tell::Level;
+use crate::{Snapshot, Value};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_kernel::{Statistic, statistic};
+
+/// A snapshot with more series than this is searched for full families at most once per [`SEARCH_PERIOD`].
+const SMALL_SNAPSHOT: usize = 10_000;
+const SEARCH_PERIOD: Duration = Duration::from_secs(10);
+
+#[derive(Debug)]
+pub(super) struct Losses {
+    stragglers: Condition,
+    rejected: Condition,
+    throttled: Condition,
+    panics: Condition,
+    records: (Watched, Condition),
+    exemplars: (Watched, Condition),
+    families: FullFamilies,
+}
+
+/// A counter of the process, and its value when it was last read.
+#[derive(Debug)]
+struct Watched(Statistic, u64);
+
+impl Watched {
+    fn new(which: Statistic) -> Watched {
+        Watched(which, statistic(which))
+    }
+
+    fn has_risen(&mut self) -> bool {
+        let now = statistic(self.0);
+        std::mem::replace(&mut self.1, now) != now
+    }
+}
+
+impl Losses {
+    pub(super) fn new(conditions: &Arc<Conditions>) -> Losses {
+        let condition = |recovery: &str| conditions.add(Part::Engine, recovery.to_owned());
+        Losses {
+            stragglers: condition("no thread holds snapshots up any more"),
+            rejected: condition("no metric is refused any more"),
+            throttled: condition("monitoring is within its CPU budget again"),
+            panics: condition("metric callbacks no longer panic"),
+            records: (
+                Watched::new(Statistic::LostRecords),
+                condition("histogram observations are no longer lost"),
+            ),
+            exemplars: (
+                Watched::new(Statistic::DroppedExemplars),
+                condition("exemplars are no longer dropped"),
+            ),
+            families: FullFamilies {
+                overflows: Watched::new(Statistic::OverflowSeries),
+                // Families may have filled up before the engine started.
+                searches: 1,
+                searched: None,
+                counts: BTreeMap::new(),
+                condition: condition("no new label values overflow their family any more"),
+            },
+        }
+    }
+
+    /// Checks the limits after `snapshot`, for which `panics` callbacks panicked.
+    pub(super) fn check(&mut self, snapshot: &Snapshot, interval: Duration, panics: u64) {
+        match snapshot.held_up(interval) {
+            Some((what, _)) => self.stragglers.raise(Level::Warn, what),
+            None => self.stragglers.clear(),
+        }
+        match snapshot.rejected_records() {
+            [] => self.rejected.clear(),
+            rejected => self.rejected.raise_logged(format!(
+                "metrics could not be registered, and their updates are only counted in \
+                 {REJECTED_RECORDS}: {}",
+                listed(rejected.iter().map(|(name, _)| name.as_str()))
+            )),
+        }
+        if let Some(what) = processor::throttling() {
+            self.throttled.occurred(Level::Warn, what);
+        }
+        if panics > 0 {
+            let what = "a metric callback panicked, so its values are missing; see the panic \
+                        message and tachometer_callback_panics_total";
+            self.panics.occurred(Level::Error, what);
+        }
+        if self.records.0.has_risen() {
+            let what = "histogram observations are lost because the system has no memory for \
+                        their buckets; see tachometer_lost_records_total";
+            self.records.1.occurred(Level::Error, what);
+        }
+        if self.exemplars.0.has_risen() {
+            let what = "exemplars are dropped because a thread has no storage for them; see \
+                        tachometer_dropped_exemplars_total";
+            self.exemplars.1.occurred(Level::Warn, what);
+        }
+        self.families.check(snapshot);
+    }
+}
+
+/// Finds the families of this engine whose overflow series receive updates.
+///
+/// The counter of such updates belongs to the process, so it only says when a search is worthwhile.
+#[derive(Debug)]
+struct FullFamilies {
+    overflows: Watched,
+    /// How many searches are due.
+    searches: u8,
+    searched: Option<Duration>,
+    /// The sum over the overflow series of each family at the last search.
+    counts: BTreeMap<String, u64>,
+    condition: Condition,
+}
+
+impl FullFamilies {
+    fn check(&mut self, snapshot: &Snapshot) {
+        let has_risen = self.overflows.has_risen();
+        if has_risen {
+            // An update that was counted during this snapshot is only in the next one.
+            self.searches = 2;
+        }
+        let now = snapshot.elapsed();
+        let is_recent = self.searched.is_some_and(|at| now.saturating_sub(at) < SEARCH_PERIOD);
+        if self.searches == 0
+            || self.overflows.1 == 0
+            || is_recent && snapshot.len() > SMALL_SNAPSHOT
+        {
+            return;
+        }
+        (self.searches, self.searched) = (self.searches - 1, Some(now));
+        let before = std::mem::take(&mut self.counts);
+        for series in snapshot.series().filter(|series| series.label("overflow") == Some("true")) {
+            let count = match series.value {
+                Value::Counter(count) => count,
+                Value::Histogram(histogram) => histogram.count(),
+                // An update need not change these, so any overflow in the process counts.
+                Value::UpDownCounter(_) | Value::Gauge(_) => self.overflows.1,
+            };
+            let sum = self.counts.entry(series.definition.name.clone()).or_default();
+            *sum = sum.wrapping_add(count);
+        }
+        let changed = self.counts.iter().filter(|(name, sum)| before.get(*name) != Some(sum));
+        let names = listed(changed.map(|(name, _)| name.as_str()));
+        if !names.is_empty() {
+            // A handle to an overflow series keeps updating it without being counted.
+            self.searches = self.searches.max(1);
+            let what = format!(
+                "new label values are merged into the series overflow=\"true\" of {names}: the \
+                 family or the process has reached its limit of series, or a value is too long; \
+                 raise the family's `limit` or set `expire_after`"
+            );
+            self.condition.occurred(Level::Warn, what);
+        }
+    }
+}
+
+/// Joins the first few `names` and counts the others.
+pub(super) fn listed<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
+    let first = names.by_ref().take(5).collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}

@@ -1,0 +1,252 @@
+//! Degraded monitoring: data that is being dropped, or rules that cannot be evaluated.
+//!
+//! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line is logged when the problem
+//! starts and one when it ends. In between, [`EngineHandle::degradations`](crate::inside::EngineHandle::degradations) lists it
+//! for health reports, and `tachometer_degradations` counts it.
+//!
+//! A problem that returns soon after it ended is flapping. It then ends only after it has been absent for a while, and that time
+//! doubles with each relapse, so neither the log nor the health status follows every oscillation.
+
+use crate::aggregate::time::{Clock as _, EngineClock, Moment};
+use crate::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
+use crate::tell::{Level, tell};
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tachometer_kernel::locks;
+
+crate::labels! {
+    /// The part of tachometer that is degraded.
+    pub enum Part("part") {
+        /// Recording, snapshots and budgets.
+        Engine = "engine",
+        /// A history.
+        History = "history",
+        /// Rule evaluation.
+        Rules = "rules",
+        /// A push target.
+        Push = "push",
+        /// Alert notifications.
+        Notify = "notify",
+        /// A polled source.
+        Source = "source",
+        /// The HTTP endpoints.
+        Http = "http",
+    }
+}
+
+/// A problem that currently degrades monitoring.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Degradation {
+    /// The affected part.
+    pub part: Part,
+    /// The latest description of the problem.
+    pub what: String,
+    /// When the problem started.
+    pub since: Moment,
+}
+
+/// Reports one kind of problem. Dropping it removes the problem without logging, because the part that had it is gone.
+#[derive(Debug)]
+pub struct Condition {
+    list: Arc<Conditions>,
+    id: u64,
+}
+
+/// The conditions of one engine.
+#[derive(Debug)]
+pub(crate) struct Conditions {
+    clock: Arc<EngineClock>,
+    /// How long an event must not recur before its problem ends.
+    quiet: Duration,
+    /// The fork generation of the engine. In a child, a thread that no longer exists may hold the lock.
+    born: u64,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    entries: BTreeMap<u64, Entry>,
+    next_id: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    part: Part,
+    /// The line that is logged when the problem ends.
+    recovery: String,
+    active: Option<Active>,
+    /// When the problem last ended.
+    ended: Option<Duration>,
+    /// How long the problem must be absent before it ends.
+    hold: Duration,
+    /// The entry outlives its condition.
+    persists: bool,
+    is_orphan: bool,
+}
+
+#[derive(Debug)]
+struct Active {
+    what: String,
+    since: Moment,
+    /// When the problem ends unless it is reported again. `None` until it is cleared.
+    until: Option<Duration>,
+}
+
+/// Lines to log once the lock is released.
+type Lines = Vec<(Level, String)>;
+
+impl Entry {
+    /// Starts or continues the problem. Returns `true` if it starts.
+    fn raise(&mut self, what: String, now: Moment, quiet: Option<Duration>) -> bool {
+        let since = self.active.as_ref().map(|active| active.since);
+        if since.is_none() {
+            let is_recent = |ended| now.elapsed.saturating_sub(ended) < DEGRADATION_RELAPSE;
+            self.hold = match self.ended.is_some_and(is_recent) {
+                true => (self.hold * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE),
+                false => Duration::ZERO,
+            };
+        }
+        let until = quiet.map(|quiet| now.elapsed.saturating_add(quiet.max(self.hold)));
+        self.active = Some(Active { what, since: since.unwrap_or(now), until });
+        since.is_none()
+    }
+
+    /// Ends the problem if it has been absent for long enough.
+    fn expire(&mut self, now: Duration, lines: &mut Lines) {
+        if let Some(active) = self.active.take_if(|active| active.until.is_some_and(|at| at <= now))
+        {
+            self.ended = active.until;
+            lines.push((Level::Info, self.recovery.clone()));
+        }
+    }
+}
+
+impl Conditions {
+    pub(crate) fn new(clock: Arc<EngineClock>, interval: Duration) -> Arc<Conditions> {
+        // Some events can only recur with the next snapshot.
+        let quiet = DEGRADATION_QUIET.max(interval.saturating_mul(2));
+        Arc::new(Conditions { clock, quiet, born: locks::forks(), state: Mutex::default() })
+    }
+
+    fn change<T: Default>(&self, change: impl FnOnce(&mut State, &mut Lines) -> T) -> T {
+        if self.born != locks::forks() {
+            return T::default();
+        }
+        let mut lines = Lines::new();
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let result = change(&mut state, &mut lines);
+        // Standard error can block, and health reports must not.
+        drop(state);
+        lines.into_iter().for_each(|(level, line)| tell(level, line));
+        result
+    }
+
+    pub(crate) fn add(self: &Arc<Self>, part: Part, recovery: String) -> Condition {
+        let id = self.change(|state, lines| {
+            state.entries.retain(|_, old| {
+                let is_replaced = old.is_orphan && old.part == part && old.recovery == recovery;
+                if is_replaced && old.active.is_some() {
+                    lines.push((Level::Info, recovery.clone()));
+                }
+                !is_replaced
+            });
+            state.next_id += 1;
+            let entry = Entry {
+                part,
+                recovery,
+                active: None,
+                ended: None,
+                hold: Duration::ZERO,
+                persists: false,
+                is_orphan: false,
+            };
+            state.entries.insert(state.next_id, entry);
+            state.next_id
+        });
+        Condition { list: self.clone(), id }
+    }
+
+    /// Ends the problems that are over and returns the others, oldest first.
+    pub(crate) fn current(&self) -> Vec<Degradation> {
+        let now = self.clock.elapsed();
+        let mut all: Vec<_> = self.change(|state, lines| {
+            let active = state.entries.values_mut().filter_map(|entry| {
+                entry.expire(now, lines);
+                let Active { what, since, .. } = entry.active.as_ref()?;
+                Some(Degradation { part: entry.part, what: what.clone(), since: *since })
+            });
+            active.collect()
+        });
+        all.sort_by_key(|one| one.since.elapsed);
+        all
+    }
+}
+
+impl Condition {
+    /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its description.
+    pub fn raise(&self, level: Level, what: impl Display) {
+        self.report(Some(level), what.to_string(), None);
+    }
+
+    /// Reports an event, such as a dropped row. The problem ends once no event has occurred for
+    /// [`DEGRADATION_QUIET`](crate::limits::DEGRADATION_QUIET).
+    pub fn occurred(&self, level: Level, what: impl Display) {
+        self.report(Some(level), what.to_string(), Some(self.list.quiet));
+    }
+
+    /// Like [`raise`](Condition::raise), for a problem whose start is logged elsewhere.
+    pub(crate) fn raise_logged(&self, what: String) {
+        self.report(None, what, None);
+    }
+
+    /// Reports that a [raised](Condition::raise) problem is over. Does nothing if there is none.
+    pub fn clear(&self) {
+        self.change(|entry, lines| {
+            if let Some(active) = entry.active.as_mut().filter(|active| active.until.is_none()) {
+                let now = self.list.clock.elapsed();
+                active.until = Some(now.saturating_add(entry.hold));
+                entry.expire(now, lines);
+            }
+        });
+    }
+
+    /// Keeps a problem after this condition is dropped, until the engine gets another condition with the same part and recovery
+    /// line.
+    pub fn persist(&self) {
+        self.change(|entry, _| entry.persists = true);
+    }
+
+    fn report(&self, level: Option<Level>, what: String, quiet: Option<Duration>) {
+        let now = self.list.clock.now();
+        self.change(|entry, lines| {
+            entry.expire(now.elapsed, lines);
+            if entry.raise(what.clone(), now, quiet) {
+                lines.extend(level.map(|level| (level, what)));
+            }
+        });
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Entry, &mut Lines)) {
+        self.list.change(|state, lines| {
+            if let Some(entry) = state.entries.get_mut(&self.id) {
+                change(entry, lines);
+            }
+        });
+    }
+}
+
+impl Drop for Condition {
+    fn drop(&mut self) {
+        self.list.change(|state, _| match state.entries.get_mut(&self.id) {
+            Some(entry) if entry.persists && entry.active.is_some() => entry.is_orphan = true,
+            _ => drop(state.entries.remove(&self.id)),
+        });
+    }
+}
+
+// A panic cannot leave an entry half changed.
+impl std::panic::UnwindSafe for Condition {}
+impl std::panic::RefUnwindSafe for Condition {}
