@@ -171,9 +171,9 @@ pub use tachometer_engine::{
     EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, Family, Gauge, GaugeRef, Group,
     Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, Lookup, ManualClock, Metric,
     MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry, RegistrySettings, Rejected,
-    SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet, Straggler, Timer, Unit,
-    UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group, labels,
-    prepare_thread,
+    SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet, Straggler, Summary,
+    SummarySettings, Timer, Unit, UpDownCounter, UpDownCounterRef, Value, WeakRegistry,
+    barrier_mode, bundle, group, labels, prepare_thread,
 };
 #[doc(inline)]
 pub use tachometer_export::{

@@ -10,6 +10,7 @@
 
 mod aggregate;
 mod budget;
+mod collected;
 pub mod declare;
 mod degraded;
 mod error;
@@ -21,6 +22,7 @@ mod record;
 mod registry;
 mod setters;
 mod snapshot;
+mod summary;
 mod tell;
 mod thread;
 
@@ -48,6 +50,7 @@ pub use crate::registry::{
     Buckets, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit, WeakRegistry,
 };
 pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value};
+pub use crate::summary::{Summary, SummarySettings};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
 
@@ -62,6 +65,7 @@ pub mod inside {
     pub use crate::aggregate::time::{SystemClock, unix_now};
     pub use crate::budget::memory::{Claim, Kept, Memory, Room};
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
+    pub use crate::collected::{Collected, CollectedFamily, CollectedValue, is_summary};
     pub use crate::degraded::{Condition, Degradation, Part};
     pub use crate::page::{Page, Values, Versioned};
     pub use crate::process::ShardUse;
@@ -81,6 +85,7 @@ pub mod inside {
     pub use crate::snapshot::histogram::{bucket_bounds, recorded_bounds};
     pub use crate::snapshot::outgoing::{Gone, Outgoing};
     pub use crate::snapshot::series::has_labels;
+    pub use crate::summary::family::{Distributions, Exported};
     pub use crate::tell::escape::{escape, escape_lines, needs_escape};
     pub use crate::tell::{Level, Trouble, tell};
     pub use crate::thread::OwnThread;

@@ -5,8 +5,9 @@ use super::escape::prometheus as escape;
 use super::number::canonical;
 use super::template::{Number, Template, rejected};
 use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
+use std::collections::HashMap;
 use std::io;
-use tachometer_engine::inside::{FamilyLayout, SeriesLayout};
+use tachometer_engine::inside::{FamilyLayout, SeriesLayout, is_summary};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// Encodes snapshots in the Prometheus text format.
@@ -56,7 +57,7 @@ impl Encoder for TextEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         if self.template.begin(layout) {
-            layout.families.iter().for_each(|family| render(&mut self.template, family));
+            render_all(&mut self.template, &layout.families);
         }
         self.template.write(snapshot, sink, |_, _| {})?;
         rejected(
@@ -68,9 +69,36 @@ impl Encoder for TextEncoder {
     }
 }
 
-fn render(template: &mut Template<Number>, family: &FamilyLayout) {
-    let definition = &family.definition;
+/// Renders the families in order, except that the sum and the count of a summary follow its quantiles.
+fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
+    let totals = |of: &FamilyLayout| ["_sum", "_count"].map(|end| of.definition.name.clone() + end);
+    let summaries = families.iter().filter(|family| is_summary(&family.definition));
+    let mut parts: HashMap<_, _> = summaries.flat_map(totals).map(|name| (name, None)).collect();
+    let mut others = Vec::new();
+    for family in families {
+        match parts.get_mut(&family.definition.name) {
+            Some(part) if is_total(&family.definition) => *part = Some(family),
+            _ => others.push(family),
+        }
+    }
+    for family in others {
+        header(template, &family.definition);
+        samples(template, family);
+        if is_summary(&family.definition) {
+            let totals = totals(family).into_iter().filter_map(|name| parts[&name]);
+            totals.for_each(|total| samples(template, total));
+        }
+    }
+}
+
+/// Whether a metric can be the sum or the count of a summary.
+fn is_total(definition: &Definition) -> bool {
+    definition.kind != Kind::Histogram && !is_summary(definition)
+}
+
+fn header(template: &mut Template<Number>, definition: &Definition) {
     let kind = match definition.kind {
+        _ if is_summary(definition) => "summary",
         Kind::Counter => "counter",
         Kind::UpDownCounter | Kind::Gauge | Kind::Info | Kind::StateSet => "gauge",
         _ => "histogram",
@@ -79,6 +107,10 @@ fn render(template: &mut Template<Number>, family: &FamilyLayout) {
     fixed.extend_from_slice(format!("# HELP {} ", definition.name).as_bytes());
     escape(fixed, &definition.help, false);
     fixed.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
+}
+
+fn samples(template: &mut Template<Number>, family: &FamilyLayout) {
+    let definition = &family.definition;
     for series in &family.series {
         match definition.kind {
             Kind::Histogram => histogram(template, definition, series),

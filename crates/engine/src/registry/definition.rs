@@ -144,7 +144,8 @@ impl Buckets {
         }
     }
 
-    fn check(self, name: &str) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub fn check(self, name: &str) -> Result<(), Error> {
         let Buckets::Fixed(bounds) = self else { return Ok(()) };
         let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
         if bounds.len() > MAX_BUCKETS {

@@ -6,6 +6,7 @@
 
 mod attached;
 mod bind;
+mod bounds;
 pub(crate) mod definition;
 pub(crate) mod durations;
 #[doc(hidden)]

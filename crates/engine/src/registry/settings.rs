@@ -5,7 +5,7 @@
 //! never meet another. Whatever asks does so under the registry's lock, so that no answer can differ from an earlier one.
 
 use super::definition::check_metric_name;
-use super::{Kind, Precision, Registry};
+use super::{Buckets, Kind, Precision, Registry};
 use crate::Error;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_FAMILY_LIMIT};
 use tachometer_kernel::locks;
@@ -29,6 +29,7 @@ pub struct RegistrySettings {
     precision: Precision,
     /// By pattern, in the order in which they were given.
     by_name: Vec<(String, Precision)>,
+    buckets: Vec<(String, Buckets)>,
     family_limit: usize,
 }
 
@@ -44,6 +45,7 @@ impl RegistrySettings {
         RegistrySettings {
             precision: Precision::Two,
             by_name: Vec::new(),
+            buckets: Vec::new(),
             family_limit: DEFAULT_FAMILY_LIMIT,
         }
     }
@@ -64,6 +66,15 @@ impl RegistrySettings {
         self
     }
 
+    /// Sets the bounds with which the histograms of `pattern` are exported, whatever they say themselves. Patterns are those of
+    /// [`RegistrySettings::precision_of`]. This is how to choose bounds for histograms that an adapter or a library registers.
+    pub fn buckets_of(mut self, pattern: impl Into<String>, bounds: &[f64]) -> Self {
+        let pattern = pattern.into();
+        self.buckets.retain(|(other, _)| *other != pattern);
+        self.buckets.push((pattern, Buckets::computed(bounds)));
+        self
+    }
+
     /// How many series a family with labels known at run time may have, if it does not say so itself; at most
     /// [`MAX_FAMILY_LIMIT`].
     pub fn family_limit(mut self, series: usize) -> Self {
@@ -76,6 +87,10 @@ impl RegistrySettings {
     /// What makes no sense.
     pub fn check(&self) -> Result<(), Error> {
         self.by_name.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
+        for (pattern, buckets) in &self.buckets {
+            check_pattern(pattern)?;
+            buckets.check(pattern)?;
+        }
         let most = MAX_FAMILY_LIMIT;
         if (1..=most).contains(&self.family_limit) {
             return Ok(());
@@ -85,14 +100,18 @@ impl RegistrySettings {
     }
 
     fn of(&self, name: &str, given: Option<Precision>) -> Precision {
-        let rank = |(pattern, precision): &(String, Precision)| match pattern.strip_suffix('*') {
-            Some(beginning) if name.starts_with(beginning) => Some((beginning.len(), *precision)),
-            None if pattern == name => Some((usize::MAX, *precision)),
-            _ => None,
-        };
-        let by_name = self.by_name.iter().filter_map(rank).max_by_key(|(rank, _)| *rank);
-        by_name.map(|(_, precision)| precision).or(given).unwrap_or(self.precision)
+        narrowest(&self.by_name, name).or(given).unwrap_or(self.precision)
     }
+}
+
+/// The value of the narrowest pattern that matches `name`.
+fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
+    let rank = |(pattern, value): &(String, T)| match pattern.strip_suffix('*') {
+        Some(beginning) if name.starts_with(beginning) => Some((beginning.len(), *value)),
+        None if pattern == name => Some((usize::MAX, *value)),
+        _ => None,
+    };
+    by_pattern.iter().filter_map(rank).max_by_key(|(rank, _)| *rank).map(|(_, value)| value)
 }
 
 /// Checks a pattern of [`RegistrySettings::precision_of`].
@@ -150,6 +169,20 @@ impl Registry {
         }
         state.settings.made = settings;
         Ok(())
+    }
+
+    /// The configured [family limit](RegistrySettings::family_limit). Reading it does not make the settings final.
+    #[doc(hidden)]
+    pub fn family_limit(&self) -> usize {
+        let _setup = locks::setup();
+        self.inner.lock().settings.made.family_limit
+    }
+
+    /// The bounds that the settings give the histogram `name`, if any.
+    #[doc(hidden)]
+    pub fn buckets_of(&self, name: &str) -> Option<Buckets> {
+        let _setup = locks::setup();
+        narrowest(&self.inner.lock().settings.made.buckets, name)
     }
 
     /// How finely the metric `name`, which itself says `given`, tells values apart. From now on this is final.

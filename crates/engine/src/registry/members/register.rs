@@ -44,7 +44,8 @@ impl Options {
         help: &str,
     ) -> Definition {
         let precision = registry.precision_of(kind, name, self.precision);
-        let buckets = self.buckets;
+        let configured = (kind == Kind::Histogram).then(|| registry.buckets_of(name));
+        let buckets = configured.flatten().unwrap_or(self.buckets);
         Definition { precision, buckets, ..Definition::new(name, help, kind, self.unit) }
     }
 }

@@ -1,0 +1,181 @@
+//! Publishes metrics that are recorded elsewhere, such as in another library's registry, with their types and buckets.
+
+mod histogram;
+mod table;
+
+use crate::limits::MAX_HELP_BYTES;
+use crate::registry::definition::canonical_bound;
+use crate::{Buckets, Definition, Error, Kind, Registry, Unit};
+use std::collections::HashMap;
+use table::{Table, Update};
+
+/// A label set, in any order.
+pub type LabelPairs = Vec<(String, String)>;
+
+/// The current values of one metric.
+#[derive(Clone, Debug)]
+pub struct CollectedFamily {
+    /// The name of its samples; for a histogram or summary, without their suffixes.
+    pub name: String,
+    /// Its description.
+    pub help: String,
+    /// All of one type.
+    pub series: Vec<(LabelPairs, CollectedValue)>,
+}
+
+/// The current value of one series.
+#[derive(Clone, Debug)]
+pub enum CollectedValue {
+    /// A total, which may have a fraction.
+    Counter(f64),
+    /// Any number.
+    Gauge(f64),
+    /// Counts at explicit bounds.
+    Histogram {
+        /// Ascending upper bounds with cumulative counts, without `+Inf`.
+        buckets: Vec<(f64, u64)>,
+        /// The sum of all values.
+        sum: f64,
+        /// The number of values.
+        count: u64,
+    },
+    /// Quantiles that were computed elsewhere.
+    Summary {
+        /// Quantiles with their values.
+        quantiles: Vec<(f64, f64)>,
+        /// The sum of all values.
+        sum: f64,
+        /// The number of values.
+        count: u64,
+    },
+}
+
+/// Marks the gauge that holds the quantiles of a summary. Gauges have no other use for buckets.
+const SUMMARY: Buckets = Buckets::Fixed(&[]);
+
+/// Whether `definition` is the gauge that holds the quantiles of a summary. The metrics whose names add `_sum` and `_count` to its
+/// name hold the rest.
+pub fn is_summary(definition: &Definition) -> bool {
+    definition.kind == Kind::Gauge && definition.buckets == SUMMARY
+}
+
+/// A set of series whose values are replaced as a whole. They are removed when it is dropped.
+#[derive(Debug)]
+pub struct Collected {
+    table: Table,
+    /// The families that need more than the default form.
+    forms: HashMap<String, Form>,
+}
+
+/// How a family is stored. It only ever moves down this list, because each change restarts its series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Form {
+    /// As an engine counter of whole numbers, or as an engine histogram.
+    Native,
+    /// As a counter of billionths.
+    Fractional,
+    /// A counter as a gauge, and a histogram as a series for each of its samples.
+    Plain,
+}
+
+impl Collected {
+    /// Creates an empty set in `registry`, which it does not keep alive.
+    pub fn new(registry: &Registry) -> Collected {
+        Collected { table: Table::new(registry), forms: HashMap::new() }
+    }
+
+    /// Replaces all series by those of `families`, and returns an error for each series that was left out.
+    ///
+    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A [`Sweep`](crate::inside::Sweep) must
+    /// not call it.
+    pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Error> {
+        let mut update = self.table.begin();
+        let known = std::mem::take(&mut self.forms);
+        for family in families {
+            let least = known.get(&family.name).copied().unwrap_or(Form::Native);
+            let form = match family.series.first() {
+                Some((_, CollectedValue::Histogram { .. })) if least == Form::Native => {
+                    if histogram::put(&mut update, family) {
+                        continue;
+                    }
+                    Form::Plain
+                }
+                _ => counter_form(family, least),
+            };
+            put_scalars(&mut update, family, form);
+            if form != Form::Native {
+                self.forms.insert(family.name.clone(), form);
+            }
+        }
+        update.finish()
+    }
+}
+
+impl CollectedFamily {
+    fn definition(&self, suffix: &str, kind: Kind, unit: Unit) -> Definition {
+        let fits = |end: &usize| self.help.is_char_boundary(*end);
+        let end = (0..=self.help.len().min(MAX_HELP_BYTES)).rev().find(fits).unwrap_or(0);
+        Definition::new(&format!("{}{suffix}", self.name), &self.help[..end], kind, unit)
+    }
+
+    /// The unit in which its fractions are stored.
+    fn fractional_unit(&self) -> Unit {
+        let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
+        if stem.ends_with("_seconds") { Unit::Nanoseconds } else { Unit::Billionths }
+    }
+}
+
+/// The first form from `least` on that holds all counters of `family`.
+fn counter_form(family: &CollectedFamily, least: Form) -> Form {
+    let values = family.series.iter().filter_map(|(_, value)| match value {
+        CollectedValue::Counter(value) => Some(*value),
+        _ => None,
+    });
+    let fits = |value: f64| (0.0..=u64::MAX as f64).contains(&value);
+    if least == Form::Native && values.clone().all(|value| fits(value) && value.fract() == 0.0) {
+        Form::Native
+    } else if least != Form::Plain && values.clone().all(|value| fits(value * 1e9)) {
+        Form::Fractional
+    } else {
+        Form::Plain
+    }
+}
+
+fn put_scalars(update: &mut Update<'_>, family: &CollectedFamily, form: Form) {
+    let plain = |suffix, kind| family.definition(suffix, kind, Unit::None);
+    let counter = match form {
+        Form::Native => plain("", Kind::Counter),
+        Form::Fractional => family.definition("", Kind::Counter, family.fractional_unit()),
+        Form::Plain => plain("", Kind::Gauge),
+    };
+    let (gauge, bucket) = (plain("", Kind::Gauge), plain("_bucket", Kind::Counter));
+    let quantile = Definition { buckets: SUMMARY, ..gauge.clone() };
+    let totals = (plain("_sum", Kind::Gauge), plain("_count", Kind::Counter));
+    for (labels, value) in &family.series {
+        let with = |name: &str, value| [&labels[..], &[(name.to_owned(), value)]].concat();
+        let (sum, count) = match value {
+            CollectedValue::Counter(value) => {
+                update.scalar(&counter, labels, *value);
+                continue;
+            }
+            CollectedValue::Gauge(value) => {
+                update.scalar(&gauge, labels, *value);
+                continue;
+            }
+            CollectedValue::Histogram { buckets, sum, count } => {
+                for &(bound, below) in buckets.iter().chain([&(f64::INFINITY, *count)]) {
+                    update.scalar(&bucket, &with("le", canonical_bound(bound)), below as f64);
+                }
+                (*sum, *count)
+            }
+            CollectedValue::Summary { quantiles, sum, count } => {
+                for (q, value) in quantiles {
+                    update.scalar(&quantile, &with("quantile", q.to_string()), *value);
+                }
+                (*sum, *count)
+            }
+        };
+        update.scalar(&totals.0, labels, sum);
+        update.scalar(&totals.1, labels, count as f64);
+    }
+}

@@ -1,0 +1,193 @@
+//! Keeps track of which collected series exist and where their values are on the page.
+
+use crate::page::{Page, Values, Versioned};
+use crate::registry::outside::{Newcomer, Place, Placed};
+use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, WeakRegistry};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+type Pairs = [(String, String)];
+
+#[derive(Debug)]
+pub(super) struct Table {
+    registry: WeakRegistry,
+    page: Arc<Page>,
+    /// By [`key`].
+    series: HashMap<String, Entry>,
+    free_scalars: Vec<usize>,
+    free_histograms: Vec<usize>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    definition: Definition,
+    place: Place,
+    /// `None` until the registry has accepted it.
+    placed: Option<Placed>,
+    /// Whether the update in progress has given it a value.
+    is_current: bool,
+}
+
+/// An update in progress. The series that it does not mention end.
+pub(super) struct Update<'a> {
+    table: &'a mut Table,
+    values: Values,
+    come: Vec<(String, Newcomer)>,
+    gone: Vec<Entry>,
+    errors: Vec<Error>,
+}
+
+fn key(name: &str, labels: &Pairs) -> String {
+    let mut key = name.to_owned();
+    for (name, value) in labels {
+        // The length keeps a value from imitating further labels.
+        key.extend(["\0", name, "\0", &value.len().to_string(), "\0", value]);
+    }
+    key
+}
+
+impl Table {
+    pub(super) fn new(registry: &Registry) -> Table {
+        Table {
+            registry: registry.downgrade(),
+            page: Arc::default(),
+            series: HashMap::new(),
+            free_scalars: Vec::new(),
+            free_histograms: Vec::new(),
+        }
+    }
+
+    pub(super) fn begin(&mut self) -> Update<'_> {
+        self.series.values_mut().for_each(|entry| entry.is_current = false);
+        let values = Values::clone(&self.page.values());
+        Update { table: self, values, come: Vec::new(), gone: Vec::new(), errors: Vec::new() }
+    }
+
+    fn free(&mut self, place: Place) {
+        match place {
+            Place::Scalar(at) => self.free_scalars.push(at),
+            Place::Histogram(at) => self.free_histograms.push(at),
+        }
+    }
+}
+
+impl Drop for Table {
+    fn drop(&mut self) {
+        self.begin().finish();
+    }
+}
+
+impl Update<'_> {
+    pub(super) fn registry(&self) -> Option<Registry> {
+        self.table.registry.upgrade()
+    }
+
+    /// Sets a counter or gauge. A counter that falls starts again as a new series.
+    pub(super) fn scalar(&mut self, definition: &Definition, labels: &Pairs, value: f64) {
+        let Some(key) = self.unused_key(definition, labels) else { return };
+        if let Some(Place::Scalar(at)) = self.place(&key, definition)
+            && (definition.kind != Kind::Counter || value >= self.values.scalars[at])
+        {
+            self.values.scalars[at] = value;
+            return self.keep(&key);
+        }
+        let at = store(&mut self.table.free_scalars, &mut self.values.scalars, value);
+        self.start(key, definition, labels, Place::Scalar(at));
+    }
+
+    /// The last value of a histogram, if it has the same definition.
+    pub(super) fn last(
+        &self,
+        definition: &Definition,
+        labels: &Pairs,
+    ) -> Option<&Arc<HistogramSnapshot>> {
+        match self.place(&key(&definition.name, labels), definition)? {
+            Place::Histogram(at) => Some(&self.values.histograms[at].histogram),
+            Place::Scalar(_) => None,
+        }
+    }
+
+    /// Sets a histogram. Unless it `continues` the last value, it starts again as a new series.
+    pub(super) fn histogram(
+        &mut self,
+        definition: &Definition,
+        labels: &Pairs,
+        value: Arc<HistogramSnapshot>,
+        continues: bool,
+    ) {
+        let Some(key) = self.unused_key(definition, labels) else { return };
+        if let Some(Place::Histogram(at)) = self.place(&key, definition).filter(|_| continues) {
+            if !Arc::ptr_eq(&self.values.histograms[at].histogram, &value) {
+                self.values.histograms[at] = Versioned::new(value);
+            }
+            return self.keep(&key);
+        }
+        let free = &mut self.table.free_histograms;
+        let at = store(free, &mut self.values.histograms, Versioned::new(value));
+        self.start(key, definition, labels, Place::Histogram(at));
+    }
+
+    /// The key of a series, or `None` if this update has set the series already.
+    fn unused_key(&mut self, definition: &Definition, labels: &Pairs) -> Option<String> {
+        let key = key(&definition.name, labels);
+        let Some(first) = self.table.series.get(&key).filter(|entry| entry.is_current) else {
+            return Some(key);
+        };
+        let existing = format!("{} with the same labels", first.definition);
+        self.errors.push(Error::Conflict { existing, refused: definition.to_string() });
+        None
+    }
+
+    /// The place of a series that is registered with this definition.
+    fn place(&self, key: &str, definition: &Definition) -> Option<Place> {
+        let entry = self.table.series.get(key)?;
+        let is_registered = entry.placed.as_ref().is_some_and(|placed| !placed.is_evicted());
+        (is_registered && entry.definition == *definition).then_some(entry.place)
+    }
+
+    fn keep(&mut self, key: &str) {
+        self.table.series.get_mut(key).into_iter().for_each(|entry| entry.is_current = true);
+    }
+
+    fn start(&mut self, key: String, definition: &Definition, labels: &Pairs, place: Place) {
+        let entry = Entry { definition: definition.clone(), place, placed: None, is_current: true };
+        self.gone.extend(self.table.series.insert(key.clone(), entry));
+        let (definition, labels) = (definition.clone(), labels.to_vec());
+        self.come.push((key, Newcomer { definition, labels, place }));
+    }
+
+    /// Publishes the values, and returns an error for each series that was left out.
+    pub(super) fn finish(self) -> Vec<Error> {
+        let Update { table, values, come, mut gone, mut errors } = self;
+        gone.extend(table.series.extract_if(|_, entry| !entry.is_current).map(|(_, entry)| entry));
+        table.page.set(values);
+        let has_changed = !(gone.is_empty() && come.is_empty());
+        if has_changed && let Some(registry) = table.registry.upgrade() {
+            let (keys, newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();
+            let ended = gone.iter_mut().filter_map(|entry| entry.placed.take()).collect();
+            let results = registry.exchange(&table.page, ended, newcomers);
+            for (key, result) in keys.into_iter().zip(results) {
+                match (result, table.series.get_mut(&key)) {
+                    (Ok(placed), Some(entry)) => entry.placed = Some(placed),
+                    (result, _) => {
+                        errors.extend(result.err());
+                        gone.extend(table.series.remove(&key));
+                    }
+                }
+            }
+        }
+        // Not earlier: a snapshot could have shown a new series' value for the old series.
+        gone.into_iter().for_each(|entry| table.free(entry.place));
+        errors
+    }
+}
+
+/// Stores `value` in a free place of `all`, and returns that place.
+fn store<T>(free: &mut Vec<usize>, all: &mut Vec<T>, value: T) -> usize {
+    let Some(at) = free.pop() else {
+        all.push(value);
+        return all.len() - 1;
+    };
+    all[at] = value;
+    at
+}

@@ -1,0 +1,279 @@
+//! The series of a metric that is recorded as floats in shared atomics, and published before each snapshot.
+
+use super::sketch::{Sketch, Window};
+use super::{Summary, SummarySettings};
+use crate::collected::{Collected, CollectedFamily, CollectedValue, LabelPairs};
+use crate::registry::checked_labels;
+use crate::registry::expiry::{Generation, Sweep};
+use crate::tell::{Level, Trouble};
+use crate::{Definition, Error, Kind, Precision, Registry, Unit};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::time::Duration;
+
+/// The number of slices in the window of a summary.
+const SLICES: u32 = 3;
+
+/// How a distribution is exported.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Exported {
+    /// As a summary. An empty window has the given value for each quantile, or else NaN.
+    Summary(SummarySettings, Option<f64>),
+    /// As a histogram with exact counts at these ascending bounds.
+    Histogram(Arc<[f64]>),
+}
+
+/// All series of one metric.
+#[derive(Debug)]
+pub struct Distributions {
+    name: String,
+    help: String,
+    exported: Exported,
+    precision: Precision,
+    expire_after: Option<Duration>,
+    scope: LabelPairs,
+    /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
+    now: AtomicU64,
+    hooked: Once,
+    state: Mutex<State>,
+}
+
+const NEVER: u64 = u64::MAX;
+
+#[derive(Debug)]
+struct State {
+    series: BTreeMap<LabelPairs, Series>,
+    collected: Collected,
+    /// Whether `collected` lacks a change.
+    is_stale: bool,
+    conflict: Trouble,
+}
+
+#[derive(Debug)]
+struct Series {
+    recorded: Arc<Recorded>,
+    window: Window,
+    count: u64,
+    updated_at: Duration,
+    /// `None` if the series has expired.
+    value: Option<CollectedValue>,
+}
+
+/// What handles write to.
+#[derive(Debug)]
+pub(super) struct Recorded {
+    cells: Cells,
+    /// The bits of a float.
+    sum: AtomicU64,
+    /// Set after each update and cleared before the cells are read, all sequentially consistent, so no update stays unread.
+    is_dirty: AtomicBool,
+    pub(super) is_expired: AtomicBool,
+}
+
+#[derive(Debug)]
+enum Cells {
+    Sketch(Sketch),
+    /// A count for each bound, and one for `+Inf`.
+    Buckets(Arc<[f64]>, Box<[AtomicU64]>),
+}
+
+impl Recorded {
+    pub(super) fn record(&self, value: f64, n: u64) {
+        let add = |sum| Some((f64::from_bits(sum) + value * n as f64).to_bits());
+        let _ = self.sum.fetch_update(SeqCst, SeqCst, add);
+        match &self.cells {
+            Cells::Sketch(sketch) => sketch.record(value, n),
+            Cells::Buckets(bounds, counts) => {
+                counts[bounds.partition_point(|bound| *bound < value)].fetch_add(n, SeqCst);
+            }
+        }
+        if !self.is_dirty.load(SeqCst) {
+            self.is_dirty.store(true, SeqCst);
+        }
+    }
+}
+
+impl Distributions {
+    /// Finds or registers the metric `name` in this scope of `registry`. Its series expire after they were idle for `expire_after`.
+    ///
+    /// # Errors
+    /// The name is invalid, or the metric is registered with other settings.
+    pub fn register(
+        registry: &Registry,
+        (name, help): (&str, &str),
+        exported: Exported,
+        expire_after: Option<Duration>,
+    ) -> Result<Arc<Distributions>, Error> {
+        Definition::new(name, help, Kind::Gauge, Unit::None).check()?;
+        let family = registry.attached(name, || Distributions {
+            name: name.to_owned(),
+            help: help.to_owned(),
+            exported: exported.clone(),
+            precision: registry.precision_of(Kind::Histogram, name, None),
+            expire_after,
+            scope: registry.constant_labels().to_vec(),
+            now: AtomicU64::new(NEVER),
+            hooked: Once::new(),
+            state: Mutex::new(State {
+                series: BTreeMap::new(),
+                collected: Collected::new(registry),
+                is_stale: false,
+                conflict: Trouble::default(),
+            }),
+        });
+        if (&family.exported, family.expire_after) != (&exported, expire_after) {
+            let existing = format!("{name:?} as {:?}", family.exported);
+            return Err(Error::Conflict { existing, refused: format!("{name:?} as {exported:?}") });
+        }
+        family.hooked.call_once(|| {
+            registry.before_snapshots_of(&family, Distributions::collect);
+            let sweep: Arc<dyn Sweep> = family.clone();
+            registry.sweep_by(Arc::downgrade(&sweep));
+        });
+        Ok(family)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Finds or creates the series with these sorted `labels`, and returns whether it is new. Returns `None` for a new series if
+    /// there are `limit` already.
+    ///
+    /// # Errors
+    /// A label is invalid, or another metric has the name.
+    pub fn series(
+        &self,
+        labels: LabelPairs,
+        limit: usize,
+    ) -> Result<Option<(Summary, bool)>, Error> {
+        let mut state = self.lock();
+        if let Some(known) = state.series.get(&labels) {
+            return Ok(Some((Summary(known.recorded.clone()), false)));
+        }
+        if state.series.len() >= limit {
+            return Ok(None);
+        }
+        let (cells, reserved) = match &self.exported {
+            Exported::Summary(..) => (Cells::Sketch(Sketch::new(self.precision)), "quantile"),
+            Exported::Histogram(bounds) => {
+                let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
+                (Cells::Buckets(bounds.clone(), counts), "le")
+            }
+        };
+        let own = [(reserved.to_owned(), "1".to_owned())];
+        checked_labels([&self.scope[..], &labels, &own].concat(), Kind::Gauge)?;
+        let (is_dirty, is_expired) = (AtomicBool::new(true), AtomicBool::new(false));
+        let recorded = Arc::new(Recorded { cells, sum: AtomicU64::new(0), is_dirty, is_expired });
+        let (window, updated_at) = (Window::default(), Duration::ZERO);
+        let mut series =
+            Series { recorded: recorded.clone(), window, count: 0, updated_at, value: None };
+        series.value = Some(self.value(&series));
+        state.series.insert(labels.clone(), series);
+        state.is_stale = true;
+        // The first series is published at once, to find out whether the name is free.
+        if state.series.len() == 1
+            && let Some(error) = self.publish(&mut state)
+        {
+            state.series.remove(&labels);
+            self.publish(&mut state);
+            return Err(error);
+        }
+        Ok(Some((Summary(recorded), true)))
+    }
+
+    fn collect(&self) {
+        // Relaxed: a time that publishes nothing else.
+        let now = Some(self.now.load(Relaxed)).filter(|now| *now != NEVER);
+        let state = &mut *self.lock();
+        let State { series, is_stale, .. } = state;
+        series.retain(|_, series| {
+            // Before the dirty flag is read: without handles, nothing can set it afterwards.
+            let has_handles = Arc::get_mut(&mut series.recorded).is_none();
+            *is_stale |= self.update(series, now.map(Duration::from_nanos));
+            has_handles || series.value.is_some()
+        });
+        if state.is_stale {
+            match self.publish(state) {
+                Some(error) => state.conflict.began(Level::Error, error),
+                None => state.conflict.ended(format_args!("{} is exported again", self.name)),
+            }
+        }
+    }
+
+    /// Brings the value of `series` up to date, and returns whether it has changed.
+    fn update(&self, series: &mut Series, now: Option<Duration>) -> bool {
+        let recorded = &*series.recorded;
+        // Until the time is known, the series stays dirty, so that its values are dated by the next snapshot.
+        let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
+        let mut has_changed = is_dirty;
+        if let (Cells::Sketch(sketch), Exported::Summary(settings, _)) =
+            (&recorded.cells, &self.exported)
+        {
+            has_changed |= now.is_some_and(|now| series.window.expire(now, settings.window));
+            if is_dirty {
+                let taken = series.window.take(sketch, now, settings.window / SLICES);
+                series.count = series.count.wrapping_add(taken);
+            }
+        }
+        if is_dirty {
+            series.updated_at = now.unwrap_or_default();
+        }
+        let idle_for = now.unwrap_or_default().saturating_sub(series.updated_at);
+        let is_expired = !is_dirty && self.expire_after.is_some_and(|limit| idle_for >= limit);
+        // Relaxed: only a hint to drop cached handles.
+        recorded.is_expired.store(is_expired, Relaxed);
+        if is_expired {
+            return series.value.take().is_some();
+        }
+        if has_changed {
+            series.value = Some(self.value(series));
+        }
+        has_changed
+    }
+
+    fn value(&self, series: &Series) -> CollectedValue {
+        let sum = || f64::from_bits(series.recorded.sum.load(SeqCst));
+        match (&series.recorded.cells, &self.exported) {
+            (Cells::Sketch(sketch), Exported::Summary(settings, empty)) => {
+                let values = series.window.quantiles(sketch, &settings.quantiles);
+                let values = values.into_iter().flatten();
+                let values = values.chain(std::iter::repeat(empty.unwrap_or(f64::NAN)));
+                let quantiles = settings.quantiles.iter().copied().zip(values).collect();
+                CollectedValue::Summary { quantiles, sum: sum(), count: series.count }
+            }
+            (Cells::Buckets(bounds, counts), _) => {
+                let mut count = 0_u64;
+                let cumulative = counts.iter().map(|cell| {
+                    count = count.wrapping_add(cell.load(SeqCst));
+                    count
+                });
+                let cumulative: Vec<u64> = cumulative.collect();
+                let buckets = bounds.iter().copied().zip(cumulative).collect();
+                CollectedValue::Histogram { buckets, sum: sum(), count }
+            }
+            (Cells::Sketch(_), Exported::Histogram(_)) => unreachable!("cells follow the export"),
+        }
+    }
+
+    /// Returns the first error, if a series was left out. It is tried again before the next snapshot.
+    fn publish(&self, state: &mut State) -> Option<Error> {
+        let shown = |(labels, series): (&LabelPairs, &Series)| {
+            series.value.clone().map(|value| (labels.clone(), value))
+        };
+        let series = state.series.iter().filter_map(shown).collect();
+        let family = CollectedFamily { name: self.name.clone(), help: self.help.clone(), series };
+        let error = state.collected.update(&[family]).into_iter().next();
+        state.is_stale = error.is_some();
+        error
+    }
+}
+
+impl Sweep for Distributions {
+    fn sweep(&self, generation: &Generation<'_>) {
+        // Relaxed: see `collect`.
+        self.now.store(generation.now.as_nanos() as u64, Relaxed);
+    }
+}

@@ -1,0 +1,164 @@
+//! Counts floats of any sign and magnitude in buckets of bounded relative width, and finds quantiles over a sliding window.
+
+use crate::Precision;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::OnceLock;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+/// The sign and the exponent of a float select an octave, through two levels of this many entries.
+const FAN_OUT: usize = 64;
+const MANTISSA_BITS: u32 = 52;
+
+type Level<T> = Box<[OnceLock<T>]>;
+
+/// The values that were recorded since the last [drain](Sketch::drain).
+#[derive(Debug)]
+pub(super) struct Sketch {
+    /// How many bits of the mantissa select a bucket in an octave.
+    bits: u32,
+    octaves: Level<Level<Box<[AtomicU64]>>>,
+    /// The [`rank`]s of the smallest and the largest value.
+    min: AtomicU64,
+    max: AtomicU64,
+}
+
+/// Maps floats to integers of the same order.
+fn rank(value: f64) -> u64 {
+    if value.is_sign_negative() { !value.to_bits() } else { value.to_bits() | 1 << 63 }
+}
+
+/// The inverse of [`rank`].
+fn value_of(rank: u64) -> f64 {
+    f64::from_bits(if rank >> 63 == 0 { !rank } else { rank ^ 1 << 63 })
+}
+
+fn level<T>() -> Level<T> {
+    (0..FAN_OUT).map(|_| OnceLock::new()).collect()
+}
+
+fn used<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
+    level.iter().enumerate().filter_map(|(at, entry)| Some((at, entry.get()?)))
+}
+
+impl Sketch {
+    pub(super) fn new(precision: Precision) -> Sketch {
+        let bits = precision.shape().half_bits();
+        Sketch { bits, octaves: level(), min: AtomicU64::new(u64::MAX), max: AtomicU64::new(0) }
+    }
+
+    /// Counts the finite `value` `n` times.
+    pub(super) fn record(&self, value: f64, n: u64) {
+        // Adding zero turns -0 into 0.
+        let rank = rank(value + 0.0);
+        let octave = (rank >> MANTISSA_BITS) as usize;
+        let cells = self.octaves[octave / FAN_OUT].get_or_init(level)[octave % FAN_OUT]
+            .get_or_init(|| (0..1 << self.bits).map(|_| AtomicU64::new(0)).collect());
+        if rank < self.min.load(SeqCst) {
+            self.min.fetch_min(rank, SeqCst);
+        }
+        if rank > self.max.load(SeqCst) {
+            self.max.fetch_max(rank, SeqCst);
+        }
+        cells[(rank >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
+    }
+
+    /// Moves all values to `slice`, and returns their number.
+    fn drain(&self, slice: &mut Slice) -> u64 {
+        let mut count = 0_u64;
+        for (group, octaves) in used(&self.octaves) {
+            for (octave, cells) in used(octaves) {
+                let first = (group * FAN_OUT + octave) << self.bits;
+                for (at, cell) in cells.iter().enumerate().filter(|cell| cell.1.load(SeqCst) > 0) {
+                    let n = cell.swap(0, SeqCst);
+                    let bucket = slice.buckets.entry((first + at) as u32).or_default();
+                    (*bucket, count) = (bucket.saturating_add(n), count.wrapping_add(n));
+                }
+            }
+        }
+        slice.min = slice.min.min(self.min.swap(u64::MAX, SeqCst));
+        slice.max = slice.max.max(self.max.swap(0, SeqCst));
+        count
+    }
+}
+
+/// The values of one part of a window.
+#[derive(Debug)]
+struct Slice {
+    /// `None` before the first snapshot, when the engine's time is not known yet.
+    began: Option<Duration>,
+    buckets: BTreeMap<u32, u64>,
+    min: u64,
+    max: u64,
+}
+
+impl Slice {
+    fn age(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.began.unwrap_or(now))
+    }
+}
+
+/// The recent values of a series, in slices that expire as a whole.
+#[derive(Debug, Default)]
+pub(super) struct Window {
+    slices: VecDeque<Slice>,
+}
+
+impl Window {
+    /// Takes the values of `sketch` as of `now`, and returns their number.
+    pub(super) fn take(
+        &mut self,
+        sketch: &Sketch,
+        now: Option<Duration>,
+        slice_length: Duration,
+    ) -> u64 {
+        let is_over = |last: &Slice| now.is_some_and(|now| last.age(now) >= slice_length);
+        if self.slices.back().is_none_or(is_over) {
+            let buckets = BTreeMap::new();
+            self.slices.push_back(Slice { began: now, buckets, min: u64::MAX, max: 0 });
+        }
+        self.slices.back_mut().map_or(0, |slice| sketch.drain(slice))
+    }
+
+    /// Drops the slices that began `length` or more before `now`. Returns whether there were any.
+    pub(super) fn expire(&mut self, now: Duration, length: Duration) -> bool {
+        let before = self.slices.len();
+        self.slices.iter_mut().for_each(|slice| slice.began = slice.began.or(Some(now)));
+        self.slices.retain(|slice| slice.age(now) < length);
+        self.slices.len() < before
+    }
+
+    /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are the exact extremes.
+    pub(super) fn quantiles(&self, sketch: &Sketch, quantiles: &[f64]) -> Option<Vec<f64>> {
+        let mut buckets: Vec<(u32, u64)> =
+            self.slices.iter().flat_map(|slice| &slice.buckets).map(|(at, n)| (*at, *n)).collect();
+        buckets.sort_unstable();
+        let mut count = 0_u64;
+        for bucket in &mut buckets {
+            count = count.saturating_add(bucket.1);
+            bucket.1 = count;
+        }
+        let shift = MANTISSA_BITS - sketch.bits;
+        let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
+        // An extreme and its count can reach different slices if they are recorded during a drain.
+        let extreme = |rank: u64, bucket: u32| match rank >> shift == u64::from(bucket) {
+            true => rank,
+            false => middle(bucket),
+        };
+        let min = extreme(self.slices.iter().map(|slice| slice.min).min()?, buckets.first()?.0);
+        let max = extreme(self.slices.iter().map(|slice| slice.max).max()?, buckets.last()?.0);
+        let value = |q: &f64| {
+            let position = ((q * (count - 1) as f64) as u64).min(count - 1);
+            let bucket = buckets[buckets.partition_point(|bucket| bucket.1 <= position)].0;
+            let value = value_of(match position {
+                0 => min,
+                _ if position == count - 1 => max,
+                _ => middle(bucket).max(min).min(max),
+            });
+            // The middle of the bucket of zero is not zero.
+            if value.is_subnormal() { 0.0 } else { value }
+        };
+        Some(quantiles.iter().map(value).collect())
+    }
+}
