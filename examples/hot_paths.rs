@@ -57,33 +57,38 @@ fn main() -> ExitCode {
     }
 }
 
+/// Each path gets a function of its own. Inlined into one, the paths compete for registers, and their counts vary between builds.
+#[inline(never)]
+fn repeat(n: u64, path: impl FnMut(u64)) {
+    (0..n).for_each(path);
+}
+
 fn run(handles: &Handles, path: &str, n: u64) -> ExitCode {
     let Handles { counters, histogram, by_enum, by_name, facade, .. } = handles;
     // Every value once before, so that what is counted is never a first record.
     (0..1_000).for_each(|value| histogram.record(value));
     (0..1_000).for_each(|value| facade.1.record(f64::from(value) / 1e9));
-    let repeat = |f: &mut dyn FnMut(u64)| (0..n).for_each(f);
     match path {
-        "empty" => repeat(&mut |i| _ = black_box(i)),
-        "counter_static" => repeat(&mut |_| STATIC.inc()),
-        "counter" => repeat(&mut |_| black_box(&counters[0]).inc()),
-        "histogram" => repeat(&mut |i| black_box(histogram).record(i % 1_000)),
+        "empty" => repeat(n, |i| _ = black_box(i)),
+        "counter_static" => repeat(n, |_| STATIC.inc()),
+        "counter" => repeat(n, |_| black_box(&counters[0]).inc()),
+        "histogram" => repeat(n, |i| black_box(histogram).record(i % 1_000)),
         "histogram_batch_of_64" => {
             let values: [u64; 64] = std::array::from_fn(|i| i as u64 * 15);
-            repeat(&mut |_| black_box(histogram).record_all(black_box(&values)));
+            repeat(n, |_| black_box(histogram).record_all(black_box(&values)));
         }
-        "group_4_counters_1_histogram" => repeat(&mut |i| {
+        "group_4_counters_1_histogram" => repeat(n, |i| {
             let group = group();
             counters.iter().for_each(|counter| group.add(counter, 1));
             group.record(histogram, i % 1_000);
         }),
-        "family_enum" => repeat(&mut |_| black_box(by_enum).at(black_box(Outcome::Failed)).inc()),
+        "family_enum" => repeat(n, |_| black_box(by_enum).at(black_box(Outcome::Failed)).inc()),
         "family_dynamic" => {
-            repeat(&mut |_| black_box(by_name).at(black_box(["peer-2", "append"])).inc());
+            repeat(n, |_| black_box(by_name).at(black_box(["peer-2", "append"])).inc());
         }
-        "metrics_counter" => repeat(&mut |_| black_box(&facade.0).increment(1)),
+        "metrics_counter" => repeat(n, |_| black_box(&facade.0).increment(1)),
         "metrics_histogram" => {
-            repeat(&mut |i| black_box(&facade.1).record((i % 1_000) as f64 / 1e9));
+            repeat(n, |i| black_box(&facade.1).record((i % 1_000) as f64 / 1e9));
         }
         _ => {
             eprintln!("hot_paths: no path {path}");
