@@ -32,6 +32,12 @@ impl Lease {
     /// What to pass to a fast path: the slot if the lease is live, and otherwise more than any slot.
     #[inline(always)]
     pub fn peek(&self, _: &impl Inside) -> u32 {
+        self.word()
+    }
+
+    /// [`Lease::peek`], for a caller that has announced its update and checks the gate afterwards.
+    #[inline(always)]
+    pub(crate) fn word(&self) -> u32 {
         // Acquires a slot from `renew`, like a binding.
         self.0.load(Ordering::Acquire)
     }

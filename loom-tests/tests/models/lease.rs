@@ -7,7 +7,7 @@ use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometim
 use std::sync::Arc;
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::lease::Lease;
-use tachometer_kernel::record::{Access, Entry};
+use tachometer_kernel::record::{Access, Entry, try_add_leased};
 
 /// Returns `false` if the lease has ended.
 fn increment(lease: &Lease, kind: Kind) -> bool {
@@ -17,6 +17,11 @@ fn increment(lease: &Lease, kind: Kind) -> bool {
     }
     let access = Access::enter();
     lease.claim().map(|slot| access.apply(update(slot))).is_some()
+}
+
+/// The same through the shorter path of a counter whose lease is known in advance.
+fn add(lease: &Lease, kind: Kind) -> bool {
+    try_add_leased(lease, 1) || increment(lease, kind)
 }
 
 fn increment_in_group(lease: &Lease, kind: Kind) -> bool {
@@ -63,6 +68,7 @@ const GIVING_UP: fn(&mut Process) -> Cut = Process::cut_without_waiting;
 
 models! {
     counter: 2, expire((Counter, Warm), increment, WAITING, false);
+    known_counter: 2, expire((Counter, Warm), add, WAITING, false);
     gauge: 2, expire((Gauge, Warm), increment, WAITING, false);
     gauge_by_the_slow_path: 2, expire((Gauge, Idle), increment, WAITING, false);
     histogram_of_a_guest: 2, expire((Histogram, Guest), increment, WAITING, false);

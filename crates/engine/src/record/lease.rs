@@ -4,7 +4,7 @@ use super::gauge::GaugeRef;
 use crate::registry::HeldSlot;
 use std::marker::PhantomData;
 use tachometer_kernel::lease;
-use tachometer_kernel::record::{Access, Entry, Update};
+use tachometer_kernel::record::{Access, Entry, Update, try_add_leased};
 use tachometer_kernel::slots::SINK;
 
 /// A slot that can be taken back while a handle has it.
@@ -36,8 +36,7 @@ impl Lease {
     /// Adds to a counter by the fast path. Returns `false` without an effect if the caller must use [`Lease::add`].
     #[inline(always)]
     pub fn add_fast(&self, n: u64) -> bool {
-        let Some(entry) = Entry::try_enter() else { return false };
-        entry.try_apply(Update::Add { slot: self.0.peek(&entry), n })
+        try_add_leased(&self.0, n)
     }
 
     /// Records in a histogram by the fast path, like [`Lease::add_fast`].

@@ -6,6 +6,7 @@
 use super::access::{Access, Target};
 use super::local::{LOCAL, current_bank, leave};
 use crate::bank::{buckets, journal, scalars};
+use crate::lease::Lease;
 use crate::limits::BATCH_VALUES;
 use crate::shared::change_gauge;
 use crate::storage::Cells;
@@ -19,12 +20,18 @@ use std::marker::PhantomData;
 /// Announces an update. Returns the bank and the slot if the update may proceed, and otherwise takes the announcement back.
 #[inline(always)]
 fn enter<const GATE: usize>(slot: u32) -> Option<(Cells, usize)> {
+    enter_with::<GATE>(|| slot)
+}
+
+/// Like [`enter`], for a slot that may be read only after the announcement.
+#[inline(always)]
+fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, usize)> {
     let bank = current_bank();
     let state = bank.load(STATE);
-    // Every state but zero is above every gate.
-    let slot = u64::from(slot) + state;
     bank.store(STATE, UPDATING);
     barrier::light();
+    // Every state but zero is above every gate.
+    let slot = u64::from(slot()) + state;
     if bank.is_above::<GATE>(slot) {
         return Some((bank, slot as usize));
     }
@@ -36,6 +43,15 @@ fn enter<const GATE: usize>(slot: u32) -> Option<(Cells, usize)> {
 #[inline(always)]
 pub fn try_add(slot: u32, n: u64) -> bool {
     let Some((bank, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
+    scalars::add(bank, slot, n);
+    leave(bank, 0);
+    true
+}
+
+/// Adds to a leased counter. Also returns `false` if the lease is not live.
+#[inline(always)]
+pub fn try_add_leased(lease: &Lease, n: u64) -> bool {
+    let Some((bank, slot)) = enter_with::<SCALAR_GATE>(|| lease.word()) else { return false };
     scalars::add(bank, slot, n);
     leave(bank, 0);
     true
