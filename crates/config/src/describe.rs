@@ -1,6 +1,6 @@
 //! `Config::description`: what a configuration does, a line for each part, without secrets.
 
-use super::{Config, Figures, ListenerConfig, TargetConfig, service_variables};
+use super::{Config, Figures, ListenerConfig, SharedConfig, TargetConfig, service_variables};
 use std::fmt::Write as _;
 
 impl Config {
@@ -14,10 +14,10 @@ impl Config {
     /// # Ok::<(), tachometer::config::ConfigError>(())
     /// ```
     pub fn description(&self) -> String {
-        self.describe(&[])
+        self.describe(&SharedConfig::default(), &[])
     }
 
-    pub(super) fn describe(&self, variables: &[String]) -> String {
+    pub(super) fn describe(&self, shared: &SharedConfig, variables: &[String]) -> String {
         let mut lines = vec![self.engine_line(), self.recording_line()];
         if cfg!(feature = "history") {
             lines.push(self.history.line());
@@ -34,6 +34,7 @@ impl Config {
         if let Some(process) = self.process_line() {
             lines.push(process);
         }
+        lines.extend(shared.lines());
         if !variables.is_empty() {
             lines.push(format!("overridden by the environment: {}", variables.join(", ")));
         }

@@ -18,6 +18,9 @@
 //! expected. Omitted keys have their default values, so an empty file is valid. [`EXAMPLE`] shows
 //! every key.
 //!
+//! `tachometer::start_from_file` (feature `start`) applies every section. An application that starts
+//! the components itself must make the call in the table for each section that it supports.
+//!
 //! | Section | Configures | Applied by |
 //! |---|---|---|
 //! | `[process]` | Shards, address space and the barrier mode | [`ProcessConfig::apply`], before the first metric is registered |
@@ -69,6 +72,7 @@ mod secret;
 mod shared;
 mod size;
 mod sources;
+mod startup;
 mod tables;
 mod target;
 #[cfg(test)]
@@ -163,40 +167,52 @@ struct Written {
 /// A configuration, and the names of the variables that overrode what its text says.
 type Loaded = (Config, SharedConfig, Vec<String>);
 
+impl Written {
+    /// Reads `text` and checks the types of its values, but not their ranges.
+    fn parse(text: &str) -> Result<Written, ConfigError> {
+        toml::from_str(text).map_err(|error| ConfigError::at(text, &error))
+    }
+
+    fn split(self) -> (Config, SharedConfig) {
+        let config = Config {
+            process: self.process,
+            engine: self.engine,
+            recording: self.recording,
+            history: self.history,
+            listener: self.listener,
+            rules: self.rules,
+            alerts: self.alerts,
+            notify: self.notify,
+            health: self.health,
+            sources: self.sources,
+            push: self.push,
+            targets: self.targets,
+        };
+        (config, SharedConfig { queries: self.queries, budget: self.budget, formats: self.formats })
+    }
+}
+
 impl From<Written> for Config {
     fn from(all: Written) -> Config {
-        Config {
-            process: all.process,
-            engine: all.engine,
-            recording: all.recording,
-            history: all.history,
-            listener: all.listener,
-            rules: all.rules,
-            alerts: all.alerts,
-            notify: all.notify,
-            health: all.health,
-            sources: all.sources,
-            push: all.push,
-            targets: all.targets,
-        }
+        let (config, shared) = all.split();
+        shared.discard();
+        config
     }
 }
 
 impl Config {
     /// Parses and validates a TOML configuration.
     ///
+    /// A `Config` cannot hold `[budget]`, `[queries]` or `[formats]`, so this logs a warning if
+    /// `text` changes one of them. [`Config::load_all`] returns those sections too.
+    ///
     /// # Errors
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse(text: &str) -> Result<Config, ConfigError> {
-        let config = Config::typed(text)?;
+        let config = Config::from(Written::parse(text)?);
         config.check_all().map_err(|problem| problem.in_text(text))?;
         Ok(config)
-    }
-
-    /// The configuration in `text`, whose values have the right types, and are not looked at any closer.
-    fn typed(text: &str) -> Result<Config, ConfigError> {
-        toml::from_str(text).map_err(|error| ConfigError::at(text, &error))
     }
 
     /// Validates a configuration that was built in code, in the same way as [`Config::parse`]. This
@@ -232,63 +248,33 @@ impl Config {
         self.targets.iter().try_for_each(|(name, target)| target.check(name))
     }
 
-    /// Whether secrets and files that it names are where they should be.
-    fn check_outside(&self) -> Result<(), Problem> {
-        #[cfg(feature = "http")]
-        self.listener.check_outside()?;
-        #[cfg(feature = "backend")]
-        self.history.check_outside()?;
-        #[cfg(all(feature = "history", feature = "rules"))]
-        self.rules.check_outside()?;
-        #[cfg(feature = "notify")]
-        self.notify.iter().try_for_each(|(name, handler)| handler.check_outside(name))?;
-        #[cfg(feature = "source")]
-        self.sources.iter().try_for_each(|(name, source)| source.check_outside(name))?;
-        #[cfg(feature = "push")]
-        self.targets.iter().try_for_each(|(name, target)| target.check_outside(name))?;
-        Ok(())
-    }
-
     /// Loads the configuration file at `path` and applies overrides from the environment.
     ///
     /// Relative paths in the file are resolved against its directory first, and then against the
-    /// working directory.
+    /// working directory. Like [`Config::parse`], this logs a warning for sections that it discards.
     ///
     /// # Errors
     /// Returns an error if the file cannot be read, is larger than [`MAX_CONFIG_BYTES`], or is
     /// invalid (see [`Config::parse_with`]).
     pub fn load(path: impl AsRef<Path>) -> Result<Config, ConfigError> {
-        Config::load_all(Some(path.as_ref())).map(|(config, _)| config)
+        let (config, shared) = Config::load_all(Some(path.as_ref()))?;
+        shared.discard();
+        Ok(config)
     }
 
-    /// Loads and fully checks the configuration file at `path`, including overrides from the
-    /// environment. Returns the configuration and a description of what it would do.
-    ///
-    /// Use this to check a configuration before starting a process with it. Secrets are resolved
-    /// and referenced files are read, but the description includes the contents of neither.
-    ///
-    /// # Errors
-    /// Returns the errors of [`Config::load`], or an error if a secret or referenced file is
-    /// missing or invalid.
-    pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
-        let path = path.as_ref();
-        let (text, (config, _, variables)) = Config::load_with(Some(path))?;
-        let missing = |problem: Problem| problem.in_text(&text).in_file(path);
-        config.check_outside().map_err(missing)?;
-        let description = config.describe(&variables);
-        Ok((config, description))
-    }
-
-    /// The text of the file at `path`, or of none, and the configuration in it.
-    fn load_with(path: Option<&Path>) -> Result<(String, Loaded), ConfigError> {
+    /// The text of the file at `path`, if any, and the configuration in it. `address` replaces the listener's default address.
+    fn load_with(
+        path: Option<&Path>,
+        address: Option<&str>,
+    ) -> Result<(String, Loaded), ConfigError> {
         let in_file = |error: ConfigError| match path {
             Some(path) => error.in_file(path),
             None => error,
         };
         let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
         let folder = path.and_then(Path::parent);
-        let loaded =
-            Config::typed(&text).and_then(|_| overrides::apply(&text, folder, std::env::vars_os()));
+        let loaded = Written::parse(&text)
+            .and_then(|_| overrides::apply(&text, folder, address, std::env::vars_os()));
         // An error without a place is one of a variable.
         let loaded = loaded.map_err(|error| match error.place {
             Some(_) => in_file(error),
@@ -322,9 +308,11 @@ impl Config {
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
         // By itself first: an error of the text should have its line.
-        Config::typed(text)?;
+        Written::parse(text)?;
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
-        overrides::apply(text, None, environment).map(|(config, _, names)| (config, names))
+        let (config, shared, names) = overrides::apply(text, None, None, environment)?;
+        shared.discard();
+        Ok((config, names))
     }
 }
 

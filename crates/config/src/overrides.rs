@@ -6,7 +6,7 @@
 use super::error::{Problem, hidden};
 use super::files::beside;
 use super::keys::{KEYS, Keys};
-use super::{Config, ConfigError, Loaded, SharedConfig, Written};
+use super::{ConfigError, Loaded, Written};
 use serde::Deserialize as _;
 use std::ffi::OsString;
 use std::path::Path;
@@ -24,9 +24,11 @@ struct Override {
 }
 
 /// The configuration in `text` with what `environment` overrides. Files that it names are looked for in `folder` first.
+/// `address` replaces the listener's default address.
 pub(super) fn apply(
     text: &str,
     folder: Option<&Path>,
+    address: Option<&str>,
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Loaded, ConfigError> {
     let mut table: Table = toml::from_str(text).map_err(|error| ConfigError::at(text, &error))?;
@@ -38,10 +40,12 @@ pub(super) fn apply(
         let path = set(&mut table, &name, &value)?;
         overrides.push(Override { name, path });
     }
+    let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
     let all = Written::deserialize(table).map_err(|error| ConfigError::at(text, &error))?;
-    let (queries, budget, formats) = (all.queries.clone(), all.budget.clone(), all.formats.clone());
-    let shared = SharedConfig { queries, budget, formats };
-    let config = Config::from(all);
+    let (mut config, shared) = all.split();
+    if let Some(address) = address.filter(|_| !has_address) {
+        address.clone_into(&mut config.listener.address);
+    }
     config.check_all().map_err(|problem| blamed(&problem, &overrides, text))?;
     Ok((config, shared, overrides.into_iter().map(|o| o.name).collect()))
 }
@@ -142,7 +146,7 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     for candidate in tried {
         let mut changed = table.clone();
         insert(&mut changed, &path, candidate);
-        match Config::deserialize(changed.clone()) {
+        match Written::deserialize(changed.clone()) {
             Ok(_) => {
                 *table = changed;
                 return Ok(path);

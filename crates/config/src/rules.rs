@@ -108,6 +108,19 @@ impl RulesConfig {
         self.read().map_err(|problem| problem.of_setting("rules"))
     }
 
+    /// Returns a manager builder with the settings of this section, but without its files.
+    #[cfg(all(feature = "history", feature = "rules"))]
+    pub fn builder(&self) -> RuleManagerBuilder {
+        let settings = RuleSettings {
+            interval: self.interval.0,
+            external_url: self.external_url.clone(),
+            ..RuleSettings::default()
+        };
+        let mut builder = RuleManager::builder().settings(settings);
+        given!(builder: state_file(&self.state_file));
+        builder
+    }
+
     #[cfg(all(feature = "history", feature = "rules"))]
     pub(super) fn check_outside(&self) -> Result<(), Problem> {
         self.read().map(drop)
@@ -140,16 +153,6 @@ impl Config {
         if self.alerts.thresholds().next().is_some() {
             files.push(self.alerts.rules().map_err(|errors| invalid(errors.to_string()))?);
         }
-        if files.is_empty() {
-            return Ok(None);
-        }
-        let settings = RuleSettings {
-            interval: self.rules.interval.0,
-            external_url: self.rules.external_url.clone(),
-            ..RuleSettings::default()
-        };
-        let mut builder = RuleManager::builder().files(files).settings(settings);
-        given!(builder: state_file(&self.rules.state_file));
-        Ok(Some(builder))
+        Ok((!files.is_empty()).then(|| self.rules.builder().files(files)))
     }
 }

@@ -1,8 +1,10 @@
 //! The sections that are no fields of [`Config`], as programs that put one together by themselves name all of its fields.
 
+use super::tables::Table as _;
 use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig};
 use std::path::Path;
 use tachometer_engine::Error;
+use tachometer_engine::inside::{Level, tell};
 
 /// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,6 +30,66 @@ impl SharedConfig {
         self.formats.apply();
         self.budget.apply()
     }
+
+    /// Like [`apply`](Self::apply), but skips each section that has its default values, which leaves
+    /// the application's own settings for it unchanged.
+    ///
+    /// # Errors
+    /// See [`apply`](Self::apply).
+    pub fn apply_changes(&self) -> Result<(), Error> {
+        #[cfg(feature = "promql")]
+        if self.queries != QueriesConfig::default() {
+            self.queries.apply();
+        }
+        if self.formats != FormatsConfig::default() {
+            self.formats.apply();
+        }
+        if self.budget != BudgetConfig::default() {
+            self.budget.apply()?;
+        }
+        Ok(())
+    }
+
+    /// Logs a warning if dropping these sections loses a setting.
+    pub(super) fn discard(self) {
+        let sections = [
+            ("budget", self.budget.set_keys()),
+            ("queries", self.queries.set_keys()),
+            ("formats", self.formats.set_keys()),
+        ];
+        let keys = sections
+            .iter()
+            .flat_map(|(section, keys)| keys.iter().map(move |key| format!("`{section}.{key}`")));
+        let keys = keys.collect::<Vec<_>>().join(", ");
+        if !keys.is_empty() {
+            let message = format!(
+                "the configuration sets {keys}, which a `Config` cannot hold; unless the application applies these \
+                 separately, load the file with `tachometer::start_from_file` or `Config::load_all`"
+            );
+            tell(Level::Warn, message);
+        }
+    }
+
+    /// Describes the sections that differ from their defaults, one per line.
+    pub(super) fn lines(&self) -> Vec<String> {
+        let SharedConfig { queries, budget, formats } = self;
+        let mut lines = Vec::new();
+        lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
+        lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
+        if *queries != QueriesConfig::default() {
+            let QueriesConfig { max_bytes, max_samples, time_limit, .. } = queries;
+            let version = if queries.prometheus_2 { 2 } else { 3 };
+            let more = if queries.experimental { " with experimental features" } else { "" };
+            lines.push(format!(
+                "queries: at most {max_bytes} bytes, {max_samples} samples and {time_limit} each, \
+                 as in Prometheus {version}{more}"
+            ));
+        }
+        if !formats.created {
+            lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        }
+        lines
+    }
 }
 
 impl Config {
@@ -37,6 +99,6 @@ impl Config {
     /// # Errors
     /// See [`Config::load`].
     pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
-        Config::load_with(path).map(|(_, (config, shared, _))| (config, shared))
+        Config::load_with(path, None).map(|(_, (config, shared, _))| (config, shared))
     }
 }

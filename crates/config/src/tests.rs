@@ -1,7 +1,7 @@
 //! Keys against the example, and what errors show.
 
 use super::keys::{KEYS, Keys, SECRETS, uncommented};
-use super::{BudgetConfig, Config, EXAMPLE, FormatsConfig, QueriesConfig, Secret};
+use super::{BudgetConfig, Config, EXAMPLE, FormatsConfig, QueriesConfig, Secret, Written};
 use serde_json::Value;
 
 /// Asserts that `keys` has the keys that were written out as `value`, and no other, and that `SECRETS` names those of secrets.
@@ -24,7 +24,7 @@ fn compare(keys: &Keys, value: &Value, path: &[&str]) {
 #[test]
 fn the_example_has_every_key_and_no_other() {
     let text = uncommented();
-    let mut config = Config::typed(&text).unwrap();
+    let mut config = Written::parse(&text).unwrap().split().0;
     config.listener.bearer_tokens.push(Secret::text("hunter2"));
     let mut all = serde_json::to_value(&config).unwrap();
     all["queries"] = serde_json::to_value(QueriesConfig::default()).unwrap();
@@ -44,7 +44,7 @@ fn the_example_has_every_default() {
     assert_eq!(Config::parse("").unwrap(), Config::default());
     // What it sets and what it only shows are defaults too, where there are any.
     let text = uncommented();
-    let shown = Config::typed(&text).unwrap();
+    let shown = Written::parse(&text).unwrap().split().0;
     let written = |config: &Config| toml::Table::try_from(config).unwrap();
     let (mut shown_recording, recording) = (shown.recording.clone(), Config::default().recording);
     shown_recording.precision.clear();

@@ -1,0 +1,92 @@
+//! The checks that precede startup. `tacho config check` and `tachometer::start` share them, so they accept the same files.
+
+use super::error::Problem;
+use super::tables::Table as _;
+use super::{Config, ConfigError, Loaded, SharedConfig};
+use std::path::Path;
+
+impl Config {
+    /// Loads and fully checks the configuration file at `path`, including overrides from the
+    /// environment. Returns the configuration and a description of what it would do.
+    ///
+    /// Use this to check a configuration before starting a process with it. Secrets are resolved
+    /// and referenced files are read, but the description includes the contents of neither.
+    ///
+    /// # Errors
+    /// See [`Config::load_checked`].
+    pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
+        let (config, shared, variables) = Config::checked(Some(path.as_ref()), None)?;
+        let description = config.describe(&shared, &variables);
+        Ok((config, description))
+    }
+
+    /// Like [`Config::load_all`], but also makes the checks of [`Config::check_for_startup`].
+    ///
+    /// `address` is used for the listener if neither the file nor the environment sets one.
+    ///
+    /// # Errors
+    /// Returns the errors of [`Config::load`] and [`Config::check_for_startup`], with their line.
+    pub fn load_checked(
+        path: Option<&Path>,
+        address: Option<&str>,
+    ) -> Result<(Config, SharedConfig), ConfigError> {
+        Config::checked(path, address).map(|(config, shared, _)| (config, shared))
+    }
+
+    /// Like [`Config::check`], but also resolves secrets, reads the referenced files, and checks
+    /// that every section can take effect. This starts nothing and writes nothing.
+    ///
+    /// # Errors
+    /// Returns an error if a value is invalid, a secret or a referenced file is missing or invalid,
+    /// or a section needs the history while that is disabled.
+    pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
+        self.check()?;
+        self.check_startup(shared).map_err(|problem| problem.anywhere())
+    }
+
+    fn checked(path: Option<&Path>, address: Option<&str>) -> Result<Loaded, ConfigError> {
+        let (text, (config, shared, variables)) = Config::load_with(path, address)?;
+        config.check_startup(&shared).map_err(|problem| match path {
+            Some(path) => problem.in_text(&text).in_file(path),
+            None => problem.anywhere(),
+        })?;
+        Ok((config, shared, variables))
+    }
+
+    fn check_startup(&self, shared: &SharedConfig) -> Result<(), Problem> {
+        shared.budget.check()?;
+        self.check_history()?;
+        #[cfg(feature = "http")]
+        self.listener.check_outside()?;
+        #[cfg(feature = "backend")]
+        self.history.check_outside()?;
+        #[cfg(all(feature = "history", feature = "rules"))]
+        self.rules.check_outside()?;
+        #[cfg(feature = "notify")]
+        self.notify.iter().try_for_each(|(name, handler)| handler.check_outside(name))?;
+        #[cfg(feature = "source")]
+        self.sources.iter().try_for_each(|(name, source)| source.check_outside(name))?;
+        #[cfg(feature = "push")]
+        self.targets.iter().try_for_each(|(name, target)| target.check_outside(name))?;
+        Ok(())
+    }
+
+    fn check_history(&self) -> Result<(), Problem> {
+        if self.history.enabled {
+            let file = self.history.directory.as_ref().filter(|path| path.is_file());
+            return file.map_or(Ok(()), |file| {
+                let reason = format!("{} is a file; expected a directory", file.display());
+                Err(Problem::at(&["history", "directory"], reason))
+            });
+        }
+        let users = [
+            ("rules", !self.rules.set_keys().is_empty()),
+            ("alerts", self.alerts.thresholds().next().is_some()),
+            ("notify", !self.notify.is_empty()),
+        ];
+        let reason = "rules are evaluated over the history, but `history.enabled` is false; enable the history or remove \
+                      this section";
+        let user = users.into_iter().find(|(_, is_set)| *is_set);
+        user.map_or(Ok(()), |(section, _)| Err(Problem::at(&[section], reason)))
+    }
+}
