@@ -22,6 +22,9 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
+//! With the `full` feature, `tachometer::start("127.0.0.1:9464")` replaces the line that starts the
+//! engine. It also serves `/metrics`, queries, alerts and a dashboard.
+//!
 //! # Recording
 //!
 //! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
@@ -194,6 +197,9 @@ pub use tachometer_health::Health;
 #[cfg(feature = "history")]
 #[doc(inline)]
 pub use tachometer_history::History;
+#[cfg(feature = "start")]
+#[doc(inline)]
+pub use tachometer_monitor::{Monitor, MonitorBuilder, StartError, start, start_from_file};
 #[cfg(feature = "push")]
 #[doc(inline)]
 pub use tachometer_push::{Pusher, Target};
@@ -205,6 +211,6 @@ pub use tachometer_serve::backend::Backend;
 pub use tachometer_serve::{Listener, ListenerBuilder};
 
 /// The README's example, compiled and run.
-#[cfg(doctest)]
+#[cfg(all(doctest, feature = "start"))]
 #[doc = include_str!("../README.md")]
 struct Readme;

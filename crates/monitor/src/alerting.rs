@@ -1,0 +1,146 @@
+//! The history, the rules that read it, and the notifications that they send.
+
+use crate::error::{StartError, of};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use tachometer_config::Config;
+use tachometer_engine::inside::{Level, Subscriber, tell};
+use tachometer_engine::{Engine, Error, Registry, Snapshot};
+use tachometer_health::Health;
+use tachometer_history::History;
+use tachometer_notify::{Handler, Log, Notifier};
+use tachometer_rules::{RuleFile, RuleManager, RuleObserver};
+
+/// What the application adds to the configured alerting.
+#[derive(Default)]
+pub(crate) struct Additions {
+    pub(crate) files: Vec<RuleFile>,
+    /// `None` stands for the rules of the registry's bundles.
+    pub(crate) defaults: Option<Vec<RuleFile>>,
+    pub(crate) handlers: Vec<(String, Handler)>,
+    pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
+}
+
+impl Additions {
+    /// Refuses rules that would not be evaluated.
+    pub(crate) fn check(&self, config: &Config) -> Result<(), StartError> {
+        if config.history.enabled || self.files.is_empty() {
+            return Ok(());
+        }
+        let reason = "the application's rules are evaluated over the history; enable it".to_owned();
+        Err(of("history")(Error::InvalidSetting { setting: "enabled", reason }))
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Alerting {
+    pub(crate) rules: Arc<RuleManager>,
+    pub(crate) notifier: Option<Arc<Notifier>>,
+    pub(crate) history: History,
+    _bundles: Option<Arc<BundleWatch>>,
+}
+
+impl Alerting {
+    pub(crate) fn start(
+        config: &Config,
+        additions: Additions,
+        engine: &Engine,
+        history: History,
+        health: &Health,
+    ) -> Result<Alerting, StartError> {
+        let Additions { files, defaults, mut handlers, mut observers } = additions;
+        if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
+            handlers.push(("log".to_owned(), Log::new().into()));
+        }
+        let notifier = notifier(config, handlers, engine).map_err(of("notify"))?;
+        observers.push(Arc::new(health.clone()));
+        observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
+
+        let configured = config.rule_manager().map_err(of("rules"))?;
+        let follows_bundles = configured.is_none() && defaults.is_none();
+        let builder = configured
+            .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
+            .files(files.clone());
+        let builder = observers.into_iter().fold(builder, |builder, one| builder.observer(one));
+        // The bundles' rules must be there from the start, or their alerts in the state file would not be restored.
+        let registry = engine.registry();
+        let (count, of_bundles) =
+            if follows_bundles { bundle_rules(registry) } else { (0, Vec::new()) };
+        let rules = builder.files(of_bundles).start(engine, &history).map_err(of("rules"))?;
+        let rules = Arc::new(rules);
+        let bundles = follows_bundles.then(|| {
+            let (registry, rules) = (registry.clone(), rules.clone());
+            let watch = Arc::new(BundleWatch {
+                count: AtomicUsize::new(count),
+                is_manual: engine.handle().is_by_hand(),
+                reload: Arc::new(Reload { registry, rules, files: Mutex::new(files) }),
+            });
+            let subscriber = Arc::downgrade(&watch);
+            engine.handle().subscribe(subscriber, |_, _| {});
+            watch
+        });
+        Ok(Alerting { rules, notifier, history, _bundles: bundles })
+    }
+}
+
+fn notifier(
+    config: &Config,
+    handlers: Vec<(String, Handler)>,
+    engine: &Engine,
+) -> Result<Option<Arc<Notifier>>, Error> {
+    let mut builder = config.notifier(engine)?;
+    for (name, handler) in handlers {
+        builder = Some(builder.unwrap_or_else(|| Notifier::builder(engine)).handler(name, handler));
+    }
+    builder.map(|builder| builder.start().map(Arc::new)).transpose()
+}
+
+/// The number of bundles in `registry`, and their rules. A bundle with an invalid rule is skipped with a warning.
+fn bundle_rules(registry: &Registry) -> (usize, Vec<RuleFile>) {
+    let bundles = registry.bundles();
+    let files = bundles.iter().filter_map(|bundle| {
+        let id = bundle.id();
+        let warn =
+            |error| tell(Level::Warn, format_args!("the rules of {id} are not evaluated: {error}"));
+        RuleFile::of_bundles(&format!("{id}.yml"), [&**bundle]).map_err(warn).ok()
+    });
+    (bundles.len(), files.filter(|file| !file.groups().is_empty()).collect())
+}
+
+/// Reloads the rules when the registry gains a bundle.
+#[derive(Debug)]
+struct BundleWatch {
+    count: AtomicUsize,
+    is_manual: bool,
+    reload: Arc<Reload>,
+}
+
+#[derive(Debug)]
+struct Reload {
+    registry: Registry,
+    rules: Arc<RuleManager>,
+    /// The application's own rules. Locked during a reload, so that the last reload has the latest bundles.
+    files: Mutex<Vec<RuleFile>>,
+}
+
+impl Reload {
+    fn run(&self) {
+        let files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        self.rules.replace(files.iter().cloned().chain(bundle_rules(&self.registry).1));
+    }
+}
+
+impl Subscriber for BundleWatch {
+    fn published(&self, _: &Snapshot) {
+        let count = self.reload.registry.bundles().len();
+        if self.count.swap(count, Ordering::Relaxed) == count {
+            return;
+        }
+        // A reload waits for the evaluation in progress, which must not delay the aggregator.
+        let reload = self.reload.clone();
+        let thread = std::thread::Builder::new().name("tachometer-reload".to_owned());
+        if self.is_manual || thread.spawn(move || reload.run()).is_err() {
+            self.reload.run();
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! What to start, and the order in which it starts.
+
+use crate::alerting::{Additions, Alerting};
+use crate::error::{StartError, of};
+use crate::monitor::Monitor;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tachometer_config::{Config, SharedConfig};
+use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::{Error, ManualClock, Registry};
+use tachometer_facade::process;
+use tachometer_health::HealthBuilder;
+use tachometer_notify::Handler;
+use tachometer_rules::{RuleFile, RuleObserver};
+
+/// Where the settings come from.
+enum Origin {
+    /// The environment, and a file if there is one.
+    Loaded(Option<PathBuf>),
+    Given(Box<(Config, SharedConfig)>),
+}
+
+/// Configures a [`Monitor`].
+///
+/// The operator's settings come from a configuration file and `TACHOMETER_*` environment variables. The builder supplies defaults
+/// for them, and adds what only code can provide.
+///
+/// ```
+/// use tachometer::rules::RuleFile;
+/// use tachometer::{Monitor, Registry};
+/// let registry = Registry::new();
+/// let rules = RuleFile::parse("queue.yml", "
+/// groups:
+/// - name: queue
+///   rules:
+///   - {alert: QueueLong, expr: queue_length > 100, for: 1m}
+/// ")?;
+/// let metrics = Monitor::builder()
+///     .registry(&registry)
+///     .label("service", "orders")
+///     .rules(rules)
+///     .listen("127.0.0.1:0")
+///     .start()?;
+/// assert!(metrics.listener().is_some());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[must_use = "nothing is started until `start`"]
+pub struct MonitorBuilder {
+    origin: Origin,
+    address: Option<String>,
+    registry: Registry,
+    labels: BTreeMap<String, String>,
+    clock: Option<ManualClock>,
+    process_metrics: bool,
+    health: Box<dyn FnOnce(HealthBuilder) -> HealthBuilder + Send>,
+    alerting: Additions,
+}
+
+tachometer_engine::debug! { MonitorBuilder {} }
+
+impl MonitorBuilder {
+    pub(crate) fn new() -> Self {
+        MonitorBuilder {
+            origin: Origin::Loaded(None),
+            address: None,
+            registry: Registry::global().clone(),
+            labels: BTreeMap::new(),
+            clock: None,
+            process_metrics: true,
+            health: Box::new(|builder| builder),
+            alerting: Additions::default(),
+        }
+    }
+
+    /// Reads the settings from this file and the environment. Replaces an earlier [`config`](Self::config).
+    pub fn config_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.origin = Origin::Loaded(Some(path.into()));
+        self
+    }
+
+    /// Uses these settings, for example those from [`Config::load_all`] after command-line flags have changed them. The environment
+    /// is not read. Replaces an earlier [`config_file`](Self::config_file).
+    pub fn config(mut self, config: Config, shared: SharedConfig) -> Self {
+        self.origin = Origin::Given(Box::new((config, shared)));
+        self
+    }
+
+    /// Sets the listener's address, such as `0.0.0.0:9464` or `unix:/run/node.sock`. The default is `127.0.0.1:9464`.
+    ///
+    /// An address in the configuration file or the environment takes precedence. One in [`config`](Self::config) does not.
+    pub fn listen(mut self, address: impl ToString) -> Self {
+        self.address = Some(address.to_string());
+        self
+    }
+
+    /// Exports this registry instead of the global one.
+    pub fn registry(mut self, registry: &Registry) -> Self {
+        self.registry = registry.clone();
+        self
+    }
+
+    /// Adds a label to every series, unless `[engine]` has a label of this name.
+    pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.labels.insert(name.into(), value.into());
+        self
+    }
+
+    /// Drives the engine by hand, for tests. See [`EngineBuilder::manual`](tachometer_engine::EngineBuilder::manual).
+    pub fn manual(mut self, clock: &ManualClock) -> Self {
+        self.clock = Some(clock.clone());
+        self
+    }
+
+    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true`.
+    pub fn process_metrics(mut self, enabled: bool) -> Self {
+        self.process_metrics = enabled;
+        self
+    }
+
+    /// Adds the application's own health checks. `customize` receives a builder with the settings of `[health]`.
+    pub fn health(
+        mut self,
+        customize: impl FnOnce(HealthBuilder) -> HealthBuilder + Send + 'static,
+    ) -> Self {
+        let earlier = self.health;
+        self.health = Box::new(|builder| customize(earlier(builder)));
+        self
+    }
+
+    /// Evaluates these rules in addition to the configured or the default ones.
+    pub fn rules(mut self, file: RuleFile) -> Self {
+        self.alerting.files.push(file);
+        self
+    }
+
+    /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds.
+    ///
+    /// Without this call, they are the rules of the registry's bundles, including bundles that are registered later.
+    pub fn default_rules(mut self, files: impl IntoIterator<Item = RuleFile>) -> Self {
+        self.alerting.defaults = Some(files.into_iter().collect());
+        self
+    }
+
+    /// Sends alerts to `handler` in addition to those in `[notify]`.
+    ///
+    /// If there is no handler and no [observer](Self::observer), alerts are logged.
+    pub fn notify(mut self, name: impl Into<String>, handler: impl Into<Handler>) -> Self {
+        self.alerting.handlers.push((name.into(), handler.into()));
+        self
+    }
+
+    /// Calls `observer` after each evaluation of the rules.
+    pub fn observer(mut self, observer: Arc<dyn RuleObserver>) -> Self {
+        self.alerting.observers.push(observer);
+        self
+    }
+
+    /// Starts everything that is configured.
+    ///
+    /// Call this before registering metrics if the configuration may have a `[process]` or `[recording]` section. A process-wide
+    /// section that has its default values leaves the application's own settings unchanged.
+    ///
+    /// # Errors
+    /// Returns an error if the configuration is invalid or needs a Cargo feature that is disabled, if a section comes too late to
+    /// take effect, if the registry already has a running engine, or if a component cannot start, for example because the address
+    /// is in use.
+    pub fn start(self) -> Result<Monitor, StartError> {
+        let mut monitor = self.start_without_listener()?;
+        monitor.listen(|listener| listener)?;
+        Ok(monitor)
+    }
+
+    /// Starts everything except the listener. Use [`Monitor::listen`] to start that with endpoints of your own.
+    ///
+    /// # Errors
+    /// See [`start`](Self::start).
+    pub fn start_without_listener(self) -> Result<Monitor, StartError> {
+        let (config, shared) = load(self.origin, self.address)?;
+        check_features(&config)?;
+        self.alerting.check(&config)?;
+        apply_to_process(&config, &shared, &self.registry)?;
+        if self.process_metrics
+            && let Err(error) = process::register(&self.registry)
+        {
+            // Usually the application exports these names itself, which must not keep it from starting.
+            tell(Level::Warn, format_args!("the process's metrics are not exported: {error}"));
+        }
+
+        let mut engine = config.engine.builder().registry(&self.registry);
+        for (name, value) in self.labels {
+            if !config.engine.labels.contains_key(&name) {
+                engine = engine.label(name, value);
+            }
+        }
+        if let Some(clock) = &self.clock {
+            engine = engine.manual(clock);
+        }
+        let engine = engine.start().map_err(of("engine"))?;
+        let health = (self.health)(config.health.builder()).start(&engine).map_err(of("health"))?;
+        #[cfg(feature = "source")]
+        let sources = (config.sources())
+            .and_then(|sources| sources.map(|sources| sources.start(&engine)).transpose())
+            .map_err(of("sources"))?;
+        let history = config.history.start(&engine).map_err(of("history"))?;
+        let alerting = history
+            .map(|history| Alerting::start(&config, self.alerting, &engine, history, &health))
+            .transpose()?;
+        #[cfg(feature = "push")]
+        let pusher = (config.pusher(&engine))
+            .and_then(|pusher| pusher.map(|pusher| pusher.start()).transpose())
+            .map_err(of("targets"))?;
+        Ok(Monitor {
+            listener: None,
+            #[cfg(feature = "source")]
+            sources,
+            alerting,
+            #[cfg(feature = "push")]
+            pusher,
+            health,
+            engine,
+            config,
+            clock: self.clock,
+            flushed: Default::default(),
+        })
+    }
+}
+
+fn load(origin: Origin, address: Option<String>) -> Result<(Config, SharedConfig), StartError> {
+    match origin {
+        Origin::Loaded(path) => Ok(Config::load_checked(path.as_deref(), address.as_deref())?),
+        Origin::Given(given) => {
+            let (mut config, shared) = *given;
+            config.listener.address = address.unwrap_or(config.listener.address);
+            config.check_for_startup(&shared)?;
+            Ok((config, shared))
+        }
+    }
+}
+
+/// Refuses sections whose component is not compiled in.
+fn check_features(config: &Config) -> Result<(), StartError> {
+    let needs = [
+        ("targets", "push", !config.targets.is_empty() && cfg!(not(feature = "push"))),
+        ("sources", "source", !config.sources.is_empty() && cfg!(not(feature = "source"))),
+        ("history", "backend", config.history.backend.is_some() && cfg!(not(feature = "backend"))),
+    ];
+    let Some((section, feature, _)) = needs.into_iter().find(|(.., is_missing)| *is_missing) else {
+        return Ok(());
+    };
+    let reason = format!("build the program with the `{feature}` or `full` feature of tachometer");
+    Err(of(section)(Error::InvalidSetting { setting: feature, reason }))
+}
+
+/// Applies the sections that outlive the monitor. Defaults are skipped, because they would undo what the application has set.
+fn apply_to_process(
+    config: &Config,
+    shared: &SharedConfig,
+    registry: &Registry,
+) -> Result<(), StartError> {
+    config.process.apply().map_err(of("process"))?;
+    if config.recording.settings() != Default::default() {
+        config.recording.apply(registry).map_err(of("recording"))?;
+    }
+    shared.apply_changes().map_err(of("budget"))
+}

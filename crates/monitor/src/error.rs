@@ -1,0 +1,47 @@
+//! Why startup failed.
+
+use std::fmt;
+use tachometer_config::ConfigError;
+use tachometer_engine::Error;
+
+/// An error from [`start`](crate::start) or [`MonitorBuilder::start`](crate::MonitorBuilder::start).
+#[derive(Clone)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The configuration is invalid. Nothing was started.
+    Config(ConfigError),
+    /// A component could not start. Those that had started were stopped again.
+    #[non_exhaustive]
+    Component {
+        /// The component's section in the configuration, such as `listener`.
+        section: &'static str,
+        /// The cause, which is also part of this error's message.
+        error: Error,
+    },
+}
+
+/// Attributes an error to a section.
+pub(crate) fn of(section: &'static str) -> impl Fn(Error) -> StartError {
+    move |error| StartError::Component { section, error }
+}
+
+impl From<ConfigError> for StartError {
+    fn from(error: ConfigError) -> Self {
+        StartError::Config(error)
+    }
+}
+
+impl fmt::Display for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StartError::Config(error) => error.fmt(f),
+            StartError::Component { section, error } => {
+                write!(f, "[{section}] cannot be applied: {error}")
+            }
+        }
+    }
+}
+
+tachometer_engine::debug! { StartError as text }
+
+impl std::error::Error for StartError {}

@@ -1,0 +1,54 @@
+//! Starts all of tachometer with one call. Applications use the re-exports in the `tachometer` crate.
+
+#![forbid(unsafe_code)]
+#![warn(missing_docs)]
+
+mod alerting;
+mod builder;
+mod error;
+mod monitor;
+
+pub use builder::MonitorBuilder;
+pub use error::StartError;
+pub use monitor::Monitor;
+
+use std::path::PathBuf;
+
+/// Starts monitoring this process, and serves the results at `address`. Requires the `start` feature.
+///
+/// This exports the [global registry](tachometer_engine::Registry::global) and the process's own metrics. It keeps a history in
+/// memory, evaluates the alerts of registered bundles and logs them, and serves `/metrics`, the query API, the health endpoints and
+/// the dashboard. `TACHOMETER_*` environment variables override any setting, including the address.
+///
+/// Keep the returned [`Monitor`] until the program ends. `let _ = …` would drop it, which stops it.
+///
+/// ```
+/// use tachometer::Counter;
+/// static COMMITS: Counter = Counter::new("commits_total", "Log entries committed.");
+///
+/// let metrics = tachometer::start("127.0.0.1:0")?;
+/// COMMITS.inc();
+/// assert_eq!(metrics.engine().refresh().counter("commits_total")?, 1);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// The listener requires no credentials by default, so choose an address that only trusted clients can reach.
+///
+/// # Errors
+/// See [`MonitorBuilder::start`].
+pub fn start(address: impl ToString) -> Result<Monitor, StartError> {
+    Monitor::builder().listen(address).start()
+}
+
+/// Like [`start`], but applies every section of the configuration file at `path`. Requires the `start` feature.
+///
+/// ```no_run
+/// let _metrics = tachometer::start_from_file("tachometer.toml")?;
+/// # Ok::<(), tachometer::StartError>(())
+/// ```
+///
+/// # Errors
+/// See [`MonitorBuilder::start`].
+pub fn start_from_file(path: impl Into<PathBuf>) -> Result<Monitor, StartError> {
+    Monitor::builder().config_file(path).start()
+}

@@ -1,0 +1,156 @@
+//! The running components, and the order in which they stop.
+
+use crate::MonitorBuilder;
+use crate::alerting::Alerting;
+use crate::error::{StartError, of};
+use std::sync::{Arc, OnceLock};
+use tachometer_config::Config;
+use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::{Engine, Error, ManualClock};
+use tachometer_health::Health;
+use tachometer_history::History;
+use tachometer_limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
+use tachometer_notify::Notifier;
+use tachometer_query::Settings;
+use tachometer_rules::RuleManager;
+use tachometer_serve::{Listener, ListenerBuilder};
+
+/// An engine with its history, rules, notifications, health, listener, sources and push targets. Requires the `start` feature.
+///
+/// [`start`](crate::start), [`start_from_file`](crate::start_from_file) and [`Monitor::builder`] create one. Dropping it calls
+/// [`Monitor::stop`].
+#[derive(Debug)]
+#[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
+pub struct Monitor {
+    pub(crate) listener: Option<Listener>,
+    #[cfg(feature = "source")]
+    pub(crate) sources: Option<tachometer_source::Sources>,
+    pub(crate) alerting: Option<Alerting>,
+    #[cfg(feature = "push")]
+    pub(crate) pusher: Option<tachometer_push::Pusher>,
+    pub(crate) health: Health,
+    pub(crate) engine: Engine,
+    pub(crate) config: Config,
+    pub(crate) clock: Option<ManualClock>,
+    /// The result of [`Monitor::stop`].
+    pub(crate) flushed: OnceLock<bool>,
+}
+
+impl Monitor {
+    /// Returns a builder with the default settings.
+    pub fn builder() -> MonitorBuilder {
+        MonitorBuilder::new()
+    }
+
+    /// Starts the listener after [`MonitorBuilder::start_without_listener`]. `customize` receives a builder with the configured
+    /// settings and endpoints. Does nothing if `[listener]` is disabled.
+    ///
+    /// # Errors
+    /// Returns an error if the listener is already running or cannot be started.
+    pub fn listen(
+        &mut self,
+        customize: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
+    ) -> Result<(), StartError> {
+        if self.config.listener.enabled {
+            self.listener = Some(self.bind(customize).map_err(of("listener"))?);
+        }
+        Ok(())
+    }
+
+    fn bind(
+        &self,
+        customize: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
+    ) -> Result<Listener, Error> {
+        if self.listener.is_some() {
+            let reason = "it is already running; use `start_without_listener`".to_owned();
+            return Err(Error::InvalidSetting { setting: "listener", reason });
+        }
+        let mut builder = self.config.listener.builder()?.health(&self.health);
+        if let Some(rules) = self.rules() {
+            let mut settings = Settings::default();
+            if let Some(clock) = &self.clock {
+                settings.clock = Arc::new(clock.clone());
+            }
+            builder = builder.query(rules.source(), settings).rules(rules);
+        }
+        #[cfg(feature = "backend")]
+        if let Some(backend) = self.config.history.backend()? {
+            builder = builder.query_backend(backend);
+        }
+        self.config.listener.bind_builder(customize(builder), &self.engine)
+    }
+
+    /// Returns the settings in effect.
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Returns the engine, which provides the snapshots and the registry.
+    pub fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// Returns the health of the process.
+    pub fn health(&self) -> &Health {
+        &self.health
+    }
+
+    /// Returns the listener, unless it is disabled.
+    pub fn listener(&self) -> Option<&Listener> {
+        self.listener.as_ref()
+    }
+
+    /// Returns the history, unless it is disabled.
+    pub fn history(&self) -> Option<&History> {
+        self.alerting.as_ref().map(|alerting| &alerting.history)
+    }
+
+    /// Returns the rule manager, unless the history is disabled.
+    pub fn rules(&self) -> Option<&RuleManager> {
+        self.alerting.as_ref().map(|alerting| &*alerting.rules)
+    }
+
+    /// Returns the notifier, if there are rules and a handler.
+    pub fn notifier(&self) -> Option<&Notifier> {
+        self.alerting.as_ref()?.notifier.as_deref()
+    }
+
+    /// Returns the sources, if any are configured. Requires the `source` feature.
+    #[cfg(feature = "source")]
+    pub fn sources(&self) -> Option<&tachometer_source::Sources> {
+        self.sources.as_ref()
+    }
+
+    /// Returns the pusher, if any targets are configured. Requires the `push` feature.
+    #[cfg(feature = "push")]
+    pub fn pusher(&self) -> Option<&tachometer_push::Pusher> {
+        self.pusher.as_ref()
+    }
+
+    /// Closes the listener, takes a final snapshot, and flushes the history, the rules, notifications and push targets.
+    ///
+    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Returns `false` and logs a warning if the
+    /// flush did not finish in that time. Call this before [`std::process::exit`], which runs no destructors. Further calls return the same result.
+    pub fn stop(&self) -> bool {
+        *self.flushed.get_or_init(|| {
+            // First, so that no probe sees the stopped engine as a failure.
+            self.listener.iter().for_each(Listener::stop);
+            let timeout =
+                self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
+            let is_flushed = self.engine.shutdown(timeout);
+            if !is_flushed {
+                tell(
+                    Level::Warn,
+                    format_args!("the final flush did not finish within {timeout:?}"),
+                );
+            }
+            is_flushed
+        })
+    }
+}
+
+impl Drop for Monitor {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

@@ -1,0 +1,88 @@
+//! Which rules are evaluated, and where their alerts go.
+
+use super::{advance, body, config_file, manual};
+use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::rules::RuleFile;
+use tachometer::{Monitor, Registry};
+use test_support::process::stderr_of;
+use test_support::push::fake::Fake;
+
+const RULES: &str =
+    "groups:\n- name: queue\n  rules:\n  - {alert: QueueLong, expr: queue_length > 10}\n";
+
+fn has_alert(monitor: &Monitor, name: &str) -> bool {
+    body(monitor, "/api/v1/alerts").contains(&format!("\"{name}\""))
+}
+
+fn leaderless(registry: &Registry) -> RaftMetrics {
+    let raft = RaftMetrics::register(registry).unwrap();
+    raft.running.set(1.0);
+    raft.current_leader.set(-1.0);
+    raft
+}
+
+#[test]
+fn a_bundle_registered_after_startup_brings_its_alerts() {
+    let registry = Registry::new();
+    registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.rules(RuleFile::parse("queue.yml", RULES).unwrap()).start().unwrap();
+    advance(&monitor, &clock, 2);
+    assert!(!has_alert(&monitor, "RaftNoLeader"));
+    let _raft = leaderless(&registry);
+    advance(&monitor, &clock, 8);
+    assert!(has_alert(&monitor, "RaftNoLeader") && has_alert(&monitor, "QueueLong"));
+}
+
+#[test]
+fn a_running_engine_picks_up_a_new_bundle() {
+    let registry = Registry::new();
+    let monitor = Monitor::builder().registry(&registry).listen("127.0.0.1:0").start().unwrap();
+    let _raft = leaderless(&registry);
+    test_support::push::fake::wait_until("the bundle's rules", || {
+        monitor.engine().refresh();
+        body(&monitor, "/api/v1/rules").contains("RaftNoLeader")
+    });
+}
+
+#[test]
+fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
+    let hook = Fake::good("127.0.0.1:0");
+    let text = format!(
+        "rules.files = ['queue.yml']\n[notify.hook]\ntype = 'webhook'\nurls = ['{}']",
+        hook.url()
+    );
+    let file = config_file("webhook", &text);
+    std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
+    let registry = Registry::new();
+    let _raft = leaderless(&registry);
+    registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.config_file(file).start().unwrap();
+    advance(&monitor, &clock, 8);
+    assert!(has_alert(&monitor, "QueueLong") && !has_alert(&monitor, "RaftNoLeader"));
+    hook.wait_for(1);
+    assert!(hook.requests()[0].body.contains("QueueLong"));
+}
+
+#[test]
+fn alerts_are_logged_if_nothing_else_receives_them() {
+    let Some(log) = stderr_of(|| {
+        let registry = Registry::new();
+        let _raft = leaderless(&registry);
+        let (builder, clock) = manual(&registry);
+        advance(&builder.start().unwrap(), &clock, 8);
+    }) else {
+        return;
+    };
+    assert!(log.contains("RaftNoLeader"), "{log}");
+}
+
+#[test]
+fn the_rules_section_applies_without_rule_files() {
+    let state = config_file("state", "").with_file_name("alerts.state");
+    let file = config_file("state-config", &format!("rules.state_file = {state:?}"));
+    let (builder, _) = manual(&Registry::new());
+    drop(builder.config_file(file).start().unwrap());
+    assert!(state.is_file());
+}

@@ -1,0 +1,36 @@
+//! `tachometer::start` and its builder, used as an application would.
+
+mod alerts;
+mod settings;
+
+use std::path::PathBuf;
+use std::time::Duration;
+use tachometer::{ManualClock, Monitor, MonitorBuilder, Registry};
+use test_support::http::{client::get, tools};
+
+/// Writes a configuration file into a new directory.
+fn config_file(name: &str, text: &str) -> PathBuf {
+    let file = tools::folder(&format!("monitor-{name}")).join("tachometer.toml");
+    std::fs::write(&file, text).unwrap();
+    file
+}
+
+/// A monitor of a registry of its own, whose time passes only in `advance`.
+fn manual(registry: &Registry) -> (MonitorBuilder, ManualClock) {
+    let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+    (Monitor::builder().registry(registry).manual(&clock).listen("127.0.0.1:0"), clock)
+}
+
+fn advance(monitor: &Monitor, clock: &ManualClock, seconds: u32) {
+    for _ in 0..seconds {
+        clock.advance(Duration::from_secs(1));
+        monitor.engine().refresh();
+    }
+}
+
+/// Returns the body of a successful response.
+fn body(monitor: &Monitor, path: &str) -> String {
+    let response = get(monitor.listener().unwrap().local_addr(), path);
+    assert_eq!(response.status, 200, "{path}: {}", response.body);
+    response.body
+}
