@@ -1,30 +1,26 @@
-//! A complete service, small enough to copy: it counts and times orders by shop, and is seen by everybody who should see it.
+//! A complete service, small enough to copy. It counts and times orders by shop, and has a dashboard and an alert.
 //!
 //! ```sh
-//! cargo run --example service --all-features             # then look at http://127.0.0.1:9464/
-//! cargo run --example service --all-features -- --for 5  # ends by itself
-//! cargo test --example service --all-features            # how its metrics are tested
+//! cargo run --example service --all-features             # then open http://127.0.0.1:9464/
+//! cargo run --example service --all-features -- --for 5  # stops after five seconds
+//! cargo test --example service --all-features            # tests its metrics
 //! ```
 //!
-//! A program of your own that does all of it has tachometer with the features `page`, `health`, `notify` and `push`, and `testing` among its
-//! `[dev-dependencies]`.
+//! A program like this needs the `full` feature, and the `testing` feature in its `[dev-dependencies]`. The operator configures it
+//! with environment variables, or with the file that `METRICS_CONFIG` names:
 //!
-//! | variable | what it adds |
+//! | Variables | Effect |
 //! |---|---|
-//! | `HISTORY=DIRECTORY` | the past outlives the process: `tacho open DIRECTORY` shows it, also after a crash |
-//! | `WEBHOOK=URL` | alerts are posted there |
-//! | `OTLP=URL` | metrics are sent to that collector, such as `http://127.0.0.1:4318` |
+//! | `TACHOMETER_LISTENER_ADDRESS=0.0.0.0:9464` | Accepts connections from other machines. |
+//! | `TACHOMETER_HISTORY_DIRECTORY=DIRECTORY` | Persists the history. `tacho open DIRECTORY` shows it, even after a crash. |
+//! | `TACHOMETER_NOTIFY_HOOK_TYPE=webhook`, `TACHOMETER_NOTIFY_HOOK_URLS='["URL"]'` | Posts alerts to a webhook instead of logging them. |
+//! | `TACHOMETER_TARGETS_OTEL_TYPE=otlp`, `TACHOMETER_TARGETS_OTEL_URL=URL` | Sends the metrics to an OpenTelemetry collector. |
 
 use std::error::Error;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tachometer::health::Health;
-use tachometer::notify::{Log, Notifier, Webhook};
-use tachometer::rules::{RuleFile, RuleManager};
-use tachometer::{
-    Counter, Engine, Family, Histogram, History, Listener, Pusher, Registry, Target, Unit, bundle,
-};
+use tachometer::rules::RuleFile;
+use tachometer::{Counter, Family, Histogram, Monitor, Registry, Unit, bundle};
 
 bundle! {
     /// What the service records of orders.
@@ -41,7 +37,7 @@ bundle! {
     }
 }
 
-/// When somebody is to be told: in Prometheus's own words.
+/// The service's alert, in Prometheus's rule format.
 const RULES: &str = "
 groups:
 - name: orders
@@ -78,38 +74,16 @@ impl Orders {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let variable = |name| std::env::var(name).ok();
-    let registry = Registry::new();
-    let orders = Orders::new(&registry)?;
-    let engine = Engine::builder().registry(&registry).label("service", "orders").start()?;
-
-    // The past, and rules over it.
-    let history = match variable("HISTORY") {
-        Some(directory) => History::builder().directory(directory),
-        None => History::builder(),
-    };
-    let history = history.start(&engine)?;
-    let notifier = match variable("WEBHOOK") {
-        Some(url) => Notifier::builder(&engine).handler("hook", Webhook::new(url)),
-        None => Notifier::builder(&engine).handler("log", Log::new()),
-    };
-    let health = Health::builder().start(&engine)?;
-    let rules = RuleManager::builder()
-        .file(RuleFile::parse("orders.yml", RULES)?)
-        .observer(Arc::new(notifier.start()?)) // who is told of alerts
-        .observer(Arc::new(health.clone())) // /health knows of them, too
-        .start(&engine, &history)?;
-
-    // Who wants to see it: Prometheus, people, a collector.
-    let listener = Listener::builder()
-        .query(rules.source(), Default::default())
-        .rules(&rules)
-        .health(&health)
-        .bind(&engine, variable("LISTEN").unwrap_or("127.0.0.1:9464".to_owned()))?;
-    let otlp = |url: String| Target::otlp(&url).resource("service.name", "orders");
-    let pusher = variable("OTLP").map(|url| Pusher::builder(&engine).target("otlp", otlp(url)));
-    let _pusher = pusher.map(|pusher| pusher.start()).transpose()?;
-    println!("look at http://{}/; Prometheus reads /metrics there", listener.local_addr());
+    let mut metrics =
+        Monitor::builder().label("service", "orders").rules(RuleFile::parse("orders.yml", RULES)?);
+    if let Some(path) = std::env::var_os("METRICS_CONFIG") {
+        metrics = metrics.config_file(path);
+    }
+    let metrics = metrics.start()?;
+    if let Some(listener) = metrics.listener() {
+        println!("the dashboard and /metrics are at {}", listener.address());
+    }
+    let orders = Orders::new(Registry::global())?;
 
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let seconds = match &arguments[..] {
@@ -130,7 +104,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             });
         }
     });
-    let now = engine.refresh();
+    let now = metrics.engine().refresh();
     let waited = now.histogram("orders_duration_seconds")?;
     let p99 = waited.quantile_duration(0.99).unwrap_or_default();
     println!("{} orders, p99 {p99:?}", waited.count());

@@ -22,7 +22,6 @@ pub mod live;
 pub mod monitor;
 pub mod open;
 mod output;
-pub mod oversight;
 pub mod query;
 pub mod report;
 pub mod run;

@@ -3,10 +3,9 @@
 
 use std::str::FromStr;
 
-use anyhow::Context;
 use tachometer::config::{Config, ListenerConfig};
 use tachometer::serve::{Address, ListenerBuilder};
-use tachometer::{Engine, Error, Listener};
+use tachometer::{Error, Listener, Monitor, StartError};
 
 /// An address, or nowhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,35 +51,28 @@ pub fn settings(listen: Option<Listen>, configured: &ListenerConfig) -> Listener
     settings
 }
 
-/// Serves `engine` as `settings` say, and what `more` adds; `None` when nothing is to be served.
+/// Starts the listener of `monitor`, if it is enabled, with the endpoints that `more` adds.
 pub fn serve(
-    settings: &ListenerConfig,
-    engine: &Engine,
-    more: impl FnOnce(ListenerBuilder) -> anyhow::Result<ListenerBuilder>,
-) -> anyhow::Result<Option<Listener>> {
-    serve_or(settings, engine, ", or --listen off", more)
+    monitor: &mut Monitor,
+    more: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
+) -> anyhow::Result<()> {
+    monitor.listen(more).map_err(|error| match error {
+        StartError::Component { error, .. } => {
+            explain(error, &monitor.config().listener, ", or --listen off")
+        }
+        other => other.into(),
+    })
 }
 
-/// As [`serve`]; `otherwise` is what else can be done where the address is taken.
-pub fn serve_or(
-    settings: &ListenerConfig,
-    engine: &Engine,
-    otherwise: &str,
-    more: impl FnOnce(ListenerBuilder) -> anyhow::Result<ListenerBuilder>,
-) -> anyhow::Result<Option<Listener>> {
-    if !settings.enabled {
-        return Ok(None);
+/// Adds advice to an error from binding a listener. `otherwise` names an alternative to choosing another address.
+pub fn explain(error: Error, settings: &ListenerConfig, otherwise: &str) -> anyhow::Error {
+    if !matches!(error, Error::Io { .. }) {
+        return error.into();
     }
-    let builder = more(settings.builder()?)?;
-    match settings.bind_builder(builder, engine) {
-        Err(error @ Error::Io { .. }) => Err(error).with_context(|| {
-            format!(
-                "metrics cannot be served at {}; choose another address with --listen ADDRESS:PORT{otherwise}",
-                settings.address
-            )
-        }),
-        bound => Ok(Some(bound?)),
-    }
+    anyhow::Error::new(error).context(format!(
+        "metrics cannot be served at {}; choose another address with --listen ADDRESS:PORT{otherwise}",
+        settings.address
+    ))
 }
 
 /// Where `path` of `listener`, which was bound as `settings` say, is to be found.
@@ -111,10 +103,8 @@ mod tests {
     fn a_busy_port_says_what_to_do() {
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let registry = tachometer::Registry::new();
-        let engine = Engine::builder().registry(&registry).start().unwrap();
-        let listen = Listen::At(taken.local_addr().unwrap().to_string());
-        let settings = settings(Some(listen), &ListenerConfig::default());
-        let error = serve(&settings, &engine, Ok).unwrap_err();
+        let builder = Monitor::builder().registry(&registry).listen(taken.local_addr().unwrap());
+        let error = serve(&mut builder.start_without_listener().unwrap(), |more| more).unwrap_err();
         assert!(error.to_string().contains("--listen off"), "{error}");
     }
 }

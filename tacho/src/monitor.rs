@@ -5,17 +5,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
 use tachometer::config::Config;
 use tachometer::rules::RuleFile;
-use tachometer::{Engine, Listener, Pusher, Registry, Snapshot};
+use tachometer::{Listener, Registry, Snapshot};
 
 use crate::alerts::Alerts;
 use crate::listen::{self, Listen};
-use crate::oversight::{Oversight, Shipped};
 use crate::processor::threads_time;
 use crate::report::{self, Row};
-use crate::settings;
+use crate::settings::{self, Shipped};
 use crate::summary::{Distribution, Fact};
 
 /// The name of the engine's thread, and what those of its parts begin with.
@@ -24,14 +22,11 @@ pub const AGGREGATOR: &str = "tachometer";
 /// What measures a run.
 #[derive(Debug)]
 pub struct Monitor {
-    registry: Registry,
-    engine: Engine,
-    oversight: Oversight,
-    listener: Option<Listener>,
+    running: tachometer::Monitor,
+    alerts: Arc<Alerts>,
     /// Where metrics are, and the live page if there is one.
     metrics: Option<String>,
     page: Option<String>,
-    pusher: Option<Pusher>,
     started: Instant,
 }
 
@@ -56,28 +51,25 @@ impl Monitor {
         rules: Option<Vec<RuleFile>>,
         shipped: Shipped,
     ) -> anyhow::Result<Self> {
-        let registry = settings::registry(config)?;
-        let mut builder = config.engine.builder().registry(&registry);
-        if !config.engine.labels.contains_key("cluster") {
-            builder = builder.label("cluster", "tacho");
-        }
-        let engine = builder.start().context("the engine cannot be started")?;
-        let oversight = Oversight::start(config, rules, shipped, &engine)?;
-        let settings = listen::settings(listen, &config.listener);
-        let listener =
-            listen::serve(&settings, &engine, |builder| oversight.serve(config, builder))?;
+        let config =
+            Config { listener: listen::settings(listen, &config.listener), ..config.clone() };
+        let alerts = Arc::new(Alerts::default());
+        let builder = tachometer::Monitor::builder().label("cluster", "tacho");
+        let mut running =
+            settings::start(builder.observer(alerts.clone()), config, rules, shipped)?;
+        listen::serve(&mut running, |builder| builder)?;
+        let Config { listener: settings, history, .. } = running.config();
         let place =
-            |path| listener.as_ref().map(|listener| listen::place(&settings, listener, path));
+            |path| running.listener().map(|listener| listen::place(settings, listener, path));
         let metrics = place("/metrics");
-        let page = place("/").filter(|_| settings.page && oversight.is_shown());
-        let pusher = settings::pusher(config, &engine)?;
-        let started = Instant::now();
-        Ok(Self { registry, engine, oversight, listener, metrics, page, pusher, started })
+        let page =
+            place("/").filter(|_| settings.page && (history.enabled || history.backend.is_some()));
+        Ok(Self { running, alerts, metrics, page, started: Instant::now() })
     }
 
     /// Where nodes register what they measure.
     pub fn registry(&self) -> &Registry {
-        &self.registry
+        self.running.engine().registry()
     }
 
     /// Where metrics are, if they are served, as people are told.
@@ -92,30 +84,33 @@ impl Monitor {
 
     /// The address on which the page is served, if it is.
     pub fn address(&self) -> Option<SocketAddr> {
-        self.listener.as_ref().map(Listener::local_addr)
+        self.running.listener().map(Listener::local_addr)
     }
 
     /// What alerts became.
     pub fn alerts(&self) -> &Alerts {
-        self.oversight.alerts()
+        &self.alerts
     }
 
     /// The latest of the snapshots that come every second.
     pub fn snapshot(&self) -> Arc<Snapshot> {
-        self.engine.snapshot()
+        self.running.engine().snapshot()
     }
 
     /// Stops the engine, once nobody records any more, and sums the run up in `rows`.
     pub fn finish(self, rows: &[Row]) -> Measured {
         let processor = threads_time(|name| name == AGGREGATOR);
         let cost = Cost { processor, wall: self.started.elapsed() };
-        drop(self.listener);
-        self.oversight.stop();
-        let last = self.engine.stop();
+        let running = self.running;
+        running.stop();
+        let last = running.engine().stop();
         let mut engine = report::facts(&last, cost);
-        engine.extend(self.oversight.facts());
-        if let Some(pusher) = self.pusher {
-            // After the engine, so that the last snapshot goes out too.
+        if let Some((history, rules)) = running.history().zip(running.rules()) {
+            engine.extend(report::kept(history, rules));
+        }
+        let handlers = running.notifier().into_iter().flat_map(|notifier| notifier.status());
+        engine.extend(handlers.map(|handler| report::told(&handler)));
+        if let Some(pusher) = running.pusher() {
             engine.extend(report::pushed(&pusher.stop()));
         }
         Measured { distributions: report::distributions(&last, rows), engine }

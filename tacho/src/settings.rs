@@ -1,14 +1,22 @@
 //! The settings of a command that runs an engine, and what all such commands make of them.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Context;
-use tachometer::config::{Config, service_variables};
-use tachometer::facade::process;
-use tachometer::push::PusherBuilder;
-use tachometer::{Engine, Pusher, Registry};
+use tachometer::config::{
+    AlertConfig, Config, HistoryConfig, SharedConfig, Span, service_variables,
+};
+use tachometer::rules::RuleFile;
+use tachometer::{Monitor, MonitorBuilder, Registry};
 
 use crate::terminal;
+
+/// The timeout for the first request to a query backend.
+const PROBE: Duration = Duration::from_secs(3);
+
+/// Returns the rules that tachometer ships for a system.
+pub type Shipped = fn() -> anyhow::Result<Vec<RuleFile>>;
 
 /// The settings in `file`, or else the defaults; both with what the environment has in their
 /// stead. What all parts share is applied.
@@ -25,17 +33,37 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     Ok(config)
 }
 
-/// A registry that records as `config` says, with what is told of the process.
-pub fn registry(config: &Config) -> anyhow::Result<Registry> {
-    config.process.apply().context("[process] cannot be applied")?;
-    let registry = Registry::new();
-    config.recording.apply(&registry).context("[recording] cannot be applied")?;
-    process::register(&registry).context("the process's metrics cannot be registered")?;
-    Ok(registry)
+/// Starts everything in `config` except the listener, on a registry of its own.
+///
+/// `rules` come from the command line and replace those of `config`. The `shipped` rules are evaluated if neither has any.
+pub fn start(
+    builder: MonitorBuilder,
+    mut config: Config,
+    rules: Option<Vec<RuleFile>>,
+    shipped: Shipped,
+) -> anyhow::Result<Monitor> {
+    if let Some(files) = &rules {
+        anyhow::ensure!(
+            files.is_empty() || config.history.enabled,
+            "--rules are evaluated over the history, which is disabled; give the files to the Prometheus server that answers \
+             queries, whose alerts are shown here"
+        );
+        config.rules.files.clear();
+        config.alerts = AlertConfig::default();
+    }
+    let builder = builder.registry(&Registry::new()).default_rules(rules.map_or_else(shipped, Ok)?);
+    // `load` has applied the shared sections, which runs without metrics need too.
+    let monitor = builder.config(config, SharedConfig::default()).start_without_listener()?;
+    check_backend(&monitor.config().history)?;
+    Ok(monitor)
 }
 
-/// What sends snapshots to the targets of `config`, if it has any.
-pub fn pusher(config: &Config, engine: &Engine) -> anyhow::Result<Option<Pusher>> {
-    let pusher = config.pusher(engine)?.map(PusherBuilder::start).transpose();
-    pusher.context("metrics cannot be pushed")
+/// Warns if the query backend does not respond. That is not an error, because it may start later.
+fn check_backend(history: &HistoryConfig) -> anyhow::Result<()> {
+    let timeout = history.backend_time_limit.map_or(PROBE, |limit| limit.0.min(PROBE));
+    let impatient = HistoryConfig { backend_time_limit: Some(Span(timeout)), ..history.clone() };
+    if let Some(Err(error)) = impatient.backend()?.map(|backend| backend.instant("1", None)) {
+        terminal::note_line(format_args!("queries are not answered yet: {error}"));
+    }
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! `tacho fleet`: one process that reads many engines, and any other Prometheus page, and answers for all of them.
 //!
 //! `targets` says who is read and follows the configuration; the engine, its history, rules and listener are those of any
-//! process (`oversight`, `listen`), only that its series come from sources. A thread of the fleet's own (`watch`) looks every second
+//! process ([`Monitor`]), only that its series come from sources. A thread of the fleet's own (`watch`) looks every second
 //! whether the configuration changed and how the targets do (`own`, `peers`), and declares the bundles whose series it sees.
 //! `dashboard` answers about event stores.
 
@@ -27,13 +27,12 @@ use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::config::{Config, EngineConfig, Span, TargetUrl};
 use tachometer::declare::Bundle;
 use tachometer::query::Source;
-use tachometer::rules::RuleFile;
+use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::source::Sources;
-use tachometer::{Engine, Listener, Pusher, Registry};
+use tachometer::{Engine, Listener, Monitor, Registry};
 
 use crate::alerts;
 use crate::listen;
-use crate::oversight::Oversight;
 use crate::settings;
 use crate::terminal;
 use dashboard::{Dashboard, Node};
@@ -65,12 +64,9 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 #[derive(Debug)]
 pub struct Fleet {
     watch: Watch,
-    listener: Option<Listener>,
     page: Option<String>,
-    oversight: Arc<Oversight>,
-    pusher: Option<Pusher>,
     sources: Sources,
-    engine: Arc<Engine>,
+    monitor: Arc<Monitor>,
 }
 
 /// What the watching thread and the endpoints look at together.
@@ -90,7 +86,9 @@ struct Following {
     interval: Duration,
     now: Wanted,
     own: Own,
-    oversight: Arc<Oversight>,
+    monitor: Arc<Monitor>,
+    /// Whether the user gave no rules, so that those of the targets' bundles are evaluated.
+    uses_shipped_rules: bool,
 }
 
 impl Fleet {
@@ -103,14 +101,15 @@ impl Fleet {
             "there is nobody to read; give --target URL, or a --config with [sources.NAME]"
         );
         let rules = alerts::rule_files(&args.rules)?;
-        let registry = settings::registry(&config)?;
-        let engine = config.engine.builder().registry(&registry).start();
-        let engine = Arc::new(engine.context("the engine cannot be started")?);
+        let uses_shipped_rules = rules.is_none() && !has_rules(&config);
         // The fleet has sources of its own, which follow the configuration.
-        let fixed = Config { sources: Wanted::new(), ..config };
+        let listener = listen::settings(args.listen.clone(), &config.listener);
+        let fixed = Config { sources: Wanted::new(), listener, ..config };
         let own_rules = || rules_of([FleetMetrics::declaration()]);
-        let oversight = Arc::new(Oversight::start(&fixed, rules, own_rules, &engine)?);
-        let source: Arc<dyn Source> = match (fixed.history.backend()?, oversight.source()) {
+        let mut monitor = settings::start(Monitor::builder(), fixed, rules, own_rules)?;
+        let registry = monitor.engine().registry().clone();
+        let local = monitor.rules().map(RuleManager::source);
+        let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local) {
             (Some(backend), _) => Arc::new(backend),
             (None, Some(source)) => source,
             (None, None) => {
@@ -120,7 +119,7 @@ impl Fleet {
             }
         };
         let own = Own::register(&registry, &args.event_store_prefix)?;
-        let sources = Sources::builder().start(&engine)?;
+        let sources = Sources::builder().start(monitor.engine())?;
         let mut now = Wanted::new();
         targets::follow(&sources, &mut now, &wanted, |source| own.checked(source))?;
         let shared = Arc::new(Shared {
@@ -130,19 +129,22 @@ impl Fleet {
             source: source.clone(),
         });
         let dashboard = Dashboard::new(source, &args.event_store_prefix, args.interval);
-        let listening = listen::settings(args.listen.clone(), &fixed.listener);
-        let control_plane = own.control_plane();
-        let listener = listen::serve(&listening, &engine, |builder| {
-            let builder = oversight.serve(&fixed, builder)?;
-            Ok(serve::add(builder, dashboard, shared.clone(), control_plane))
+        listen::serve(&mut monitor, |builder| {
+            serve::add(builder, dashboard, shared.clone(), own.control_plane())
         })?;
-        let page = listener.as_ref().map(|listener| listen::place(&listening, listener, "/"));
-        let pusher = settings::pusher(&fixed, &engine)?;
-        let (config_file, targets) = (args.config.clone(), args.targets.clone());
-        let (interval, watched) = (args.interval, oversight.clone());
-        let following = Following { config_file, targets, interval, now, own, oversight: watched };
-        let watch = Watch::start(shared, following, engine.clone())?;
-        Ok(Self { watch, listener, page, oversight, pusher, sources, engine })
+        let monitor = Arc::new(monitor);
+        let place = |listener| listen::place(&monitor.config().listener, listener, "/");
+        let page = monitor.listener().map(place);
+        let following = Following {
+            config_file: args.config.clone(),
+            targets: args.targets.clone(),
+            interval: args.interval,
+            now,
+            own,
+            monitor: monitor.clone(),
+            uses_shipped_rules,
+        };
+        Ok(Self { watch: Watch::start(shared, following)?, page, sources, monitor })
     }
 
     /// Where the page is, as people are told.
@@ -152,12 +154,12 @@ impl Fleet {
 
     /// The address on which all is served.
     pub fn address(&self) -> Option<SocketAddr> {
-        self.listener.as_ref().map(Listener::local_addr)
+        self.monitor.listener().map(Listener::local_addr)
     }
 
     /// The engine that all series are in.
     pub fn engine(&self) -> &Engine {
-        &self.engine
+        self.monitor.engine()
     }
 
     /// The targets.
@@ -165,17 +167,15 @@ impl Fleet {
         &self.sources
     }
 
-    /// Stops everything, the listener first.
+    /// Stops everything.
     pub fn stop(self) {
-        drop(self.listener);
         self.watch.stop();
-        self.oversight.stop();
-        drop(self.sources);
-        drop(self.engine.stop());
-        if let Some(pusher) = self.pusher {
-            pusher.stop();
-        }
+        self.monitor.stop();
     }
+}
+
+fn has_rules(config: &Config) -> bool {
+    !config.rules.files.is_empty() || config.alerts.thresholds().next().is_some()
 }
 
 /// The configuration, with what the command line says in its place.
@@ -188,6 +188,12 @@ fn configured(args: &FleetArgs) -> anyhow::Result<Config> {
     if let Some(url) = &args.backend {
         config.history.enabled = false;
         config.history.backend = Some(TargetUrl::new(url.clone()));
+        if has_rules(&config) || !config.notify.is_empty() {
+            terminal::note_line(
+                "with --backend, the configuration's rules are not evaluated and no notifications are sent",
+            );
+        }
+        (config.rules, config.alerts, config.notify) = Default::default();
     }
     Ok(config)
 }

@@ -8,6 +8,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use tachometer::Snapshot;
 use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
 use tachometer::config::Config;
@@ -15,7 +16,6 @@ use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::source::SourceStatus;
-use tachometer::{Engine, Snapshot};
 use tachometer_input::read_file;
 
 use super::{Following, Shared, dashboard, peers, rules_of, targets};
@@ -39,14 +39,12 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn start(
-        shared: Arc<Shared>,
-        following: Following,
-        engine: Arc<Engine>,
-    ) -> anyhow::Result<Self> {
+    pub(super) fn start(shared: Arc<Shared>, following: Following) -> anyhow::Result<Self> {
         let (stop, stopped) = sync_channel(1);
+        let monitor = following.monitor.clone();
         let mut watcher = Watcher::new(shared, following);
         let run = move || {
+            let engine = monitor.engine();
             loop {
                 watcher.look(&engine.snapshot());
                 if watcher.changed.is_some_and(|at| at.elapsed() < NEWS) {
@@ -205,9 +203,9 @@ impl Watcher {
 
     /// Evaluates the rules of the bundles that something is recorded of.
     fn rule(&mut self, snapshot: &Snapshot) {
-        if self.unruled.is_empty() {
-            return;
-        }
+        let Following { monitor, uses_shipped_rules, .. } = &self.following;
+        let is_needed = *uses_shipped_rules && !self.unruled.is_empty();
+        let Some(manager) = monitor.rules().filter(|_| is_needed) else { return };
         let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
         let before = self.unruled.len();
         self.unruled.retain(|bundle| !is_recorded(bundle, &names));
@@ -216,7 +214,7 @@ impl Watcher {
         }
         let is_ruled = |bundle: &Bundle| self.unruled.iter().all(|one| one.id() != bundle.id());
         match rules_of(catalogue::declarations().into_iter().filter(is_ruled)) {
-            Ok(rules) => self.following.oversight.replace_shipped(rules),
+            Ok(rules) => manager.replace(rules),
             Err(error) => terminal::note(format_args!("tacho: {error:#}")),
         }
     }

@@ -149,14 +149,12 @@ impl Opened {
         }
         said += &rules.read(fired);
         let settings = listen::settings(Some(args.listen.clone()), &ListenerConfig::default());
-        let listener = listen::serve_or(&settings, &engine, "", |builder| {
-            let queries = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
-            Ok(builder
-                .query(rules.source(), queries)
-                .rules(&rules)
-                .health(&health)
-                .bundles(bundles))
-        })?;
+        let queries = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
+        let builder = settings.builder()?.query(rules.source(), queries);
+        let builder = builder.rules(&rules).health(&health).bundles(bundles);
+        let listener = settings.enabled.then(|| settings.bind_builder(builder, &engine));
+        let listener =
+            listener.transpose().map_err(|error| listen::explain(error, &settings, ""))?;
         said += &match &listener {
             Some(listener) => {
                 let ago = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

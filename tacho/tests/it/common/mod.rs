@@ -10,12 +10,12 @@ use std::time::Duration;
 use tacho::listen::Listen;
 use tacho::load::Load;
 use tacho::monitor::Monitor;
-use tacho::oversight::Shipped;
 use tacho::raft::cluster::Cluster;
 use tacho::raft::config::{ClusterConfig, LogKind, NODES};
 use tacho::raft::probe::SnapshotTrigger;
 use tacho::raft::state_machine::State;
 use tacho::raft::types::NodeId;
+use tacho::settings::Shipped;
 use tachometer::config::{Config, Span};
 
 /// How long anything that a test waits for may take.
