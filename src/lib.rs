@@ -170,7 +170,7 @@ pub use tachometer_testing as testing;
 
 #[doc(inline)]
 pub use tachometer_engine::{
-    Buckets, Budget, BundleField, Clock, Counter, CounterRef, Definition, Delta, Engine,
+    Buckets, Budget, BundleField, Clock, Collector, Counter, CounterRef, Definition, Delta, Engine,
     EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, Family, Gauge, GaugeRef, Group,
     Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, Lookup, ManualClock, Metric,
     MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry, RegistrySettings, Rejected,

@@ -18,6 +18,9 @@
 //! peer.append_entries_sent.inc();
 //! peer.requests(Rpc::AppendEntries).ok.inc();
 //! raft.rpc_duration.at(Rpc::AppendEntries).record(311_000);
+//!
+//! // When the group leaves this process, remove its series so that its alerts resolve.
+//! raft.unregister();
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!

@@ -47,7 +47,8 @@ pub use crate::record::state_set::StateSet;
 pub use crate::record::timer::{SampledTimer, Timer};
 pub use crate::record::updown::{UpDownCounter, UpDownCounterRef};
 pub use crate::registry::{
-    Buckets, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit, WeakRegistry,
+    Buckets, Collector, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit,
+    WeakRegistry,
 };
 pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value};
 pub use crate::summary::{Summary, SummarySettings};
@@ -74,7 +75,9 @@ pub mod inside {
         canonical_bound, check_label_name, check_label_value, check_metric_name,
     };
     pub use crate::registry::expiry::{Generation, Idle, Step, Sweep};
-    pub use crate::registry::layout::{FamilyLayout, Identity, Labels, Layout, SeriesLayout};
+    pub use crate::registry::layout::{
+        Changes, FamilyLayout, Identity, Labels, Layout, SeriesLayout,
+    };
     pub use crate::registry::outside::{Newcomer, Place, Placed};
     pub use crate::registry::settings::check_pattern;
     pub use crate::registry::{HeldSlot, REJECTED_RECORDS, checked_labels, layout};

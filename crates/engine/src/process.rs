@@ -38,9 +38,11 @@ impl ProcessSettings {
     /// Only the pages in use take memory.
     ///
     /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of the limit but at least 8 MiB. Shards after the first 64
-    /// reserve at most 32 MiB, and those after the first 1,024 at most 8 MiB.
+    /// reserve at most 32 MiB, and those after the first 1,024 at most 8 MiB. A shard that is smaller than 8.25 MiB still reserves
+    /// that much, and leaves the rest unused.
     ///
-    /// With less than 32 MiB, the process has room for 131,071 counters and gauges, and 8,190 histograms.
+    /// With less than 128 MiB, the process has room for 1,048,575 counters and gauges, and 131,070 histograms. With less than
+    /// 32 MiB, it has room for 131,071 and 8,190.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self

@@ -11,12 +11,13 @@ use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicU32, Ordering};
 
 /// The bits below this hold the slot. Each flag puts a route above every gate.
-const SLOT_END: u32 = 1 << 20;
+const SLOT_END: u32 = 1 << 22;
 /// The slot is a sink, which has no neighbours.
 const SINK: u32 = SLOT_END;
 /// The next use must take the slow path; see [`Binding::divert`].
-const DIVERTED: u32 = 1 << 21;
-const UNBOUND: u32 = 1 << 22;
+const DIVERTED: u32 = 1 << 23;
+/// No sink has the last slot, so this is not the route of any registered handle.
+const UNBOUND: u32 = SINK | (SLOT_END - 1);
 const TAG_SHIFT: u32 = 24;
 const _: () = assert!(MAX_SCALARS <= SLOT_END as usize);
 
@@ -66,15 +67,15 @@ impl Route {
     /// Whether the route is bound, is not diverted, and does not lead to a sink.
     #[inline(always)]
     pub const fn is_ready(self) -> bool {
-        self.0 & (SINK | DIVERTED | UNBOUND) == 0
+        self.0 & (SINK | DIVERTED) == 0
     }
 
     pub const fn is_bound(self) -> bool {
-        self.0 & UNBOUND == 0
+        self.0 != UNBOUND
     }
 
     pub const fn is_sink(self) -> bool {
-        self.0 & SINK != 0
+        self.0 & SINK != 0 && self.is_bound()
     }
 
     pub const fn is_diverted(self) -> bool {

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 /// The most address space that is reserved for one thread. It is neither writable nor resident until it is needed.
 ///
-/// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 at most 8 MiB.
+/// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 8.25 MiB.
 pub const ARENA_BYTES: usize = 256 << 20;
 /// The most address space that is reserved for the storage that all threads share.
 pub const SHARED_ARENA_BYTES: usize = 64 << 30;
 /// The most threads that have a shard at the same time.
 pub const MAX_SHARDS: usize = 16_384;
-/// The most counters, up-down counters and gauges in a process, over all registries. An eighth of that if address space is short.
-pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 20 };
-/// The most histograms in a process, over all registries. A sixteenth of that if address space is short.
-pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 17 };
+/// The most counters, up-down counters and gauges in a process, over all registries. Fewer if address space is short.
+pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 22 };
+/// The most histograms in a process, over all registries. Fewer if address space is short.
+pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 18 };
 /// The most values of a batch that are certain to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;
 /// The most stuck threads that a snapshot names.

@@ -5,14 +5,17 @@ use crate::platform::memory::address_space_limit;
 use crate::shard::Shard;
 use crate::shared::Shared;
 use crate::storage::arena::Plan;
-use crate::storage::layout::Extent;
+use crate::storage::layout::{Extent, POOL_UNIT};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The smallest shard. It has room for counters only.
-pub const MIN_ARENA_BYTES: usize =
-    Plan { capacity: Extent::SMALL, columns: Shard::COLUMNS, pool: 0, has_journal: false }.bytes();
+/// The smallest size of a shard, which leaves room for counters only.
+///
+/// Every shard reserves at least 8.25 MiB, because the parts of a bank are at fixed offsets.
+pub const MIN_ARENA_BYTES: usize = 5_632 << 10;
 
-/// The smallest shard that has room for [`Extent::LARGE`], and the largest after the first [`LARGE_SHARDS`].
+/// The smallest shard that has room for [`Extent::LARGE`].
+const LARGE_BYTES: usize = 128 << 20;
+/// The smallest shard that has room for [`Extent::MEDIUM`], and the largest after the first [`LARGE_SHARDS`].
 const MEDIUM_BYTES: usize = 32 << 20;
 const LARGE_SHARDS: usize = 64;
 /// The smallest shard that is chosen automatically, and the largest after the first [`MEDIUM_SHARDS`].
@@ -47,7 +50,11 @@ pub fn configure(bytes: Option<usize>, shards: usize) {
 }
 
 fn capacity(arena_bytes: usize) -> Extent {
-    if arena_bytes < MEDIUM_BYTES { Extent::SMALL } else { Extent::LARGE }
+    match arena_bytes {
+        LARGE_BYTES.. => Extent::LARGE,
+        MEDIUM_BYTES.. => Extent::MEDIUM,
+        _ => Extent::SMALL,
+    }
 }
 
 /// The plan of the shard that follows `existing` ones. All shards and the shared storage fit in half of a 39-bit address space.
@@ -58,15 +65,18 @@ pub(crate) fn shard_plan(existing: usize) -> Plan {
         _ => SMALL_BYTES,
     });
     let plan = Plan::within(bytes, capacity(bytes), Shard::COLUMNS);
-    Plan { has_journal: bytes > MIN_ARENA_BYTES, ..plan }
+    let in_gap = plan.gap().min((bytes - MIN_ARENA_BYTES) / 2 / POOL_UNIT * POOL_UNIT);
+    Plan { pool: plan.pool.max(in_gap), has_journal: bytes > MIN_ARENA_BYTES, ..plan }
 }
 
 /// The plans to try for the shared storage, largest first. Its capacity is that of the process.
 pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
     let part = |limit: usize| (limit / 8).clamp(8 * SMALL_BYTES, SHARED_ARENA_BYTES);
     let largest = address_space_limit().map_or(SHARED_ARENA_BYTES, part);
-    let capacity = capacity(arena_bytes());
+    let most = arena_bytes();
+    // The storage has more than twice the arrays of a shard.
+    let capacity = move |bytes: usize| capacity(most.min(bytes / 2));
     let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
-    let plans = sizes.map(move |bytes| Plan::within(bytes, capacity, Shared::COLUMNS));
-    plans.take_while(|plan| plan.pool > 0)
+    let plans = sizes.map(move |bytes| Plan::within(bytes, capacity(bytes), Shared::COLUMNS));
+    plans.take_while(|plan| plan.bytes() >= MEDIUM_BYTES)
 }

@@ -93,6 +93,16 @@ impl HotStuffMetrics {
         })
     }
 
+    /// Unregisters every metric of the five bundles. See [`Registry::unregister`].
+    #[inline]
+    pub fn unregister(&self) {
+        self.consensus.unregister();
+        self.performance.unregister();
+        self.network.unregister();
+        self.storage.unregister();
+        self.state.unregister();
+    }
+
     /// Returns the declarations of the five bundles.
     #[inline]
     pub fn declarations() -> Vec<Bundle> {

@@ -12,7 +12,7 @@ use crate::Definition;
 use crate::budget::processor::{Work, Working};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
-use crate::registry::Collector;
+use crate::registry::Hook;
 use crate::tell::Level;
 use crate::thread::OwnThread;
 use std::cell::Cell;
@@ -116,7 +116,7 @@ impl Callbacks {
     }
 
     /// Begins a snapshot: calls the collectors and returns how many panicked.
-    pub(super) fn collect(&mut self, collectors: Vec<Collector>) -> u64 {
+    pub(super) fn collect(&mut self, collectors: Vec<Hook>) -> u64 {
         self.late.clear();
         self.blocked.retain(|(callback, helper)| {
             let value = helper.desk.lock().results.values.pop();

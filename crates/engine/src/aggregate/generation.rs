@@ -7,13 +7,15 @@ use super::callbacks::{Callback, Callbacks};
 use super::paired;
 use super::time::{Clock, Moment};
 use crate::page::{Page, Values, Versioned};
-use crate::registry::layout::{Identity, Labels, Layout, NO_CELL, SeriesLayout, ValueSource};
+use crate::registry::layout::{
+    Changes, FamilyLayout, Identity, Labels, Layout, NO_CELL, SeriesLayout, ValueSource,
+};
 use crate::registry::outside::Place;
 use crate::registry::{Kind, Registry, Rejected, expiry};
 use crate::snapshot::Straggler;
 use crate::snapshot::columns::{Columns, HistogramRow};
 use crate::snapshot::gain::Gains;
-use crate::{Definition, Error, HistogramSnapshot, Snapshot};
+use crate::{Error, HistogramSnapshot, Snapshot};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +56,15 @@ impl Generations {
         let spare = self.spare.take().and_then(Arc::into_inner);
         let moment = clock.now();
         let mut cutter = locks::cutter();
+        let registry = self.registry.inner.clone();
+        let ended = registry.ended();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
+        // The series that ended before the cut have their final values, unless a thread is stuck in an update.
+        let ended = if cut.is_settled() { ended } else { 0 };
+        registry.merge_ended(ended, &mut cutter);
+        if cut.is_complete() {
+            registry.balance_overflows(&mut cutter);
+        }
         let since = if last.generation == 0 { self.started } else { last.moment };
         let none = Snapshot::none(moment);
         let base = self.base.as_deref().unwrap_or(&none);
@@ -64,7 +74,8 @@ impl Generations {
         let since = since.unix.min(moment.unix);
         self.registry.inner.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
         let layout = Layout::of(&self.registry.inner, newest, &self.constant, known, since);
-        let spare = spare.filter(|spare| spare.columns.layout.id == layout.id);
+        let mut outdated = spare;
+        let spare = outdated.take_if(|spare| spare.columns.layout.id == layout.id);
         let mut spare = spare.map_or_else(Columns::default, |spare| spare.columns);
         if spare.turn == 0 && base.columns.layout.id == layout.id {
             spare.scalars.clone_from(&base.columns.scalars);
@@ -73,7 +84,10 @@ impl Generations {
         let (mut snapshot, callbacks) =
             self.take(&mut cutter, (&cut, moment), &layout, (base, spare));
         snapshot.generation = last.generation + 1;
+        let removed = registry.remove_ended(ended);
         drop(cutter);
+        // Both may own callbacks, whose destructors may use the registry.
+        drop((removed, outdated));
         snapshot.stragglers = Straggler::of(&cut, moment.elapsed, &last.stragglers);
         let (snapshot, panics) = self.call_back(snapshot, callbacks);
         let snapshot = Arc::new(snapshot);
@@ -110,7 +124,7 @@ impl Generations {
         let mut pages: HashMap<*const Page, Arc<Values>> = HashMap::new();
         (all.scalars, all.turn) = (std::mem::take(&mut spare.scalars), cutter.cuts());
         read_scalars(cutter, layout, spare.turn, &mut all.scalars);
-        let (before, mut spare) = (Before::new(&base.columns, layout), spare.into_histograms());
+        let (mut before, mut spare) = (Before::new(&base.columns, layout), spare.into_histograms());
         let gains = || Gains::with_capacity(layout.histograms, &base.columns.gains);
         let mut gains = self.tells.then(gains);
         for other in &layout.others {
@@ -147,7 +161,7 @@ impl Generations {
                         Place::Histogram(at) => {
                             spare.next();
                             let Versioned { histogram, version } = &values.histograms[at];
-                            let known = before.histogram(&family.definition, series);
+                            let known = before.histogram(family, series);
                             // The program's own series of this metric may have durations.
                             let scaled = histogram.to_billionths(family.definition.unit);
                             let histogram = scaled.map_or_else(|| histogram.clone(), Arc::new);
@@ -178,7 +192,7 @@ impl Generations {
                 }
                 ValueSource::Head(slot) => {
                     let (version, extremes) = (cutter.version(*slot), cutter.take_extremes(*slot));
-                    let known = before.histogram(&family.definition, series);
+                    let known = before.histogram(family, series);
                     let next = match cutter.counts(*slot) {
                         Some(counts) if !Arc::ptr_eq(counts, known.last.counts()) => Arc::new(
                             HistogramSnapshot::from_counts(&family.definition, counts.clone()),
@@ -274,41 +288,58 @@ fn recorded(cutter: &Cutter, rejected: &Rejected) -> u64 {
 /// Finds a series' histogram in the snapshot before, and its counts up to the exported bounds.
 struct Before<'a> {
     last: &'a Columns,
-    /// `None` while the layout is the same.
-    by_identity: Option<HashMap<Identity, &'a SeriesLayout>>,
+    places: Places<'a>,
+    /// What the new histograms of the latest family start from.
+    empty: Option<(&'a FamilyLayout, Known)>,
+}
+
+/// How to find a histogram's index in the snapshot before.
+enum Places<'a> {
+    Same,
+    Changed(&'a Changes),
+    ByIdentity(HashMap<Identity, usize>),
 }
 
 impl<'a> Before<'a> {
-    fn new(last: &'a Columns, layout: &Layout) -> Self {
-        let by_identity = (last.layout.id != layout.id).then(|| {
-            let histograms =
-                last.layout.series().filter(|(definition, _)| definition.kind == Kind::Histogram);
-            histograms.map(|(_, series)| (series.identity(), series)).collect()
-        });
-        Before { last, by_identity }
+    fn new(last: &'a Columns, layout: &'a Layout) -> Self {
+        let places = match &layout.changes {
+            _ if last.layout.id == layout.id => Places::Same,
+            Some(changes) if changes.since == last.layout.id => Places::Changed(changes),
+            _ => {
+                let histograms = last.layout.series().filter(|(of, _)| of.kind == Kind::Histogram);
+                Places::ByIdentity(histograms.map(|(_, it)| (it.identity(), it.value)).collect())
+            }
+        };
+        Before { last, places, empty: None }
     }
 
-    fn histogram(&self, definition: &Definition, series: &SeriesLayout) -> Known {
-        let at = match &self.by_identity {
-            None => Some(series.value),
-            Some(map) => map.get(&series.identity()).map(|last| last.value),
+    fn histogram(&mut self, family: &'a FamilyLayout, series: &SeriesLayout) -> Known {
+        let at = match &self.places {
+            Places::Same => Some(series.value),
+            Places::Changed(changes) => changes.earlier_histogram(series.value),
+            Places::ByIdentity(places) => places.get(&series.identity()).copied(),
         };
-        match at {
-            None => Known {
-                last: Arc::new(HistogramSnapshot::empty_of(definition)),
-                counts: None,
-                version: None,
-            },
-            Some(at) => Known {
-                last: self.last.histograms[at].clone(),
-                counts: Some(self.last.cumulative[at].clone()),
-                version: Some(self.last.versions[at]),
-            },
+        let Some(at) = at else { return self.empty(family) };
+        Known {
+            last: self.last.histograms[at].clone(),
+            counts: Some(self.last.cumulative[at].clone()),
+            version: Some(self.last.versions[at]),
         }
+    }
+
+    /// The histograms of a family that have no values share one allocation.
+    fn empty(&mut self, family: &'a FamilyLayout) -> Known {
+        self.empty.take_if(|(of, _)| !std::ptr::eq(*of, family));
+        let (_, empty) = self.empty.get_or_insert_with(|| {
+            let last = Arc::new(HistogramSnapshot::empty_of(&family.definition));
+            (family, Known { counts: Some(last.cumulative(&family.bounds)), last, version: None })
+        });
+        empty.clone()
     }
 }
 
 /// What the snapshot before knew of a histogram.
+#[derive(Clone)]
 struct Known {
     last: Arc<HistogramSnapshot>,
     counts: Option<Arc<[u64]>>,

@@ -194,6 +194,8 @@ impl MetricBuilder<'_> {
     /// If `read` panics, the panic is caught, the gauge is NaN, and
     /// `tachometer_callback_panics_total` is incremented.
     ///
+    /// [`Registry::unregister_series`] removes the callback, and so does unregistering its scope.
+    ///
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the series already has a
     /// callback.
@@ -300,7 +302,6 @@ impl MetricBuilder<'_> {
         }
         let definition = self.definition(kind);
         let keys: Vec<&str> = self.keys.iter().map(String::as_str).collect();
-        let registry = self.registry.scope(self.labels)?;
-        Members::register(&registry, &definition, &keys, self.options)
+        Members::register(self.registry, self.labels, &definition, &keys, self.options)
     }
 }

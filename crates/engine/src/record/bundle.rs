@@ -28,6 +28,9 @@ pub trait BundleField: Sized {
     /// Calls [`Family::forget`] on a family with dynamic labels. The default implementation does
     /// nothing.
     fn forget(&self, _label: &str, _value: &str) {}
+
+    /// Unregisters the field's series. The default implementation does nothing.
+    fn unregister_field(&self) {}
 }
 
 macro_rules! scalar_field {
@@ -39,6 +42,9 @@ macro_rules! scalar_field {
             }
             fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
                 metric.$method()
+            }
+            fn unregister_field(&self) {
+                self.unregister();
             }
         }
     };
@@ -57,6 +63,9 @@ impl<S: LabelEnum> BundleField for StateSet<S> {
     fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.state_set()
     }
+    fn unregister_field(&self) {
+        self.unregister();
+    }
 }
 
 impl<M: Metric, L: EnumLabels> BundleField for EnumFamily<M, L> {
@@ -67,6 +76,9 @@ impl<M: Metric, L: EnumLabels> BundleField for EnumFamily<M, L> {
     fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.enum_family()
     }
+    fn unregister_field(&self) {
+        self.unregister();
+    }
 }
 
 impl<M: Metric, const N: usize> BundleField for Family<M, N> {
@@ -76,6 +88,9 @@ impl<M: Metric, const N: usize> BundleField for Family<M, N> {
     }
     fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.keyed_family()
+    }
+    fn unregister_field(&self) {
+        self.unregister();
     }
     fn forget(&self, label: &str, value: &str) {
         Family::forget(self, label, value);
@@ -155,6 +170,8 @@ impl Fields {
 /// - `NAMES` lists the names without the prefix, in declaration order.
 /// - `forget(label, value)` removes the series with that label value. See
 ///   [`Family::forget`](crate::Family::forget).
+/// - `unregister()` removes all series of the bundle. See
+///   [`Registry::unregister`](crate::Registry::unregister).
 /// - `declaration()` and `declaration_as(prefix)` return the declaration as data. See
 ///   [`declare`](crate::declare), which also has an example with panels and alerts.
 ///
@@ -244,6 +261,15 @@ macro_rules! bundle {
             #[inline]
             pub fn forget(&self, label: &str, value: &str) {
                 $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::forget(&self.$field, label, value);)+
+            }
+
+            /// Unregisters every metric of the bundle. Their final values appear in one more
+            /// snapshot, and the bundle can be registered again.
+            ///
+            /// This affects every handle to the same series, including clones of this value.
+            #[inline]
+            pub fn unregister(&self) {
+                $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::unregister_field(&self.$field);)+
             }
 
             /// Returns the bundle's declaration as data.

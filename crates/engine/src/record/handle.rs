@@ -55,6 +55,11 @@ impl HandleSlot {
         Self::new(discard_route(kind), Details::declared("", ""))
     }
 
+    /// Unregisters the series, unless the handle is a `static`.
+    pub(crate) fn unregister(&self) {
+        self.details.held().inspect(HeldSlot::unregister);
+    }
+
     pub(crate) fn name(&self) -> String {
         let held = self.details.held();
         held.map_or_else(|| self.details.name().to_owned(), |held| held.definition().name.clone())
@@ -225,6 +230,13 @@ macro_rules! scalar_handle {
             pub fn register(&self) -> Result<(), $crate::Error> {
                 let (kind, buckets) = ($crate::Kind::$kind, &$crate::Buckets::Auto);
                 self.place.register(kind, buckets, $crate::record::handle::single)
+            }
+
+            /// Unregisters the series, and the rest of its enum family if it has one, as described for [`Registry::unregister`](crate::Registry::unregister).
+            ///
+            /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+            pub fn unregister(&self) {
+                self.place.unregister();
             }
 
             pub(crate) fn from_slot(place: $crate::record::handle::HandleSlot) -> Self {

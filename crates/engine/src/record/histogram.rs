@@ -89,6 +89,13 @@ impl Histogram {
         self.place.register(Kind::Histogram, &self.buckets, single)
     }
 
+    /// Unregisters the series, and the rest of its enum family if it has one, as described for [`Registry::unregister`](crate::Registry::unregister).
+    ///
+    /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+    pub fn unregister(&self) {
+        self.place.unregister();
+    }
+
     pub(crate) const fn from_slot(place: HandleSlot) -> Self {
         Histogram { place, buckets: Buckets::Auto }
     }

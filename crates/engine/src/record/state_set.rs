@@ -51,6 +51,13 @@ impl<S: LabelEnum> StateSet<S> {
         self.place.register(Kind::StateSet, &Buckets::Auto, || states::<S>(&self.place.name()))
     }
 
+    /// Unregisters the series of all states, as described for [`Registry::unregister`](crate::Registry::unregister).
+    ///
+    /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+    pub fn unregister(&self) {
+        self.place.unregister();
+    }
+
     pub(crate) fn from_bound(bound: HeldSlot) -> Self {
         StateSet { place: HandleSlot::bound(bound), states: PhantomData }
     }

@@ -1,32 +1,33 @@
 //! State that collectors and adapters keep in a registry, so that registering one again finds what it registered before.
 
 use super::Registry;
-use super::layout::Labels;
 use std::any::{Any, TypeId};
-use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 
-/// Attached values by type, scope and key.
-pub(super) type Attached = HashMap<(TypeId, Labels, String), Arc<dyn Any + Send + Sync>>;
+/// The values that are attached to one scope, with their types and keys.
+pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
 impl Registry {
     /// Returns the value of type `T` that this scope of the registry has under `key`, and attaches `make()` if there is none.
     ///
-    /// The value lives as long as the registry, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs
+    /// The value lives until everything in the scope is unregistered, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs
     /// without a lock; if two threads race, both get the same value and the other is dropped.
     #[doc(hidden)]
     pub fn attached<T: Any + Send + Sync>(&self, key: &str, make: impl FnOnce() -> T) -> Arc<T> {
-        let key = (TypeId::of::<T>(), self.scope.clone(), key.to_owned());
-        let known = {
+        let key = (TypeId::of::<T>(), key.to_owned());
+        let find_or = |made: Option<&Arc<T>>| {
             let _setup = locks::setup();
-            self.inner.lock().attached.get(&key).cloned()
+            let mut tables = self.inner.lock();
+            let attached = &mut tables.scopes.enter(self).attached;
+            let at = attached.binary_search_by(|(known, _)| known.cmp(&key));
+            if let Err(free) = at {
+                attached.insert(free, (key.clone(), made?.clone()));
+            }
+            Some(attached[at.unwrap_or_else(|free| free)].1.clone())
         };
-        let value = known.unwrap_or_else(|| {
-            let made = Arc::new(make());
-            let _setup = locks::setup();
-            self.inner.lock().attached.entry(key).or_insert_with(|| made.clone()).clone()
-        });
+        let value = find_or(None).or_else(|| find_or(Some(&Arc::new(make()))));
+        let value = value.expect("attached above");
         value.downcast().expect("the key includes the type")
     }
 }

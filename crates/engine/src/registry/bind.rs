@@ -2,6 +2,7 @@
 
 use super::definition::{check_label_name, check_label_value};
 use super::durations::DurationScale;
+use super::held::Flag;
 use super::layout::{Labels, ValueSource};
 use super::{Definition, HeldSlot, Kind, Life, REJECTED_RECORDS, Registry, Rejected, Unit};
 use crate::error::Error;
@@ -56,13 +57,11 @@ impl Registry {
         let range = slots.allot(class, len)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
         let registered = state.family(definition)?.definition.clone();
-        let held = match definition.kind {
-            Kind::StateSet => HeldSlot::state_set(registered, range, labels.len()),
-            _ => HeldSlot::owning(registered, range),
-        };
-        for (index, labels) in labels.into_iter().enumerate() {
-            state.insert(&definition.name, labels, held.life.clone(), index * width);
-        }
+        let labels: Vec<_> = labels.into_iter().map(|set| state.labels.intern(set)).collect();
+        let contents = state.scopes.enter(self);
+        let held = HeldSlot::owning(registered, range, &contents.scope, &labels);
+        contents.add(held.life());
+        state.insert(held.life());
         Ok(held)
     }
 
@@ -111,11 +110,14 @@ impl Registry {
         state.make_room(definition);
         state.evict(&definition.name, &labels);
         let family = state.family(definition)?;
-        if let Some(series) = family.series.get(&labels) {
+        if let Some(series) = family.live(&labels) {
             return found(&series.source(), &labels);
         }
-        let life = Life::without_slot(family.definition.clone(), source);
-        state.insert(&definition.name, labels, life, 0);
+        let (registered, labels) = (family.definition.clone(), state.labels.intern(labels));
+        let contents = state.scopes.enter(self);
+        let life = Life::without_slot(registered, source, Some(contents.scope.clone()), labels);
+        contents.add(&life);
+        state.insert(&life);
         Ok(())
     }
 
@@ -129,12 +131,23 @@ impl Registry {
     ) -> Route {
         match self.bind(definition, combinations) {
             Ok(bound) => {
+                if !self.pin(&bound) {
+                    return self.bind_static(definition, combinations);
+                }
                 // A `static` has no place for what keeps its slots: one hold more than anybody can give back, or a family
                 // or facade that shares the series would find it idle one day, and let it go.
                 std::mem::ManuallyDrop::new(bound).route()
             }
             Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
         }
+    }
+
+    /// Keeps the series of `bound` from being unregistered. Returns `false` if that has just happened.
+    fn pin(&self, bound: &HeldSlot) -> bool {
+        let _setup = locks::setup();
+        let _tables = self.inner.lock();
+        bound.owners().for_each(|life| life.set(Flag::Pinned));
+        bound.owners().all(|life| !life.is(Flag::Ended))
     }
 
     /// Slots for `len` series of a refused `static` handle.
@@ -165,7 +178,7 @@ impl Registry {
         // Only the number of records is shown, so durations need no slots of their own.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let bound = match range {
-            Some(range) => HeldSlot::owning(counted, range),
+            Some(range) => HeldSlot::unlabelled(counted, range),
             None => HeldSlot::sink(counted),
         };
         // All that share a sink are shown together, under the name of the first.
@@ -176,7 +189,7 @@ impl Registry {
         if is_new {
             let (name, kind) = (definition.name.clone(), definition.kind);
             state.rejected.push(Rejected { name, error, bound: bound.clone(), kind });
-            state.version += 1;
+            state.edits.stop();
         }
         (bound, is_new)
     }

@@ -179,7 +179,7 @@ impl Inner {
             return;
         }
         tables.paired.insert(name.clone(), Some(shown));
-        tables.version += 1;
+        tables.edits.stop();
         drop(tables);
         if self.any_head(definition, has_values) {
             let message = format!(

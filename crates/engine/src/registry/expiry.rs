@@ -5,6 +5,7 @@
 //! *in use* → idle for its time: its lease is revoked → *leaving* → a settled cut that began since shows nothing new, and the lease
 //! ends: *gone*. An update or a lookup meanwhile keeps the series. [`tachometer_kernel::lease`] explains why nothing is lost.
 
+use super::held::Flag;
 use super::scan::CHUNK;
 use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
 use std::fmt;
@@ -106,12 +107,12 @@ impl Idle {
 impl Inner {
     /// Lets idle series go, after a cut.
     pub(crate) fn expire(&self, generation: &Generation<'_>) {
+        self.for_each_due_family(|members| members.sweep(generation));
         self.for_each(
-            |tables| &mut tables.dynamic,
-            |members| Some(members.clone()),
-            |members| members.sweep(generation),
+            |tables| &mut tables.sweepers,
+            |_, sweeper| sweeper.upgrade(),
+            |sweeper| sweeper.sweep(generation),
         );
-        self.for_each(|tables| &mut tables.sweepers, Weak::upgrade, |one| one.sweep(generation));
         // Continue while it pays: the work is then proportional to the number of label sets that are freed.
         while self.lock().labels.prune(CHUNK) >= CHUNK / 8 {}
     }
@@ -139,14 +140,17 @@ impl Registry {
         let Ok(labels) = checked_labels(all, kind) else { return false };
         let _setup = locks::setup();
         let mut state = self.inner.lock();
-        let Some(family) = state.families.get_mut(name) else { return false };
-        let Some(series) = family.series.get(&labels) else { return false };
+        let family = state.families.get(name);
+        if bound.life().is(Flag::Ended) {
+            return true;
+        }
+        let Some(series) = family.and_then(|it| it.series.get(&labels)) else { return false };
         // Under the lock, nobody can be given another hold.
-        if !Arc::ptr_eq(&series.life, &bound.life) || bound.has_other_holders() {
+        if !Arc::ptr_eq(&series.life, bound.life()) || bound.has_other_holders() {
             return false;
         }
-        family.series.remove(&labels);
-        state.version += 1;
+        state.remove(bound.life(), &labels);
+        state.scopes.forget(bound.life());
         state.give_up(name);
         true
     }

@@ -1,8 +1,10 @@
 //! Shares equal label sets between the series of a registry.
 
 use super::layout::Labels;
-use std::collections::BTreeSet;
-use std::ops::Bound::{Excluded, Unbounded};
+use foldhash::fast::RandomState;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 /// After this many new sets, twice as many are checked for being unused.
@@ -14,19 +16,22 @@ const PRUNE_EVERY: usize = 8;
 /// each snapshot. A tree, unlike a hash table, never has to be rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 pub(super) struct Interner {
-    sets: BTreeSet<Labels>,
-    /// The last set that [`Interner::prune`] checked.
-    cursor: Option<Labels>,
+    /// By hash, so that a search compares no strings on its way.
+    sets: BTreeMap<u64, Labels>,
+    hasher: RandomState,
+    /// The hash from which [`Interner::prune`] continues.
+    cursor: u64,
     added: usize,
 }
 
 impl Interner {
-    /// Returns the shared copy of `labels`.
+    /// Returns the shared copy of `labels`. A set that has the hash of another is not shared.
     pub(super) fn intern(&mut self, labels: Labels) -> Labels {
-        if let Some(shared) = self.sets.get(&labels) {
-            return shared.clone();
-        }
-        self.sets.insert(labels.clone());
+        match self.sets.entry(self.hasher.hash_one(&labels)) {
+            Entry::Occupied(shared) if *shared.get() == labels => return shared.get().clone(),
+            Entry::Occupied(_) => return labels,
+            Entry::Vacant(free) => free.insert(labels.clone()),
+        };
         self.added = (self.added + 1) % PRUNE_EVERY;
         if self.added == 0 {
             self.prune(2 * PRUNE_EVERY);
@@ -36,19 +41,11 @@ impl Interner {
 
     /// Checks the next `limit` sets, drops those that nothing else refers to, and returns how many it dropped.
     pub(super) fn prune(&mut self, limit: usize) -> usize {
-        let start = self.cursor.take().map_or(Unbounded, Excluded);
-        let mut unused = Vec::new();
-        for (index, labels) in self.sets.range((start, Unbounded)).take(limit).enumerate() {
-            if Arc::strong_count(labels) == 1 {
-                unused.push(labels.clone());
-            }
-            if index + 1 == limit {
-                self.cursor = Some(labels.clone());
-            }
-        }
-        for labels in &unused {
-            self.sets.remove(labels);
-        }
+        let mut rest = self.sets.range(self.cursor..);
+        let unused = rest.by_ref().take(limit).filter(|(_, set)| Arc::strong_count(set) == 1);
+        let unused: Vec<u64> = unused.map(|(hash, _)| *hash).collect();
+        self.cursor = rest.next().map_or(0, |(hash, _)| *hash);
+        unused.iter().for_each(|hash| drop(self.sets.remove(hash)));
         unused.len()
     }
 }

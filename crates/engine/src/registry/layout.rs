@@ -4,14 +4,18 @@
 
 mod build;
 mod constants;
+mod edits;
+mod update;
 
 pub(crate) use constants::with_constants;
+pub(super) use edits::{Edit, EditLog};
+pub use update::{Changes, Kept, Position};
 
 use super::outside::Foreign;
-use super::{Definition, Kind, Life};
+use super::{Definition, Kind};
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::Statistic;
 
@@ -102,8 +106,6 @@ impl ValueSource {
 pub struct Layout {
     /// Different for every layout of the process: what an encoder keys its rendered prefixes by.
     pub id: u64,
-    /// The registry's version that this shows.
-    pub(crate) version: u64,
     pub families: Vec<FamilyLayout>,
     pub scalars: usize,
     pub histograms: usize,
@@ -111,6 +113,10 @@ pub struct Layout {
     pub(crate) cells: Vec<u32>,
     /// By slot: the scalar that shows it, or [`NO_CELL`]. With this a snapshot updates only the values that have changed.
     pub(crate) places: Vec<u32>,
+    /// How it differs from the layout before it. `None` if it was built from scratch.
+    pub changes: Option<Changes>,
+    /// Whether a series lacks the constant labels, because it would otherwise have the labels of another.
+    pub(crate) has_collisions: bool,
     /// The other series.
     pub(crate) others: Vec<Other>,
 }
@@ -140,8 +146,8 @@ pub struct FamilyLayout {
 pub struct SeriesLayout {
     pub labels: Labels,
     pub(crate) source: ValueSource,
-    /// What keeps the series' slots: tells it from another one that had the same labels before.
-    pub(crate) life: Weak<Life>,
+    /// The ID of its registration, which tells it from another series that had the same labels before.
+    pub(crate) life: u64,
     /// When the series began, at the latest: the time of the last snapshot that did not have it, or of the engine's start.
     pub created: Duration,
     /// Index among the snapshot's scalars, or among its histograms.
@@ -149,10 +155,10 @@ pub struct SeriesLayout {
 }
 
 /// What tells a series from every other of its process: one that expired and came back has the same labels, and engines
-/// add labels of their own. Good for as long as the layouts that it is taken from.
+/// add labels of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
-    life: usize,
+    life: u64,
     slot: Option<usize>,
 }
 
@@ -162,9 +168,9 @@ impl Identity {
 }
 
 impl SeriesLayout {
-    /// See [`Identity`]. The weak reference keeps the address from being used again.
+    /// See [`Identity`].
     pub fn identity(&self) -> Identity {
-        Identity { life: self.life.as_ptr().addr(), slot: self.source.slot() }
+        Identity { life: self.life, slot: self.source.slot() }
     }
 }
 

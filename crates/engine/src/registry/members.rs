@@ -1,12 +1,15 @@
 //! The series (*members*) of a family with dynamic labels: how they are looked up and how they join.
 //!
 //! Updates find a [`Member`] in a lock-free table. Everything else about it is in a [`Tenant`], under a mutex. [`register`] creates a
-//! family, and [`sweep`] removes its idle members.
+//! family, [`sweep`] removes its idle members, [`remove`] those that the application names, and [`overflow`] deals with updates that
+//! find no room.
 //!
 //! A full family says so in a flag, so that a flood of label values reaches the overflow series without a lock.
 
 mod key;
+mod overflow;
 mod register;
+mod remove;
 mod sweep;
 
 pub(crate) use key::hash_of;
@@ -14,19 +17,23 @@ pub(crate) use register::Options;
 
 use super::durations::DurationScale;
 use super::expiry::Idle;
+use super::held::Flag;
 use super::layout::Labels;
-use super::{Definition, HeldSlot, Inner, Kind, Series, Tables, class_of};
+use super::scope::Scope;
+use super::{Definition, HeldSlot, class_of};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use key::{is_key, key_of, nth_value};
+use once_cell::race::OnceBox;
+use overflow::Filter;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
+use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, Inside};
 use tachometer_kernel::slots::Slots;
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::{Hashed, Table};
-use tachometer_kernel::{Statistic, locks};
 
 /// A family with dynamic labels.
 #[derive(Debug)]
@@ -39,9 +46,10 @@ pub(crate) struct Members {
     pub(crate) scale: DurationScale,
     limit: usize,
     expire_after: Option<Duration>,
-    registry: Weak<Inner>,
+    /// The scope that it was registered through.
+    home: Arc<Scope>,
     /// When a member may have to go though the family has no expiry: [`NONE`], [`SOME`], or, as all that may are held, once
-    /// [`let_go`](super::let_go) is another number than this.
+    /// [`Scope::releases`] is another number than this.
     departures: AtomicU64,
     /// No member can join, and the overflow series is shown. Released after the last member was inserted.
     is_full: AtomicBool,
@@ -55,6 +63,12 @@ pub(crate) struct Members {
     tenants: Mutex<Tenants>,
     /// Where records go that find no room; the whole family's, if it was refused.
     overflow: HeldSlot,
+    /// For up-down counters, the label values that were counted in the overflow series.
+    overflowed: OnceBox<Filter>,
+    /// It was unregistered, and discards all updates. Set under the registry's lock.
+    has_ended: AtomicBool,
+    /// A `static` refers to it, so it cannot be unregistered.
+    is_pinned: AtomicBool,
     /// Set for a family that the registry refused: its records are counted apart.
     refused: bool,
 }
@@ -99,7 +113,6 @@ struct Tenants {
 #[derive(Debug)]
 struct Tenant {
     member: Arc<Member>,
-    labels: Labels,
     bound: HeldSlot,
     idle: Idle,
     /// Somebody had a handle of it.
@@ -108,8 +121,10 @@ struct Tenant {
     owned: bool,
     /// It goes as soon as it has no handle and no new record; asking for it again ends that.
     forgotten: bool,
-    /// A gauge that was registered outside the family. Its value holds for as long as the registry exists.
-    is_permanent: bool,
+    /// The series was registered outside the family.
+    is_adopted: bool,
+    /// It joined after the family had overflowed, so the overflow series may have some of its updates.
+    is_late: bool,
 }
 
 /// Of [`Members::departures`].
@@ -121,18 +136,9 @@ impl Members {
         &self.definition.name
     }
 
-    /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] puts it on the page.
-    pub(crate) fn overflow(&self) -> &HeldSlot {
-        // Relaxed: the same thread settles it.
-        self.unsettled.store(true, Ordering::Relaxed);
-        &self.overflow
-    }
-
-    pub(crate) fn settle(&self) {
-        // Relaxed: as above.
-        if self.unsettled.swap(false, Ordering::Relaxed) {
-            self.show_overflow();
-        }
+    /// Whether the family was unregistered.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::Acquire)
     }
 
     /// The member of `values`, whose hash is `hash`.
@@ -159,24 +165,25 @@ impl Members {
             return member.lease.claim().inspect(|_| member.touch());
         }
         let is_shown = self.refused || self.is_overflow_shown.load(Ordering::Acquire);
-        (is_full || is_shown && !self.may_join(values)).then(|| {
-            tachometer_kernel::count(Statistic::OverflowSeries);
+        let overflows = (is_full || is_shown && !self.may_join(values)) && !self.has_ended();
+        overflows.then(|| {
+            self.count_overflow(hash);
             self.overflow.slot() as u32
         })
     }
 
-    /// The slot of `values` for one update. They join the family if there is room.
-    pub(crate) fn resolve(&self, values: &[&str]) -> HeldSlot {
+    /// The slot of `values` for one update. They join the family if there is room. `None` if the family has ended.
+    pub(crate) fn resolve(&self, values: &[&str]) -> Option<HeldSlot> {
         self.keep(values, None)
     }
 
     /// A place in the series of `values` that keeps it from expiring; the overflow series if the family is full.
-    pub(crate) fn handle(&self, values: &[&str]) -> HeldSlot {
+    pub(crate) fn handle(&self, values: &[&str]) -> Option<HeldSlot> {
         self.keep(values, Some(false))
     }
 
     /// As [`Members::handle`]; the series goes with the last such place.
-    pub(crate) fn own(&self, values: &[&str]) -> HeldSlot {
+    pub(crate) fn own(&self, values: &[&str]) -> Option<HeldSlot> {
         self.keep(values, Some(true))
     }
 
@@ -184,53 +191,19 @@ impl Members {
         !self.refused && values.iter().all(|value| value.len() <= MAX_LABEL_VALUE_BYTES)
     }
 
-    fn keep(&self, values: &[&str], handle: Option<bool>) -> HeldSlot {
+    fn keep(&self, values: &[&str], handle: Option<bool>) -> Option<HeldSlot> {
         let joined = self.may_join(values).then(|| self.join(values, handle)).flatten();
-        joined.unwrap_or_else(|| {
-            tachometer_kernel::count(Statistic::OverflowSeries);
-            self.show_overflow();
-            self.overflow.clone()
-        })
-    }
-
-    /// Puts the overflow series on the page, when it is first needed.
-    fn show_overflow(&self) {
-        if self.refused || self.is_overflow_shown.load(Ordering::Acquire) {
-            return;
+        if joined.is_some() || self.has_ended() {
+            return joined;
         }
-        let Some(registry) = self.registry.upgrade() else { return };
-        let _setup = locks::setup();
-        self.show_overflow_in(&mut registry.lock());
+        self.show_overflow();
+        self.count_overflow(hash_of(values));
+        Some(self.overflow.clone())
     }
 
-    fn show_overflow_in(&self, state: &mut Tables) {
-        if !self.is_overflow_shown.load(Ordering::Relaxed) {
-            self.show(state, &[("overflow".to_owned(), "true".to_owned())], &self.overflow);
-            self.is_overflow_shown.store(true, Ordering::Release);
-        }
-    }
-
-    /// All labels of the member whose own are `own`.
-    fn labels(&self, own: &[(String, String)]) -> Labels {
-        let mut labels = [&self.scope[..], own].concat();
-        // The canonical form: see `checked_labels`.
-        labels.retain(|(_, value)| !value.is_empty());
-        labels.sort_by(|a, b| a.0.cmp(&b.0));
-        labels.into()
-    }
-
-    /// A series that was registered by itself with the labels of a member.
-    fn registered<'a>(&self, state: &'a Tables, own: &[(String, String)]) -> Option<&'a Series> {
-        state.families.get(&self.definition.name)?.series.get(&self.labels(own))
-    }
-
-    fn allot(&self, slots: &mut Slots) -> Option<HeldSlot> {
+    fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
         let range = slots.allot(class_of(&self.definition), self.scale.width()).ok()?;
-        Some(HeldSlot::owning(self.definition.clone(), range))
-    }
-
-    fn show(&self, state: &mut Tables, own: &[(String, String)], bound: &HeldSlot) -> Labels {
-        state.insert_held(self.labels(own), bound)
+        Some(HeldSlot::owning(self.definition.clone(), range, &self.home, &[labels]))
     }
 
     fn lock(&self) -> Held<'_, Tenants> {
@@ -243,7 +216,11 @@ impl Members {
         let _setup = locks::setup();
         let mut tenants = self.lock();
         for tenant in &mut tenants.all {
-            tenant.forgotten |= nth_value(&tenant.member.key, nth) == Some(value.as_bytes());
+            if nth_value(&tenant.member.key, nth) == Some(value.as_bytes()) {
+                tenant.forgotten = true;
+                // From now on, the flag tells that the gauge was set again.
+                tenant.member.is_touched.store(false, Ordering::Relaxed);
+            }
         }
         self.give_notice(&mut tenants);
     }
@@ -253,15 +230,19 @@ impl Members {
         tenants.notices += 1;
         // Relaxed: a sweep that misses it leaves it for the next one.
         self.departures.store(SOME, Ordering::Relaxed);
+        self.home.request_sweep();
     }
 
     /// The member of `values`, which joins now if there is room and comes back if it was leaving. For a `handle`, it is said
     /// whether the member belongs to it.
     fn join(&self, values: &[&str], handle: Option<bool>) -> Option<HeldSlot> {
         let (had_handle, owned) = (handle.is_some(), handle == Some(true));
-        let registry = self.registry.upgrade()?;
+        let registry = self.home.registry.upgrade()?;
         let mut slots = locks::setup();
         let mut state = registry.lock();
+        if self.has_ended() {
+            return None;
+        }
         let mut tenants = self.lock();
         if owned {
             self.give_notice(&mut tenants);
@@ -280,26 +261,31 @@ impl Members {
             tenant.owned |= owned;
             return Some(tenant.bound.clone());
         }
-        let own: Vec<_> =
-            self.keys.iter().zip(values).map(|(k, v)| (k.clone(), v.to_string())).collect();
-        state.evict(&self.definition.name, &self.labels(&own));
-        let registered = self.registered(&state, &own);
-        let is_permanent = registered.is_some() && self.definition.kind == Kind::Gauge;
+        let labels = member_labels(&self.scope, self.keys.iter().map(String::as_str), values);
+        state.evict(&self.definition.name, &labels);
+        let registered = state.families[&self.definition.name].live(&labels);
+        let is_adopted = registered.is_some();
         let bound = match registered {
             _ if tenants.all.len() >= self.limit => None,
             // A series that cannot be adopted does not make the family full.
             Some(series) => Some(series.hold()?),
-            None => self.allot(&mut slots),
+            None => self.allot(&mut slots, state.labels.intern(labels)),
         };
         let Some(bound) = bound else {
             self.show_overflow_in(&mut state);
             self.is_full.store(true, Ordering::Release);
             self.lacks_slots.store(tenants.all.len() < self.limit, Ordering::Release);
+            self.home.request_sweep();
             return None;
         };
         // It may have been full for want of slots alone, which others have given back.
         self.is_full.store(false, Ordering::Relaxed);
-        let labels = self.show(&mut state, &own, &bound);
+        let (life, _) = bound.series();
+        life.set(Flag::Member);
+        match is_adopted {
+            true => life.set(Flag::Adopted),
+            false => state.insert(life),
+        }
         let member = Arc::new(Member {
             hash,
             key: key_of(values),
@@ -315,15 +301,43 @@ impl Members {
         let (idle, forgotten) = (Idle::default(), false);
         tenants.all.push(Tenant {
             member,
-            labels,
             bound: bound.clone(),
             idle,
             had_handle,
             owned,
             forgotten,
-            is_permanent,
+            is_adopted,
+            is_late: self.is_overflow_shown.load(Ordering::Relaxed),
         });
         Some(bound)
+    }
+}
+
+/// All labels of a member, in the canonical form: see [`checked_labels`](super::checked_labels).
+fn member_labels<'a>(
+    scope: &'a Labels,
+    keys: impl Iterator<Item = &'a str>,
+    values: &[&'a str],
+) -> Labels {
+    let constant = scope.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let own = keys.zip(values.iter().copied()).filter(|(_, value)| !value.is_empty());
+    let mut labels: Vec<_> = constant.chain(own).collect();
+    labels.sort_unstable_by_key(|(name, _)| *name);
+    labels.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+impl Tenants {
+    /// Takes out the tenant at `position`, and its member out of `table`.
+    fn take(&mut self, position: usize, table: &Table<Member>) -> Tenant {
+        let tenant = self.all.swap_remove(position);
+        if let Some(moved) = self.all.get(position) {
+            moved.member.position.store(position as u32, Ordering::Relaxed);
+        }
+        table.remove(&tenant.member);
+        if self.all.len() < self.all.capacity() / 4 {
+            self.all.shrink_to_fit();
+        }
+        tenant
     }
 }
 

@@ -7,8 +7,10 @@
 mod attached;
 mod bind;
 mod bounds;
+mod collectors;
 pub(crate) mod definition;
 pub(crate) mod durations;
+mod end;
 #[doc(hidden)]
 pub mod expiry;
 mod held;
@@ -19,6 +21,7 @@ pub(crate) mod members;
 #[doc(hidden)]
 pub mod outside;
 mod scan;
+mod scope;
 pub(crate) mod settings;
 mod state;
 
@@ -27,15 +30,16 @@ pub use settings::RegistrySettings;
 
 pub use bind::checked_labels;
 pub(crate) use bind::class_of;
+pub use collectors::Collector;
+pub(crate) use collectors::Hook;
 pub use held::HeldSlot;
-pub(crate) use held::{Life, let_go};
-pub(crate) use state::{Collector, Family, Inner, Series, Tables};
+pub(crate) use held::Life;
+pub(crate) use state::{Family, Inner, Series, Tables};
 
 use crate::declare::Bundle;
 use crate::error::Error;
 use layout::Labels;
 use once_cell::sync::Lazy;
-use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
@@ -113,7 +117,8 @@ impl Registry {
         &GLOBAL
     }
 
-    /// A view of this registry whose series carry `labels` too, after those of this view.
+    /// A view of this registry whose series carry `labels` too, after those of this view. [`Registry::unregister`] removes
+    /// them all.
     ///
     /// # Errors
     /// A label's name is invalid or used twice, a value is too long, or there are too many labels.
@@ -125,49 +130,6 @@ impl Registry {
         all.extend(labels.into_iter().map(|(k, v)| (k.as_ref().to_owned(), v.as_ref().to_owned())));
         // A scope may hold histograms too, so `le` is refused already here.
         Ok(Registry { inner: self.inner.clone(), scope: checked_labels(all, Kind::Histogram)? })
-    }
-
-    /// Has `collect` called before each cut, on the same thread as gauge callbacks, for as long as the registry exists: the
-    /// place to read once what many series show (a file of /proc, a library's statistics) and to record it through
-    /// handles. What it records is in that very snapshot, series that it registers included.
-    ///
-    /// A snapshot waits for it, up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take microseconds. A
-    /// panic in it is caught and counted in `tachometer_callback_panics_total`. It must not ask for a snapshot itself. If it registers
-    /// series, it should have the registry [weakly](Registry::downgrade), or neither is ever freed; handles do no harm.
-    ///
-    /// ```
-    /// use std::time::Duration;
-    /// use tachometer::{Engine, ManualClock, Registry};
-    /// let registry = Registry::new();
-    /// let (used, free) = (registry.gauge("used", "Used.")?, registry.gauge("free", "Free.")?);
-    /// registry.before_snapshots(move || {
-    ///     let (now_used, now_free) = (3.0, 5.0); // one reading
-    ///     used.set(now_used);
-    ///     free.set(now_free);
-    /// });
-    /// let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO)).start()?;
-    /// assert_eq!(engine.refresh().gauge("free")?, 5.0);
-    /// # Ok::<(), tachometer::Error>(())
-    /// ```
-    pub fn before_snapshots(&self, collect: impl Fn() + Send + Sync + 'static) {
-        self.collect(Collector { call: Arc::new(collect), owner: None });
-    }
-
-    /// As [`Registry::before_snapshots`], for as long as `owner` exists, which this does not keep alive: so it may hold the registry.
-    #[doc(hidden)]
-    pub fn before_snapshots_of<T>(&self, owner: &Arc<T>, collect: fn(&T))
-    where
-        T: Send + Sync + 'static,
-    {
-        let weak = Arc::downgrade(owner);
-        let owner: Weak<dyn Any + Send + Sync> = weak.clone();
-        let call = Arc::new(move || weak.upgrade().iter().for_each(|owner| collect(owner)));
-        self.collect(Collector { call, owner: Some(owner) });
-    }
-
-    fn collect(&self, collector: Collector) {
-        let _setup = locks::setup();
-        self.inner.lock().collectors.push(collector);
     }
 
     /// This view, without keeping the registry alive.

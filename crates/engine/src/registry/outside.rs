@@ -7,7 +7,7 @@
 //! What the program registers itself comes first. A name or a series that it wants and that came from outside is evicted, and
 //! its [`Placed`] says so ([`Placed::is_evicted`]).
 
-use super::{Definition, Family, Kind, Life, Registry, Series, Tables, checked_labels};
+use super::{Definition, Family, Kind, Life, Registry, Tables, checked_labels};
 use crate::Error;
 use crate::registry::layout::{Labels, ValueSource};
 use std::any::Any;
@@ -109,6 +109,7 @@ impl Tables {
                 let kinds = (known.kind, definition.kind);
                 if *outside && kinds == (Kind::Counter, Kind::Gauge) {
                     *known = Arc::new(definition.clone());
+                    self.edits.stop();
                 }
                 let alike = known.kind == definition.kind
                     && known.unit == definition.unit
@@ -125,25 +126,28 @@ impl Tables {
                 self.family(&definition)?.outside = true;
             }
         }
-        let registered = self.families[&definition.name].definition.clone();
-        let life = Life::without_slot(registered, ValueSource::Outside(Arc::new(foreign)));
-        let labels = self.insert(&definition.name, labels, life.clone(), 0);
+        let family = self.families.get_mut(&definition.name).expect("found or made above");
+        family.had_outside = true;
+        let registered = family.definition.clone();
+        let (source, labels) =
+            (ValueSource::Outside(Arc::new(foreign)), self.labels.intern(labels));
+        let life = Life::without_slot(registered, source, None, labels.clone());
+        self.insert(&life);
         Ok(Placed { name: definition.name, labels, life })
     }
 
     fn leave(&mut self, placed: &Placed) {
-        let Some(family) = self.families.get_mut(&placed.name) else { return };
-        let mine = |series: &Series| Arc::ptr_eq(&series.life, &placed.life);
-        if family.series.get(&placed.labels).is_some_and(mine) {
-            family.series.remove(&placed.labels);
-            self.version += 1;
-            self.give_up(&placed.name);
-        }
+        self.remove(&placed.life, &placed.labels);
+        self.give_up(&placed.name);
     }
 
     /// Makes room for a definition of the program's own: drops what came from outside and has its name, or one of the names of
     /// its series, and differs from it.
     pub(crate) fn make_room(&mut self, definition: &Definition) {
+        if self.families.get(&definition.name).is_some_and(|family| !family.outside) {
+            // It has all its names already.
+            return;
+        }
         let claimed = definition.claims().filter_map(|claim| self.claims.get(&claim).cloned());
         let names: Vec<String> = claimed.chain([definition.name.clone()]).collect();
         for name in names {
@@ -152,7 +156,7 @@ impl Tables {
                 if let Some(family) = self.families.get_mut(&name) {
                     family.series = BTreeMap::new();
                 }
-                self.version += 1;
+                self.edits.stop();
                 self.give_up(&name);
             }
         }
@@ -160,11 +164,11 @@ impl Tables {
 
     /// Drops the series of these labels, if it came from outside.
     pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
-        let Some(family) = self.families.get_mut(name) else { return };
-        let from_outside = |series: &Series| matches!(series.source(), ValueSource::Outside(..));
-        if family.series.get(labels).is_some_and(from_outside) {
-            family.series.remove(labels);
-            self.version += 1;
+        let family = self.families.get(name).filter(|family| family.had_outside);
+        if let Some(series) = family.and_then(|family| family.series.get(labels))
+            && matches!(series.source(), ValueSource::Outside(..))
+        {
+            self.remove(&series.life.clone(), labels);
         }
     }
 }

@@ -79,9 +79,15 @@ impl<T> Default for List<T> {
 }
 
 impl<T> List<T> {
-    pub(super) fn push(&mut self, value: T) {
+    /// Appends `value` and returns its key.
+    pub(super) fn push(&mut self, value: T) -> u64 {
         self.entries.insert(self.next, value);
         self.next += 1;
+        self.next - 1
+    }
+
+    pub(super) fn remove(&mut self, key: u64) -> Option<T> {
+        self.entries.remove(&key)
     }
 }
 
@@ -90,7 +96,7 @@ impl Inner {
     pub(super) fn for_each<T, C>(
         &self,
         list: fn(&mut Tables) -> &mut List<T>,
-        copy: impl Fn(&T) -> Option<C>,
+        copy: impl Fn(u64, &T) -> Option<C>,
         mut visit: impl FnMut(C),
     ) {
         let (mut start, end) = (0, list(&mut self.lock()).next);
@@ -100,7 +106,7 @@ impl Inner {
             let entries = &mut list(&mut tables).entries;
             let mut rest = entries.range(start..end);
             for (key, entry) in rest.by_ref().take(CHUNK) {
-                match copy(entry) {
+                match copy(*key, entry) {
                     Some(copy) => copies.push(copy),
                     None => dead.push(*key),
                 }

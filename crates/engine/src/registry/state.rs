@@ -1,15 +1,18 @@
 //! The tables of a registry.
 
+use super::collectors::Hook;
 use super::durations::DurationScale;
-use super::held::{HeldSlot, Life};
+use super::held::{Flag, HeldSlot, Life};
 use super::interner::Interner;
-use super::layout::{Labels, ValueSource};
+use super::layout::{Edit, EditLog, Labels, ValueSource};
 use super::members::Members;
 use super::scan::List;
+use super::scope::Scopes;
 use super::{Definition, Kind, Rejected, expiry, settings};
 use crate::error::Error;
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
@@ -31,21 +34,23 @@ pub(crate) struct Tables {
     /// The histograms whose series have a [pair of slots](super::durations). Once one has a duration, the definition that snapshots
     /// show for it.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
-    /// All families with dynamic labels, for expiry.
-    pub(super) dynamic: List<Arc<Members>>,
+    /// What was registered through each view.
+    pub(super) scopes: Scopes,
+    /// The registrations that have [ended](super::end) and are still shown, oldest first.
+    pub(super) ended: VecDeque<Arc<Life>>,
+    /// The families of up-down counters that have an overflow series.
+    pub(super) overflowed: List<Weak<Members>>,
+    /// What has changed since the latest layout.
+    pub(super) edits: EditLog,
     pub(super) labels: Interner,
     /// The number of layouts that were started, modulo 2³².
     pub(super) epoch: u32,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: settings::Settings,
     /// What is called before each cut.
-    pub(super) collectors: List<Collector>,
-    /// State of collectors and adapters.
-    pub(super) attached: super::attached::Attached,
+    pub(super) collectors: List<Hook>,
     /// What lets idle series of a facade go after each cut.
     pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
-    /// Rises with every change of what a page shows.
-    pub(crate) version: u64,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
     /// The last complete snapshot of the engine that ran before, with its fork generation. It has the creation times of the series.
@@ -59,11 +64,16 @@ pub(crate) struct Tables {
 #[derive(Debug)]
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,
+    /// What snapshots show. That includes series which have ended, until their final values were shown.
     pub(crate) series: BTreeMap<Labels, Series>,
+    /// The series that were registered, oldest first, while one of the same labels had ended and was still shown.
+    pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
     /// Its families with dynamic labels, by scope.
     pub(super) dynamic: BTreeMap<Labels, Arc<Members>>,
     /// Only [`outside`](super::outside) has registered it.
     pub(crate) outside: bool,
+    /// Some of its series may have come from outside.
+    pub(super) had_outside: bool,
 }
 
 #[derive(Debug)]
@@ -76,9 +86,25 @@ pub(crate) struct Series {
     pub(super) epoch: u32,
 }
 
+impl Family {
+    /// The series of `labels` that has not ended.
+    pub(super) fn live(&self, labels: &Labels) -> Option<&Series> {
+        let newest = self.waiting.get(labels).and_then(|waiting| waiting.last());
+        newest.or_else(|| self.series.get(labels)).filter(|series| !series.life.is(Flag::Ended))
+    }
+}
+
 impl Series {
     pub(super) fn source(&self) -> ValueSource {
         self.life.source(self.offset as usize)
+    }
+
+    /// The source in a layout, where a histogram that `has_durations` shows its pair of slots.
+    pub(super) fn shown_source(&self, has_durations: bool) -> ValueSource {
+        match self.source() {
+            ValueSource::Head(slot) if has_durations => ValueSource::Pair(slot),
+            source => source,
+        }
     }
 
     /// Holds the slot of the series, if it has one.
@@ -86,16 +112,6 @@ impl Series {
         Some(HeldSlot::sharing(self.source().slot()?, &[&self.life]))
     }
 }
-
-/// A function of the host's that is called before each cut.
-#[derive(Clone)]
-pub(crate) struct Collector {
-    pub(crate) call: Arc<dyn Fn() + Send + Sync>,
-    /// It goes with that.
-    pub(super) owner: Option<Weak<dyn Any + Send + Sync>>,
-}
-
-crate::debug! { Collector {} }
 
 impl Inner {
     pub(crate) fn lock(&self) -> Held<'_, Tables> {
@@ -128,19 +144,11 @@ impl Inner {
         let mut state = self.lock();
         state.running = None;
         state.left = left.map(|left| (generation, left as _));
-    }
-
-    /// What is to be called before a cut. Takes the cutter's lock.
-    pub(crate) fn collectors(&self) -> Vec<Collector> {
-        let _no_fork = locks::cutter();
-        let is_alive = |one: &Collector| one.owner.as_ref().is_none_or(|o| o.strong_count() > 0);
-        let mut all = Vec::new();
-        self.for_each(
-            |tables| &mut tables.collectors,
-            |one| is_alive(one).then(|| one.clone()),
-            |one| all.push(one),
-        );
-        all
+        state.edits.stop();
+        let removed = state.remove_ended(usize::MAX);
+        // A callback's destructor may use the registry.
+        drop((state, _setup));
+        drop(removed);
     }
 }
 
@@ -172,9 +180,10 @@ impl Tables {
             }
             let definition = Arc::new(definition.clone());
             let name = definition.name.clone();
-            let (series, dynamic) = Default::default();
-            self.families.insert(name, Family { definition, series, dynamic, outside: false });
-            self.version += 1;
+            let (series, waiting, dynamic) = Default::default();
+            let (outside, had_outside) = (false, false);
+            let family = Family { definition, series, waiting, dynamic, outside, had_outside };
+            self.families.insert(name, family);
         }
         let family = self.families.get_mut(&definition.name).expect("inserted above");
         family.outside = false;
@@ -188,8 +197,7 @@ impl Tables {
         labels: &[Labels],
     ) -> Result<Option<HeldSlot>, Error> {
         let Some(family) = self.families.get(&definition.name) else { return Ok(None) };
-        let series = &family.series;
-        let found: Vec<_> = labels.iter().filter_map(|l| series.get(l)).collect();
+        let found: Vec<_> = labels.iter().filter_map(|l| family.live(l)).collect();
         if found.is_empty() {
             return Ok(None);
         }
@@ -201,7 +209,7 @@ impl Tables {
             && sources.all(|(index, source)| source.is_same(&expected(index)));
         if definition.kind == Kind::StateSet {
             // Not some of the states of another set.
-            whole &= found[0].life.states() == Some(labels.len());
+            whole &= found[0].life.labels().count() == labels.len();
         }
         if !whole {
             let existing = format!(
@@ -216,58 +224,58 @@ impl Tables {
         Ok(Some(HeldSlot::sharing(slots[0], &owners)))
     }
 
-    /// Adds the series at `offset` in `life` to the family `name`, or replaces that of the same labels. Returns the shared labels.
-    pub(super) fn insert(
-        &mut self,
-        name: &str,
-        labels: Labels,
-        life: Arc<Life>,
-        offset: usize,
-    ) -> Labels {
-        let labels = self.labels.intern(labels);
-        let family = self.families.get_mut(name).expect("made by `family`");
-        let series = Series { life, offset: offset as u32, epoch: self.epoch };
-        match family.series.entry(labels.clone()) {
-            Entry::Vacant(entry) => drop(entry.insert(series)),
-            // A layout that is being built still needs a series of these labels.
-            Entry::Occupied(mut entry) => {
-                drop(entry.insert(Series { epoch: entry.get().epoch, ..series }))
+    /// Adds the series of `life` to their family. No live series has their labels.
+    pub(super) fn insert(&mut self, life: &Arc<Life>) {
+        let definition = &life.definition;
+        let family = self.families.get_mut(&definition.name).expect("made by `family`");
+        let shown = self.paired.get(&definition.name).and_then(Option::as_ref);
+        let width = DurationScale::of(definition).width();
+        for (index, labels) in life.labels().enumerate() {
+            let offset = (index * width) as u32;
+            let series = Series { life: life.clone(), offset, epoch: self.epoch };
+            match family.series.entry(labels.clone()) {
+                Entry::Vacant(free) => {
+                    self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
+                    free.insert(series);
+                }
+                // What the ended series has counted must be shown first.
+                Entry::Occupied(_)
+                    if matches!(definition.kind, Kind::Counter | Kind::Histogram) =>
+                {
+                    family.waiting.entry(labels.clone()).or_default().push(series);
+                }
+                // A newer value supersedes the final one.
+                Entry::Occupied(mut ended) => {
+                    self.edits.push(|| Edit::remove(labels, ended.get()));
+                    self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
+                    // A layout that is being built still needs a series of these labels.
+                    ended.insert(Series { epoch: ended.get().epoch, ..series });
+                }
             }
         }
-        self.version += 1;
-        labels
     }
 
-    /// Makes `held` the series of `labels`, unless it was adopted from that series. Returns the shared labels.
-    pub(super) fn insert_held(&mut self, labels: Labels, held: &HeldSlot) -> Labels {
-        let name = &held.definition().name;
-        match self.families.get(name).and_then(|family| family.series.get_key_value(&labels)) {
-            Some((labels, series)) if series.source().slot() == Some(held.slot()) => labels.clone(),
-            _ => self.insert(name, labels, held.life.clone(), 0),
+    /// Removes the series that `life` has under `labels`, if it still has one. A series that waits takes its place.
+    pub(super) fn remove(&mut self, life: &Arc<Life>, labels: &Labels) {
+        let name = &life.definition.name;
+        let Some(family) = self.families.get_mut(name) else { return };
+        let Entry::Occupied(mut entry) = family.series.entry(labels.clone()) else { return };
+        let is_it = |series: &Series| Arc::ptr_eq(&series.life, life);
+        let mut waiting = family.waiting.remove(labels).unwrap_or_default();
+        if is_it(entry.get()) {
+            self.edits.push(|| Edit::remove(labels, entry.get()));
+            if waiting.is_empty() {
+                entry.remove();
+            } else {
+                let (next, shown) = (waiting.remove(0), self.paired.get(name));
+                let shown = shown.and_then(Option::as_ref);
+                self.edits.push(|| Edit::add(&family.definition, shown, labels, &next));
+                entry.insert(Series { epoch: entry.get().epoch, ..next });
+            }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::{Engine, Gauge, ManualClock, Registry};
-    use std::sync::Arc;
-    use std::time::Duration;
-
-    #[test]
-    fn what_an_owner_has_called_before_snapshots_goes_with_it() {
-        let registry = Registry::new();
-        let clock = ManualClock::at(Duration::ZERO);
-        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-        let calls = registry.gauge("calls", "Calls.").unwrap();
-        // It holds the registry, as one does that registers series.
-        let owner = Arc::new((registry.clone(), calls));
-        registry.before_snapshots_of(&owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
-        registry.before_snapshots(|| ());
-        assert_eq!([1.0, 2.0], [(); 2].map(|()| engine.refresh().gauge("calls").unwrap()));
-        assert_eq!(registry.inner.collectors().len(), 2);
-        drop(owner);
-        engine.refresh();
-        assert_eq!(registry.inner.collectors().len(), 1);
+        waiting.retain(|series| !is_it(series));
+        if !waiting.is_empty() {
+            family.waiting.insert(labels.clone(), waiting);
+        }
     }
 }

@@ -26,7 +26,7 @@ impl Snapshot {
     /// ```
     pub fn filtered(&self, mut keep: impl FnMut(&str, &[(String, String)]) -> bool) -> Snapshot {
         let all = &self.columns;
-        let mut layout = Layout { version: all.layout.version, ..Layout::unique() };
+        let mut layout = Layout::unique();
         let mut some = Columns::default();
         for FamilyLayout { definition, bounds, series } in &all.layout.families {
             let wanted = series.iter().filter(|one| keep(&definition.name, &one.labels));

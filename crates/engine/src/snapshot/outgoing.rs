@@ -145,8 +145,8 @@ fn is_own(family: &&FamilyLayout) -> bool {
 
 /// Takes what never occurred out of a family of own counters. Series that were registered together are told by their life.
 fn leave_out_unused(family: &mut FamilyLayout, scalars: &[u64]) {
-    let life = |one: &SeriesLayout| one.life.as_ptr().addr();
-    let mut together: BTreeMap<usize, usize> = BTreeMap::new();
+    let life = |one: &SeriesLayout| one.life;
+    let mut together: BTreeMap<u64, usize> = BTreeMap::new();
     family.series.iter().for_each(|one| *together.entry(life(one)).or_default() += 1);
     family.series.retain(|one| scalars[one.value] > 0 || together[&life(one)] == 1);
 }

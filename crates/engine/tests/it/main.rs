@@ -26,8 +26,10 @@ mod membership;
 mod outside;
 mod refused;
 mod registry_settings;
+mod removal;
 mod safety;
 mod stragglers;
+mod unregister;
 
 use test_support::counting::Counting;
 

@@ -73,7 +73,6 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::{Error, Registry, Sampler};
-use watch::Followed;
 
 /// The sampling interval for timing appends, state machine applies and append-entries RPCs.
 ///
@@ -110,7 +109,6 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
         let shared = Arc::new(ProbeState::new(registry, metrics, node, contents));
-        registry.before_snapshots_of(&shared.followed, Followed::update);
         Ok(Self { shared: Some(shared) })
     }
 
@@ -133,6 +131,20 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn pause(&self, is_paused: bool) {
         if let Some(shared) = &self.shared {
             shared.pause(is_paused);
+        }
+    }
+
+    /// Unregisters the probe's series, for example when its group moves to another node.
+    ///
+    /// The gauges are updated a last time, and the series end as described for
+    /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
+    /// probe's wrappers keep working, but what they record is no longer shown. Register a new probe
+    /// if the group returns.
+    pub fn unregister(&self) {
+        if let Some(shared) = &self.shared {
+            shared.followed.update();
+            shared.followed.stop(|| shared.metrics.unregister());
+            shared.collector.unregister();
         }
     }
 

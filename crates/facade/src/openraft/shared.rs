@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics, SnapshotTrigger};
-use tachometer_engine::{LabelEnum as _, Registry, Stamp};
+use tachometer_engine::{Collector, LabelEnum as _, Registry, Stamp};
 
 pub(super) struct ProbeState<C: RaftTypeConfig, K> {
     pub metrics: RaftMetrics,
@@ -31,6 +31,8 @@ pub(super) struct ProbeState<C: RaftTypeConfig, K> {
     /// The last term that the node led.
     reign: Mutex<Option<Reign>>,
     pub followed: Arc<Followed>,
+    /// Updates `followed` before each snapshot.
+    pub collector: Collector,
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
@@ -38,6 +40,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         members.with(&metrics, &node, |_| ());
+        let followed = Arc::<Followed>::default();
         Self {
             metrics,
             node,
@@ -52,7 +55,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
             reign: Mutex::default(),
-            followed: Arc::default(),
+            collector: registry.add_collector_of(&followed, Followed::update),
+            followed,
         }
     }
 

@@ -300,6 +300,16 @@ impl Cutter {
         self.scalars.value(slot)
     }
 
+    /// Moves `n` from the total of one counter to that of another. Call it right after a cut.
+    pub fn transfer(&mut self, from: usize, to: usize, n: u64) {
+        self.scalars.transfer(from, to, n);
+    }
+
+    /// Adds the values of one histogram to another of the same shape. Call it right after a cut.
+    pub fn merge(&mut self, from: usize, to: usize) {
+        self.histograms.merge(from, to);
+    }
+
     /// The scalars that have changed since [`Cutter::cuts`] was `since`, if that is still known.
     pub fn changed_scalars(&self, since: u64) -> Option<impl Iterator<Item = usize>> {
         self.scalars.changes.in_last(self.cuts().checked_sub(since)?)

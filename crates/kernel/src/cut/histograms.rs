@@ -153,6 +153,14 @@ impl Histograms {
         read
     }
 
+    /// Adds the values of one histogram to another of the same shape.
+    pub(super) fn merge(&mut self, from: usize, to: usize) {
+        if let Some(counts) = self.counts(from).cloned() {
+            let extremes = self.take_recent(from);
+            self.change(to, extremes).merge(&counts);
+        }
+    }
+
     /// Forgets a retired histogram.
     pub(super) fn reset(&mut self, slot: usize) {
         if let Some(histogram) = self.all.get_mut(slot) {

@@ -90,6 +90,19 @@ impl Scalars {
             .map_or(0, |(counter, gauge)| counter | gauge)
     }
 
+    /// Moves `n` from the total of one counter to that of another.
+    pub(super) fn transfer(&mut self, from: usize, to: usize, n: u64) {
+        let len = (from.max(to) + 1).next_multiple_of(LINE);
+        if len > self.counters.len() {
+            self.counters.resize(len, 0);
+            self.gauges.resize(len, 0);
+            self.is_marked.resize(len / LINE, false);
+        }
+        self.counters[from] = self.counters[from].wrapping_sub(n);
+        self.counters[to] = self.counters[to].wrapping_add(n);
+        [from, to].into_iter().for_each(|slot| self.changes.push(slot));
+    }
+
     /// Makes a retired slot zero.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         if slot < self.counters.len() {

@@ -64,7 +64,7 @@ impl Trimmer {
                 bank.release(JOURNAL + kept..JOURNAL + JOURNAL_BYTES);
                 bank.release(pool);
             } else {
-                bank.release(MARKS..pool.end);
+                bank.release(MARKS..arena.plan.bank_end(arena.pool()));
                 shard.sampling.release(0..8 * arena.histograms());
             }
             shard.free_bank(index);

@@ -40,13 +40,31 @@ impl Plan {
         self.column(self.columns.scalars + self.columns.histograms)
     }
 
+    /// The bytes between the last link and the journal. A bank has its journal at a fixed offset, whatever its capacity.
+    pub(crate) const fn gap(self) -> usize {
+        JOURNAL.saturating_sub(self.gap_start()) / ALIGNMENT * ALIGNMENT
+    }
+
+    const fn gap_start(self) -> usize {
+        head(self.capacity.histograms).next_multiple_of(ALIGNMENT)
+    }
+
+    const fn is_pool_in_gap(self) -> bool {
+        self.pool > 0 && self.pool <= self.gap()
+    }
+
     pub(crate) const fn pool_start(self) -> usize {
-        cell(self.capacity.scalars)
+        if self.is_pool_in_gap() { self.gap_start() } else { cell(self.capacity.scalars) }
+    }
+
+    /// The end of a bank that has `pool` bytes of its pool open.
+    pub(crate) const fn bank_end(self, pool: usize) -> usize {
+        cell(self.capacity.scalars) + if self.is_pool_in_gap() { 0 } else { pool }
     }
 
     /// The offset of a bank. Before the first is room for the structure that owns the arena.
     const fn bank(self, index: usize) -> usize {
-        ALIGNMENT + index * (self.pool_start() + self.pool).next_multiple_of(ALIGNMENT)
+        ALIGNMENT + index * self.bank_end(self.pool).next_multiple_of(ALIGNMENT)
     }
 
     const fn column(self, index: usize) -> usize {

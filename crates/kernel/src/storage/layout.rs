@@ -7,7 +7,7 @@
 //! HEADS    one link for each histogram
 //! JOURNAL  a ring of histogram values
 //! CELLS    one word for each scalar
-//! pool     heads, blocks of buckets and exemplars
+//! pool     heads, blocks of buckets and exemplars; a small pool lies in the unused part of HEADS instead
 //! ```
 
 use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
@@ -106,7 +106,10 @@ pub(crate) struct Extent {
 impl Extent {
     /// The slots of a process that has enough address space.
     pub(crate) const LARGE: Extent = Extent { scalars: MAX_SCALARS, histograms: MAX_HISTOGRAMS };
-    /// The slots of a process that does not.
+    /// The slots of a shard or a process that has less.
+    pub(crate) const MEDIUM: Extent =
+        if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 20, histograms: 1 << 17 } };
+    /// The slots of one that has very little.
     pub(crate) const SMALL: Extent =
         if MODEL { Extent::LARGE } else { Extent { scalars: 1 << 17, histograms: 1 << 13 } };
 }

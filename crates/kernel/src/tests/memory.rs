@@ -11,9 +11,13 @@ use crate::{Statistic, Usage, statistic};
 
 #[test]
 fn the_parts_of_an_arena_do_not_overlap() {
-    for columns in [Shard::COLUMNS, Shared::COLUMNS] {
-        let plan = Plan { has_journal: true, ..Plan::within(16 << 20, Extent::SMALL, columns) };
-        assert!(plan.bytes().abs_diff(16 << 20) <= 128 << 10);
+    let [shard, shared] = [Shard::COLUMNS, Shared::COLUMNS].map(|columns| Plan {
+        has_journal: true,
+        ..Plan::within(16 << 20, Extent::SMALL, columns)
+    });
+    assert!([shard, shared].iter().all(|plan| plan.bytes().abs_diff(16 << 20) <= 128 << 10));
+    for plan in [shard, shared, Plan { pool: shard.gap(), ..shard }] {
+        let columns = plan.columns;
         let arena = &*Arena::create(plan, |arena| arena).unwrap();
         assert!(arena.open_slots(Extent { scalars: 9, histograms: 3 }) && arena.open_pool(64));
         assert_eq!((arena.scalars(), arena.histograms(), arena.pool()), (16, 3, 64));
@@ -51,7 +55,7 @@ fn the_parts_of_an_arena_do_not_overlap() {
 
 #[test]
 fn an_arena_that_is_open_whole_has_as_few_mappings_after_it_is_wiped() {
-    let plan = Plan { has_journal: true, ..Plan::within(8 << 20, Extent::SMALL, Shard::COLUMNS) };
+    let plan = Plan { has_journal: true, ..Plan::within(11 << 20, Extent::SMALL, Shard::COLUMNS) };
     let arena = &*Arena::create(plan, |arena| arena).unwrap();
     let start = std::ptr::from_ref(arena).addr();
     let closed_mappings = || {
@@ -83,20 +87,21 @@ fn plans_within(bytes: u64) -> [Plan; 2] {
 fn sizes_follow_the_number_of_shards_and_the_address_space() {
     fresh(|| {
         let size = |plan: Plan| ((plan.bytes() + (1 << 19)) >> 20, plan.capacity);
-        let (large, small) = (Extent::LARGE, Extent::SMALL);
+        let (large, medium, small) = (Extent::LARGE, Extent::MEDIUM, Extent::SMALL);
         let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
-        assert_eq!(shards, [(256, large), (256, large), (32, large), (32, large), (8, small)]);
+        assert_eq!(shards, [(256, large), (256, large), (32, medium), (32, medium), (8, small)]);
         let shared: Vec<_> = sizes::shared_plans().map(|plan| size(plan).0).collect();
         assert_eq!(shared, [65_536, 16_384, 4_096, 1_024, 256, 64]);
         assert_eq!((sizes::arena_bytes(), shared[0] << 20), (ARENA_BYTES, SHARED_ARENA_BYTES));
 
-        assert_eq!(plans_within(32 << 30).map(size), [(32, large), (4_096, large)]);
+        assert_eq!(plans_within(32 << 30).map(size), [(32, medium), (4_096, medium)]);
         assert_eq!(plans_within(400 << 20).map(size), [(8, small), (64, small)]);
         assert!(plans_within(400 << 20)[0].has_journal);
 
         sizes::configure(Some(1), 5);
         let plan = sizes::shard_plan(0);
-        assert_eq!((plan.bytes(), plan.pool, plan.has_journal), (sizes::MIN_ARENA_BYTES, 0, false));
+        assert_eq!((plan.pool, plan.has_journal), (0, false));
+        assert_eq!(plan.bytes(), 8_448 << 10);
     });
 }
 

@@ -30,7 +30,8 @@ use tachometer_kernel::sync::held::Busy;
 /// `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of that series.
 ///
 /// With [`Family::expire_after`], idle series that have no handle are removed, and restart from zero if they are used again. To
-/// remove a series together with the thing that it describes, such as a peer, use [`Family::member`] or [`Family::forget`].
+/// remove a series together with the thing that it describes, such as a peer, use [`Family::member`], [`Family::forget`] or
+/// [`Family::remove`].
 ///
 /// ```
 /// use tachometer::{Counter, Family};
@@ -151,7 +152,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
     pub fn register(&self) -> Result<(), Error> {
         // A family that came from a registry or from `clone` has no name of its own.
         if !self.name.is_empty() || self.registered().is_none() {
-            Members::register(Registry::global(), &self.definition(), &self.keys, self.options)?;
+            let (registry, definition) = (Registry::global(), self.definition());
+            Members::register(registry, Vec::new(), &definition, &self.keys, self.options)?;
         }
         self.members();
         Ok(())
@@ -211,15 +213,17 @@ impl<M: Metric, const N: usize> Family<M, N> {
 
     /// A handle for the slot that `join` returns. Inside the engine, where `join` would wait for this thread's own locks, a handle
     /// for the overflow series.
-    fn handle_from(&self, join: impl FnOnce(&Members) -> HeldSlot) -> M {
+    fn handle_from(&self, join: impl FnOnce(&Members) -> Option<HeldSlot>) -> M {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
                 let held = join(self.members());
                 self.members().settle();
-                HandleSlot::bound(held)
+                held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
             }
-            (None, Some(members)) => HandleSlot::bound(members.overflow().clone()),
-            (None, None) => HandleSlot::discarding(M::KIND),
+            (None, Some(members)) if !members.has_ended() => {
+                HandleSlot::bound(members.overflow().clone())
+            }
+            (None, _) => HandleSlot::discarding(M::KIND),
         })
     }
 
@@ -265,13 +269,47 @@ impl<M: Metric, const N: usize> Family<M, N> {
 
     /// Removes all series whose label `label` has the value `value`, for example after a peer has left.
     ///
-    /// A series that has handles is removed once they are dropped. A series that is still being updated is removed after the
-    /// first snapshot without a new update.
+    /// A series that has handles is removed once they are dropped. A counter or histogram that is still being updated is removed
+    /// after the first snapshot without a new update. A gauge that is set through [`Family::at`] after this call stays.
     ///
     /// Using a removed series again restores it, as described for [`Family::member`]. This method does nothing if the family has
     /// no label named `label`.
     pub fn forget(&self, label: &str, value: &str) {
         self.members().forget(label, value);
+    }
+
+    /// Removes the series with the label values `values`, even if it has handles. Returns `false` if there is no such series.
+    ///
+    /// The series ends as described for [`Registry::unregister`]: its final value appears in one more snapshot, and its handles are
+    /// detached. Its place in the family is free at once, and using the same values again starts a new series from zero.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tachometer::{Counter, Engine, Family, ManualClock, Registry};
+    /// let registry = Registry::new();
+    /// let sent: Family<Counter, 1> = registry.metric("sent_total", "Messages by peer.").family(["peer"])?;
+    /// let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO)).start()?;
+    /// sent.at(["node-2"]).add(5);
+    /// assert!(sent.remove(["node-2"]));
+    /// assert_eq!(engine.refresh().counter("sent_total")?, 5);
+    /// assert!(engine.refresh().is_empty());
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn remove(&self, values: [&str; N]) -> bool {
+        self.members().remove(&values)
+    }
+
+    /// [Removes](Family::remove) every series except the overflow series. The family stays registered.
+    pub fn clear(&self) {
+        self.members().clear();
+    }
+
+    /// Unregisters the family and all of its series, as described for [`Registry::unregister`]. Later updates through this value
+    /// or its clones are discarded.
+    ///
+    /// A `static` family stays registered, and is only [cleared](Family::clear).
+    pub fn unregister(&self) {
+        self.members().unregister();
     }
 }
 
@@ -332,12 +370,15 @@ fn apply_slowly(members: &Members, hash: u64, values: &[&str], update: &dyn Fn(u
     if let Some(slot) = members.claim(&access, hash, values) {
         return access.apply(update(slot));
     }
+    if members.has_ended() {
+        return;
+    }
     let Some(_busy) = Busy::begin() else {
         // As in `bind_for_record`.
         return access.apply(update(members.overflow().slot() as u32));
     };
     drop(access);
-    let held = members.resolve(values);
+    let Some(held) = members.resolve(values) else { return };
     Access::enter().apply(update(held.slot() as u32));
     members.settle();
 }

@@ -207,6 +207,13 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self.place.register(M::KIND, &self.buckets, combinations::<L>)
     }
 
+    /// Unregisters all series of the family, as described for [`Registry::unregister`](crate::Registry::unregister).
+    ///
+    /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+    pub fn unregister(&self) {
+        self.place.unregister();
+    }
+
     pub(crate) fn from_bound(bound: HeldSlot) -> Self {
         Self::from_slot(HandleSlot::bound(bound))
     }

@@ -1,13 +1,13 @@
 //! Builds a layout while other threads keep registering series.
 //!
-//! Each build starts a new epoch and leaves out the series that are registered in it. One registration inserts all its series under
+//! Usually a layout is [derived](super::update) from the one before. Each build from scratch starts a new epoch and leaves out the series that are registered in it. One registration inserts all its series under
 //! one hold of the lock, so a layout has all of an enum family or state set, or none of it. Exchanges and expiry cannot overlap a
 //! build, because they hold [`locks::cutter`](tachometer_kernel::locks::cutter) too.
 
 use super::constants::Constants;
 use super::{FamilyLayout, Labels, Layout, NO_CELL, Other, SeriesLayout, ValueSource};
 use crate::registry::scan::{Cursor, Progress, after};
-use crate::registry::{Inner, Kind};
+use crate::registry::{Definition, Inner, Kind};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,45 +24,62 @@ impl Layout {
         known: &Layout,
         since: Duration,
     ) -> Arc<Layout> {
-        if let Some(last) = last.filter(|last| last.version == registry.lock().version) {
-            return last.clone();
+        if let Some(last) = last {
+            let (mut tables, next) = (registry.lock(), Layout::unique());
+            if tables.edits.is_empty_since(last.id) {
+                return last.clone();
+            }
+            let log = tables.edits.restart(next.id).filter(|(id, _)| *id == last.id);
+            drop(tables);
+            if let Some(next) =
+                log.and_then(|(_, edits)| last.updated(next, &edits, constant, since))
+            {
+                return Arc::new(next);
+            }
         }
         let mut reader = Reader::new(registry, since);
         while reader.step() {}
         Arc::new(reader.finish(constant, known))
     }
 
-    /// Numbers the series, and fills the tables by which a snapshot reads their values.
-    fn index(&mut self) {
-        let (mut scalars, mut others, mut places) = (0, 0, 0);
-        for (definition, series) in self.series() {
-            scalars += usize::from(definition.kind != Kind::Histogram);
-            match series.source {
-                ValueSource::Cells(slot) => places = places.max(slot + 1),
-                _ => others += 1,
-            }
-        }
-        (self.cells, self.places) = (vec![NO_CELL; scalars], vec![NO_CELL; places]);
-        self.others = Vec::with_capacity(others);
-        for (family, FamilyLayout { definition, series, .. }) in (0..).zip(&mut self.families) {
-            let count = match definition.kind {
-                Kind::Histogram => &mut self.histograms,
-                _ => &mut self.scalars,
-            };
-            for (at, one) in (0..).zip(series) {
-                one.value = *count;
-                *count += 1;
-                match one.source {
-                    ValueSource::Cells(slot) => {
-                        self.cells[one.value] = slot as u32;
-                        self.places[slot] = one.value as u32;
+    /// Makes room for the series of `other`, and for `more`.
+    pub(super) fn reserve_like(&mut self, other: &Layout, more: usize) {
+        self.cells.reserve_exact(other.cells.len() + more);
+        self.places.reserve_exact(other.places.len() + more);
+        self.places.resize(other.places.len(), NO_CELL);
+        self.others.reserve_exact(other.others.len() + more);
+    }
+
+    /// Appends a family that has room for `len` series.
+    pub(super) fn push_family(&mut self, definition: Arc<Definition>, len: usize) {
+        let (bounds, series) = (definition.recorded_bounds(), Vec::with_capacity(len));
+        self.families.push(FamilyLayout { definition, bounds, series });
+    }
+
+    /// Appends series to the last family, numbers them, and fills the tables by which a snapshot reads their values.
+    pub(super) fn extend(&mut self, more: impl IntoIterator<Item = SeriesLayout>) {
+        let family = self.families.len() - 1;
+        let FamilyLayout { definition, series, .. } = &mut self.families[family];
+        let is_scalar = definition.kind != Kind::Histogram;
+        let count = if is_scalar { &mut self.scalars } else { &mut self.histograms };
+        for one in more {
+            let other = |head| Other { family: family as u32, at: series.len() as u32, head };
+            let mut cell = NO_CELL;
+            match one.source {
+                ValueSource::Cells(slot) => {
+                    if slot >= self.places.len() {
+                        self.places.resize(slot + 1, NO_CELL);
                     }
-                    ValueSource::Head(slot) => {
-                        self.others.push(Other { family, at, head: slot as u32 });
-                    }
-                    _ => self.others.push(Other { family, at, head: NO_CELL }),
+                    (cell, self.places[slot]) = (slot as u32, *count as u32);
                 }
+                ValueSource::Head(slot) => self.others.push(other(slot as u32)),
+                _ => self.others.push(other(NO_CELL)),
             }
+            if is_scalar {
+                self.cells.push(cell);
+            }
+            series.push(SeriesLayout { value: *count, ..one });
+            *count += 1;
         }
     }
 }
@@ -70,7 +87,8 @@ impl Layout {
 /// Copies the series that a registry had when the reader was created.
 struct Reader<'a> {
     registry: &'a Inner,
-    version: u64,
+    /// Empty, but for its ID.
+    layout: Layout,
     epoch: u32,
     since: Duration,
     /// The families so far. Some may be empty.
@@ -83,10 +101,11 @@ impl<'a> Reader<'a> {
     fn new(registry: &'a Inner, since: Duration) -> Self {
         let mut tables = registry.lock();
         tables.epoch = tables.epoch.wrapping_add(1);
-        let (version, epoch, families) = (tables.version, tables.epoch, tables.families.len());
+        let (layout, epoch, families) = (Layout::unique(), tables.epoch, tables.families.len());
+        tables.edits.restart(layout.id);
         drop(tables);
         let families = Vec::with_capacity(families);
-        Reader { registry, version, epoch, since, families, current: None }
+        Reader { registry, layout, epoch, since, families, current: None }
     }
 
     /// Locks the registry once, to start a family or to copy a chunk of it. Returns `false` at the end.
@@ -102,11 +121,8 @@ impl<'a> Reader<'a> {
             }
             // An old series must not look new when the epoch wraps around.
             series.epoch = self.epoch.wrapping_sub(1);
-            let source = match series.source() {
-                ValueSource::Head(slot) if *has_durations => ValueSource::Pair(slot),
-                source => source,
-            };
-            let (labels, life) = (labels.clone(), Arc::downgrade(&series.life));
+            let source = series.shown_source(*has_durations);
+            let (labels, life) = (labels.clone(), series.life.id);
             family.series.push(SeriesLayout {
                 labels,
                 source,
@@ -141,8 +157,8 @@ impl<'a> Reader<'a> {
     fn finish(self, constant: &Labels, known: &Layout) -> Layout {
         let (mut families, mut constants) = (self.families, Constants::new(constant));
         families.retain(|family| !family.series.is_empty());
-        for FamilyLayout { definition, series, .. } in &mut families {
-            series.shrink_to_fit();
+        let mut layout = self.layout;
+        for FamilyLayout { definition, mut series, .. } in families {
             if !constants.is_empty() {
                 let labels = constants.add(series.iter().map(|one| &one.labels));
                 series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
@@ -150,12 +166,15 @@ impl<'a> Reader<'a> {
             }
             let known = &known.families;
             if let Ok(at) = known.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
-                keep_creation_times(series, &known[at].series);
+                keep_creation_times(&mut series, &known[at].series);
             }
+            layout.push_family(definition, series.len());
+            layout.extend(series);
         }
-        let mut layout = Layout { version: self.version, families, ..Layout::unique() };
-        layout.index();
-        layout
+        layout.cells.shrink_to_fit();
+        layout.places.shrink_to_fit();
+        layout.others.shrink_to_fit();
+        Layout { has_collisions: constants.has_collisions, ..layout }
     }
 }
 

@@ -8,18 +8,21 @@ use std::collections::{HashMap, HashSet};
 pub(super) struct Constants<'a> {
     constant: &'a Labels,
     extended: HashMap<Labels, Labels>,
+    /// Whether [`Constants::add`] has left a series without them.
+    pub(super) has_collisions: bool,
 }
 
 impl<'a> Constants<'a> {
     pub(super) fn new(constant: &'a Labels) -> Self {
-        Constants { constant, extended: HashMap::new() }
+        Constants { constant, extended: HashMap::new(), has_collisions: false }
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.constant.is_empty()
     }
 
-    fn extend(&mut self, own: &Labels) -> Labels {
+    /// `own` with the constant labels whose names it does not have.
+    pub(super) fn extend(&mut self, own: &Labels) -> Labels {
         let constant = self.constant.iter();
         let mut absent = constant.filter(|c| own.iter().all(|l| l.0 != c.0)).peekable();
         if absent.peek().is_none() {
@@ -44,7 +47,10 @@ impl<'a> Constants<'a> {
         let mut taken: HashSet<Labels> = unchanged.map(|(_, all)| all.clone()).collect();
         let free = |(own, all): (&Labels, Labels)| match *own == all || taken.insert(all.clone()) {
             true => all,
-            false => own.clone(),
+            false => {
+                self.has_collisions = true;
+                own.clone()
+            }
         };
         own.zip(all).map(free).collect()
     }

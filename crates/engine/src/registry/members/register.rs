@@ -1,15 +1,18 @@
 //! How a family with dynamic labels begins: registered, found as it is, or refused.
 
-use super::{Members, NONE};
+use super::{Members, NONE, member_labels};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::registry::definition::check_label_name;
 use crate::registry::durations::DurationScale;
+use crate::registry::held::Flag;
 use crate::registry::layout::Labels;
+use crate::registry::scope::Scope;
 use crate::registry::{
-    Buckets, Definition, HeldSlot, Kind, Precision, Registry, checked_labels, class_of,
+    Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables, checked_labels, class_of,
 };
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
+use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -51,22 +54,25 @@ impl Options {
 }
 
 impl Members {
-    /// Registers a family, or finds it registered alike.
+    /// Registers a family whose series carry the `constant` labels and those of `home`, or finds it registered alike.
     pub(crate) fn register(
-        registry: &Registry,
+        home: &Registry,
+        constant: Vec<(String, String)>,
         definition: &Definition,
         keys: &[&str],
         options: Options,
     ) -> Result<Arc<Members>, Error> {
-        match Self::try_register(registry, definition, keys, options) {
+        let labelled = if constant.is_empty() { home.clone() } else { home.scope(constant)? };
+        match Self::try_register(home, &labelled, definition, keys, options) {
             Err(Error::TooMany { .. }) if reclaim(DEFAULT_CUT_TIMEOUT) => {
-                Self::try_register(registry, definition, keys, options)
+                Self::try_register(home, &labelled, definition, keys, options)
             }
             result => result,
         }
     }
 
     fn try_register(
+        home: &Registry,
         registry: &Registry,
         definition: &Definition,
         keys: &[&str],
@@ -94,13 +100,22 @@ impl Members {
         let range = slots.allot(class_of(definition), DurationScale::of(definition).width())?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
         let scope = state.labels.intern(registry.scope.clone());
-        let family = state.family(definition)?;
+        let labels =
+            state.labels.intern(member_labels(&scope, ["overflow"].into_iter(), &["true"]));
+        let registered = state.family(definition)?.definition.clone();
+        let Tables { families, scopes, .. } = &mut *state;
+        let family = families.get_mut(&definition.name).expect("made above");
+        let contents = scopes.enter(home);
         let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
         let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
-        let overflow = HeldSlot::owning(family.definition.clone(), range);
-        let members = Arc::new(Members::new(registry, scope.clone(), keys, options, overflow));
+        let overflow = HeldSlot::owning(registered, range, &contents.scope, &[labels]);
+        // It ends only with its family.
+        overflow.life().set(Flag::Pinned);
+        contents.scope.request_sweep();
+        let members =
+            Arc::new(Members::new(contents.scope.clone(), scope.clone(), keys, options, overflow));
         family.dynamic.insert(scope, members.clone());
-        state.dynamic.push(members.clone());
+        contents.families.push(members.clone());
         Ok(members)
     }
 
@@ -127,21 +142,22 @@ impl Members {
         options: Options,
     ) -> Arc<Members> {
         let registry = Registry::global();
-        let error = match Self::register(registry, definition, keys, options) {
-            Ok(members) => return members,
+        let error = match Self::register(registry, Vec::new(), definition, keys, options) {
+            Ok(members) if members.pin() => return members,
+            Ok(_) => return Self::register_static(definition, keys, options),
             Err(error) => error,
         };
         // Refused: all its records go to one place, shown beside the reason.
         let bound = registry.reject(definition, 1, error);
         let mut members =
-            Members::new(registry, registry.scope.clone(), owned(keys), options, bound);
+            Members::new(Scope::new(registry), registry.scope.clone(), owned(keys), options, bound);
         members.refused = true;
         Arc::new(members)
     }
 
     /// A family of the metric that `overflow` was allocated for.
     fn new(
-        registry: &Registry,
+        home: Arc<Scope>,
         scope: Labels,
         keys: Arc<[String]>,
         options: Options,
@@ -156,7 +172,7 @@ impl Members {
             scale: DurationScale::of(&definition),
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
-            registry: Arc::downgrade(&registry.inner),
+            home,
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_shown: AtomicBool::new(false),
@@ -165,6 +181,9 @@ impl Members {
             warned: AtomicBool::new(false),
             tenants: Mutex::default(),
             overflow,
+            overflowed: OnceBox::new(),
+            has_ended: AtomicBool::new(false),
+            is_pinned: AtomicBool::new(false),
             refused: false,
         }
     }

@@ -6,17 +6,26 @@
 //! A gauge's value holds however long ago it was set. So a gauge is idle only after it has had handles and they were dropped; one
 //! that never had any stays until it is forgotten.
 
-use super::{Members, NONE, SOME, Tenant, Tenants};
+use super::{Member, Members, NONE, SOME, Tenant, Tenants};
 use crate::registry::durations::second_of_pair;
 use crate::registry::expiry::{Generation, Step};
 use crate::registry::scan::CHUNK;
-use crate::registry::{Kind, Tables, let_go};
+use crate::registry::{Kind, Tables};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tachometer_kernel::locks;
 
 impl Members {
-    /// Called after each cut. Takes the locks for one chunk of members at a time.
+    /// Called after a cut if the family's scope has asked for it.
     pub(in crate::registry) fn sweep(&self, generation: &Generation<'_>) {
+        self.sweep_members(generation);
+        if self.expire_after.is_some() || self.departures.load(Ordering::Relaxed) == SOME {
+            self.home.request_sweep();
+        }
+    }
+
+    /// Takes the locks for one chunk of members at a time.
+    fn sweep_members(&self, generation: &Generation<'_>) {
         if self.lacks_slots.load(Ordering::Relaxed)
             && self.lacks_slots.swap(false, Ordering::Acquire)
         {
@@ -24,11 +33,11 @@ impl Members {
             self.is_full.store(false, Ordering::Relaxed);
         }
         // Relaxed: whoever sets it later is served by the next generation.
-        let (departures, let_go) = (self.departures.load(Ordering::Relaxed), let_go());
+        let (departures, let_go) = (self.departures.load(Ordering::Relaxed), self.home.releases());
         if self.expire_after.is_none() && [NONE, let_go].contains(&departures) {
             return;
         }
-        let Some(registry) = self.registry.upgrade() else { return };
+        let Some(registry) = self.home.registry.upgrade() else { return };
         // The members were not looked at for a while, so a higher count does not mean recent use.
         let was_quiet = self.expire_after.is_none() && departures != SOME;
         let (mut end, mut notices, mut all_held) = (usize::MAX, None, true);
@@ -40,16 +49,18 @@ impl Members {
             let mut due = Vec::new();
             for position in (start..std::mem::replace(&mut end, start)).rev() {
                 let tenant = &mut tenants.all[position];
-                if tenant.is_permanent {
+                // A gauge that was registered outside the family keeps its value until it is unregistered.
+                if tenant.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
                 let held = tenant.bound.has_other_holders();
-                all_held &= held || !(tenant.owned || tenant.forgotten);
+                // The handles of an adopted series notify its own scope when they are dropped.
+                all_held &= held && !tenant.is_adopted || !(tenant.owned || tenant.forgotten);
                 match self.step(tenant, generation, (held, was_quiet)) {
                     Step::Stays => {}
                     Step::Leaves => tenant.member.lease.revoke(),
                     Step::Returns => tenant.stay(),
-                    Step::Goes => due.push(position),
+                    Step::Goes => due.push(tenant.member.clone()),
                 }
             }
             if end == 0 && departures != NONE && tenants.notices == notices {
@@ -58,7 +69,7 @@ impl Members {
             drop(tenants);
             if !due.is_empty() {
                 let _setup = locks::setup();
-                self.remove(&mut registry.lock(), &mut self.lock(), &due);
+                self.remove_idle(&mut registry.lock(), &mut self.lock(), &due);
             }
         }
     }
@@ -78,6 +89,10 @@ impl Members {
             Kind::Gauge => tenant.member.is_touched.swap(false, Ordering::Relaxed),
             _ => tenant.idle.count(value),
         };
+        if kind == Kind::Gauge && is_new {
+            // It was set after it was forgotten, and that value holds.
+            tenant.forgotten = false;
+        }
         let is_open = match kind {
             // If it began again from zero, subtracting what was added would make it negative.
             Kind::UpDownCounter => value != 0,
@@ -90,27 +105,26 @@ impl Members {
         tenant.idle.step(generation, is_new && !was_quiet || held, is_due)
     }
 
-    /// Removes the members at these positions, which descend, unless they were asked for since they were found idle.
-    fn remove(&self, state: &mut Tables, tenants: &mut Tenants, positions: &[usize]) {
-        for &position in positions {
-            let tenant = &mut tenants.all[position];
-            if tenant.bound.has_other_holders() || !tenant.member.lease.end() {
+    /// Removes the members that are `due`, unless they were asked for or removed since they were found idle.
+    fn remove_idle(&self, state: &mut Tables, tenants: &mut Tenants, due: &[Arc<Member>]) {
+        for member in due {
+            let position = member.position.load(Ordering::Relaxed) as usize;
+            let tenant = tenants.all.get_mut(position);
+            let Some(tenant) = tenant.filter(|it| Arc::ptr_eq(&it.member, member)) else {
+                continue;
+            };
+            let (_, labels) = tenant.bound.series();
+            let is_waiting = state.families[&self.definition.name].waiting.contains_key(labels);
+            if is_waiting || tenant.bound.has_other_holders() || !member.lease.end() {
                 tenant.stay();
                 continue;
             }
             self.is_full.store(false, Ordering::Relaxed);
-            let tenant = tenants.all.swap_remove(position);
-            if let Some(moved) = tenants.all.get(position) {
-                moved.member.position.store(position as u32, Ordering::Relaxed);
-            }
-            self.table.remove(&tenant.member);
-            let family = state.families.get_mut(&self.definition.name).expect("it has members");
             // Dropping the tenant's and the series' hold on the slots retires them.
-            family.series.remove(&tenant.labels);
-            state.version += 1;
-        }
-        if tenants.all.len() < tenants.all.capacity() / 4 {
-            tenants.all.shrink_to_fit();
+            let tenant = tenants.take(position, &self.table);
+            let (life, labels) = tenant.bound.series();
+            state.remove(life, labels);
+            state.scopes.forget(life);
         }
     }
 }

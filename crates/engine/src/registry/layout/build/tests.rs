@@ -1,7 +1,7 @@
 use super::*;
 use crate::registry::outside::{Newcomer, Place};
 use crate::registry::scan::CHUNK;
-use crate::{Definition, Registry, Unit};
+use crate::{Registry, Unit};
 
 const SERIES: usize = 3 * CHUNK;
 

@@ -1,0 +1,140 @@
+//! The cost of many Raft groups in one registry: registration, memory, and snapshots while groups come and go.
+//!
+//! A group is the Raft bundle in a scope of its own, with two peers. Each case runs in a fresh process. Times are CPU time.
+//!
+//! `cargo bench --bench registry`
+
+use bench_workloads::fresh::{self, resident_bytes};
+use std::collections::VecDeque;
+use std::error::Error;
+use std::time::Duration;
+use tachometer::catalogue::raft::{PeerMetrics, RaftMetrics, Rpc};
+use tachometer::{Engine, ManualClock, Registry};
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+struct Group {
+    raft: RaftMetrics,
+    peers: [PeerMetrics; 2],
+}
+
+impl Group {
+    fn register(registry: &Registry, id: usize) -> Result<Group> {
+        let raft = RaftMetrics::register(&registry.scope([("group", format!("orders/{id}"))])?)?;
+        Ok(Group { peers: ["2", "3"].map(|peer| raft.peer(peer)), raft })
+    }
+
+    /// Updates what a leader updates for each write.
+    fn write(&self) {
+        let raft = &self.raft;
+        raft.commit_index.add(1.0);
+        raft.entries_committed.inc();
+        raft.commit_batch.record(1);
+        raft.commit_latency.record(900_000);
+        raft.apply_duration.record(20_000);
+        raft.log_append_duration.record(400_000);
+        raft.rpc_duration.at(Rpc::AppendEntries).record(300_000);
+        self.peers.iter().for_each(|peer| peer.append_entries_sent.inc());
+    }
+}
+
+fn cpu_time() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the call writes only its argument.
+    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+    let start = cpu_time();
+    (work(), cpu_time() - start)
+}
+
+fn median(mut times: Vec<Duration>) -> Duration {
+    times.sort_unstable();
+    times[times.len() / 2]
+}
+
+fn start(registry: &Registry, node: &str) -> Result<Engine> {
+    let builder = Engine::builder().registry(registry).label("instance", node);
+    Ok(builder.manual(&ManualClock::at(Duration::ZERO)).start()?)
+}
+
+/// Registers `count` groups, and then adds and removes single ones. An empty `node` means that the engine adds no label.
+fn scale(count: usize, node: &str) -> Result<()> {
+    let registry = Registry::new();
+    let engine = start(&registry, node)?;
+    let before = resident_bytes();
+    let register =
+        || (0..count).map(|id| Group::register(&registry, id)).collect::<Result<Vec<_>>>();
+    let (groups, registration) = timed(register);
+    let groups = groups?;
+    let per_group = || (resident_bytes() - before) as f64 / count as f64 / 1e3;
+    let registered = per_group();
+    let (series, first) = timed(|| engine.refresh().len());
+    (0..3).for_each(|_| drop(engine.refresh()));
+    let idle = per_group();
+    for _ in 0..3 {
+        groups.iter().for_each(Group::write);
+        engine.refresh();
+    }
+    let active = per_group();
+
+    let refresh = || timed(|| drop(engine.refresh())).1;
+    let (mut unchanged, mut added, mut removed, mut ended) = (vec![], vec![], vec![], vec![]);
+    for id in count..count + 5 {
+        (0..3).for_each(|_| drop(engine.refresh()));
+        unchanged.push(refresh());
+        let group = Group::register(&registry, id)?;
+        added.push(refresh());
+        ended.push(timed(|| group.raft.unregister()).1);
+        engine.refresh();
+        removed.push(refresh());
+        assert_eq!(engine.snapshot().len(), series);
+    }
+    let [unchanged, added, removed, ended] = [unchanged, added, removed, ended].map(median);
+    let label = if node.is_empty() { "" } else { ", with a constant label on the engine" };
+    println!("{count} groups, {series} series{label}");
+    println!("  registration: {registration:.2?}; unregistering one group: {ended:.1?}");
+    println!(
+        "  resident KB per group: {registered:.1} registered, {idle:.1} with snapshots, {active:.1} with writes"
+    );
+    println!(
+        "  snapshot: {first:.1?} first, {unchanged:.1?} unchanged, {added:.1?} one group added, {removed:.1?} one removed"
+    );
+    Ok(())
+}
+
+/// Keeps 1,000 groups, and replaces 100 of them before each snapshot.
+fn churn() -> Result<()> {
+    let registry = Registry::new();
+    let engine = start(&registry, "")?;
+    let mut groups = VecDeque::new();
+    println!("1000 groups at a time");
+    for id in 1..=101_000 {
+        let group = Group::register(&registry, id)?;
+        group.write();
+        groups.push_back(group);
+        if groups.len() > 1_000 {
+            groups.pop_front().inspect(|oldest| oldest.raft.unregister());
+        }
+        if id % 100 == 0 {
+            engine.refresh();
+        }
+        if let gone @ (5_000 | 10_000 | 50_000 | 100_000) = id.saturating_sub(1_000) {
+            println!("  resident after {gone} have gone: {:.1} MB", resident_bytes() as f64 / 1e6);
+        }
+    }
+    Ok(())
+}
+
+fn main() -> Result<()> {
+    match fresh::case().as_deref() {
+        Some("churn") => churn(),
+        Some("labelled") => scale(1_000, "node-1"),
+        Some(count) => scale(count.parse()?, ""),
+        None => Ok(["1000", "labelled", "10000", "20000", "churn"]
+            .into_iter()
+            .try_for_each(fresh::run)?),
+    }
+}

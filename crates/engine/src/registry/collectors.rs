@@ -1,0 +1,160 @@
+//! Collectors: functions of the application that are called before each cut.
+
+use super::layout::Labels;
+use super::{Inner, Registry};
+use std::any::Any;
+use std::sync::{Arc, Weak};
+use tachometer_kernel::locks;
+
+/// A function that is called before each cut.
+#[derive(Clone)]
+pub(crate) struct Hook {
+    pub(crate) call: Arc<dyn Fn() + Send + Sync>,
+    /// The hook is removed when this is dropped.
+    owner: Option<Weak<dyn Any + Send + Sync>>,
+    scope: Labels,
+}
+
+crate::debug! { Hook {} }
+
+/// A callback that was registered with [`Registry::add_collector`]. Dropping this value leaves the callback registered.
+#[derive(Clone, Debug)]
+pub struct Collector {
+    registry: Weak<Inner>,
+    id: u64,
+}
+
+impl Collector {
+    /// Removes the callback and drops it. A snapshot that has already begun may still call it.
+    ///
+    /// The series that the callback records in stay registered.
+    pub fn unregister(&self) {
+        if let Some(registry) = self.registry.upgrade() {
+            registry.remove_collector(self.id);
+        }
+    }
+}
+
+impl Registry {
+    /// Has `collect` called before each cut, on the same thread as gauge callbacks, until this scope is unregistered: the
+    /// place to read once what many series show (a file of /proc, a library's statistics) and to record it through
+    /// handles. What it records is in that very snapshot, series that it registers included.
+    ///
+    /// A snapshot waits for it, up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take microseconds. A
+    /// panic in it is caught and counted in `tachometer_callback_panics_total`. It must not ask for a snapshot itself. If it registers
+    /// series, it should have the registry [weakly](Registry::downgrade), or neither is ever freed; handles do no harm.
+    ///
+    /// To remove one callback by itself, use [`Registry::add_collector`].
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tachometer::{Engine, ManualClock, Registry};
+    /// let registry = Registry::new();
+    /// let (used, free) = (registry.gauge("used", "Used.")?, registry.gauge("free", "Free.")?);
+    /// registry.before_snapshots(move || {
+    ///     let (now_used, now_free) = (3.0, 5.0); // one reading
+    ///     used.set(now_used);
+    ///     free.set(now_free);
+    /// });
+    /// let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO)).start()?;
+    /// assert_eq!(engine.refresh().gauge("free")?, 5.0);
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn before_snapshots(&self, collect: impl Fn() + Send + Sync + 'static) {
+        self.add_collector(collect);
+    }
+
+    /// Like [`Registry::before_snapshots`], but returns a handle with which the callback can be unregistered.
+    pub fn add_collector(&self, collect: impl Fn() + Send + Sync + 'static) -> Collector {
+        self.add_hook(Arc::new(collect), None)
+    }
+
+    /// As [`Registry::before_snapshots`], for as long as `owner` exists, which this does not keep alive: so it may hold the registry.
+    #[doc(hidden)]
+    pub fn before_snapshots_of<T>(&self, owner: &Arc<T>, collect: fn(&T))
+    where
+        T: Send + Sync + 'static,
+    {
+        self.add_collector_of(owner, collect);
+    }
+
+    /// Like [`Registry::before_snapshots_of`], but returns a handle.
+    #[doc(hidden)]
+    pub fn add_collector_of<T>(&self, owner: &Arc<T>, collect: fn(&T)) -> Collector
+    where
+        T: Send + Sync + 'static,
+    {
+        let weak = Arc::downgrade(owner);
+        let owner: Weak<dyn Any + Send + Sync> = weak.clone();
+        let call = Arc::new(move || weak.upgrade().iter().for_each(|owner| collect(owner)));
+        self.add_hook(call, Some(owner))
+    }
+
+    fn add_hook(
+        &self,
+        call: Arc<dyn Fn() + Send + Sync>,
+        owner: Option<Weak<dyn Any + Send + Sync>>,
+    ) -> Collector {
+        let _setup = locks::setup();
+        let mut tables = self.inner.lock();
+        let id = tables.collectors.push(Hook { call, owner, scope: self.scope.clone() });
+        tables.scopes.enter(self).collectors.push(id);
+        Collector { registry: Arc::downgrade(&self.inner), id }
+    }
+}
+
+impl Inner {
+    /// What is to be called before a cut. Takes the cutter's lock.
+    pub(crate) fn collectors(&self) -> Vec<Hook> {
+        let (mut all, mut dead) = (Vec::new(), Vec::new());
+        let no_fork = locks::cutter();
+        self.for_each(
+            |tables| &mut tables.collectors,
+            |id, hook| Some((id, hook.clone())),
+            |(id, hook)| match hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0) {
+                true => all.push(hook),
+                false => dead.push(id),
+            },
+        );
+        drop(no_fork);
+        dead.into_iter().for_each(|id| self.remove_collector(id));
+        all
+    }
+
+    fn remove_collector(&self, id: u64) {
+        // Dropped after the locks: a callback's destructor may use the registry.
+        let _removed = {
+            let _setup = locks::setup();
+            let mut tables = self.lock();
+            let Some(hook) = tables.collectors.remove(id) else { return };
+            let scope = tables.scopes.leave(&hook.scope, |contents| {
+                contents.collectors.retain(|other| *other != id);
+            });
+            (hook, scope)
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Engine, Gauge, ManualClock, Registry};
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    #[test]
+    fn what_an_owner_has_called_before_snapshots_goes_with_it() {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::ZERO);
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let calls = registry.gauge("calls", "Calls.").unwrap();
+        // It holds the registry, as one does that registers series.
+        let owner = Arc::new((registry.clone(), calls));
+        registry.before_snapshots_of(&owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
+        registry.before_snapshots(|| ());
+        assert_eq!([1.0, 2.0], [(); 2].map(|()| engine.refresh().gauge("calls").unwrap()));
+        assert_eq!(registry.inner.collectors().len(), 2);
+        drop(owner);
+        engine.refresh();
+        assert_eq!(registry.inner.collectors().len(), 1);
+    }
+}

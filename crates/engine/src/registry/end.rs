@@ -1,0 +1,223 @@
+//! Unregistering series.
+//!
+//! *live* → unregistered: its [`Life`] is marked and queued → *ended*: snapshots still show it, but no registration finds it → a settled
+//! cut that began since was shown: *removed*.
+//!
+//! Handles keep the life, and with it the slots, so they cannot reach a series that is registered later. The slots are reused once the
+//! series is removed and the last handle is dropped.
+
+use super::durations::DurationScale;
+use super::held::Flag;
+use super::layout::ValueSource;
+use super::scan::CHUNK;
+use super::scope::Contents;
+use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
+use crate::tell::{Level, tell};
+use std::sync::Arc;
+use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::locks;
+
+/// What was taken out of a registry. It must be dropped outside the locks, because a callback's destructor may use the registry.
+#[derive(Debug, Default)]
+#[must_use]
+pub(crate) struct Removed {
+    lives: Vec<Arc<Life>>,
+    hooks: Vec<Hook>,
+    pub(super) scopes: Vec<Contents>,
+}
+
+impl Registry {
+    /// Unregisters everything that was registered through this [scope](Registry::scope), or through any other view of the registry
+    /// that has all of its labels: series, families, gauge callbacks and [collectors](Registry::before_snapshots).
+    ///
+    /// The series appear with their final values in one more snapshot, and are then removed. For that snapshot, gauge callbacks are
+    /// called once more, and collectors are not. If no engine is running, the series are removed at once.
+    ///
+    /// Handles that still exist remain safe to use, but their updates are no longer shown after that snapshot. Their memory is freed
+    /// when they are dropped.
+    ///
+    /// The scope can be used again, and its series then start from zero. A new gauge or up-down counter replaces the old one at once.
+    /// A new counter or histogram appears after the snapshot with the old one's final value, and loses no updates by waiting. Until
+    /// that snapshot, a metric's name cannot be registered with a different definition.
+    ///
+    /// A view without labels cannot be unregistered. Calling this method on one only logs a warning.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tachometer::{Engine, ManualClock, Registry};
+    /// let registry = Registry::new();
+    /// let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO)).start()?;
+    /// let group = registry.scope([("group", "orders/7")])?;
+    /// group.counter("commits_total", "Commits.")?.add(3);
+    /// group.unregister();
+    /// assert_eq!(engine.refresh().counter("commits_total")?, 3);
+    /// assert!(engine.refresh().is_empty());
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn unregister(&self) {
+        if self.scope.is_empty() {
+            let message = "ignored `unregister` on a registry without labels; call it on a scope, \
+                           a bundle or a handle";
+            return tell(Level::Warn, message);
+        }
+        self.inner.unregister(|tables, removed| {
+            for contents in tables.scopes.remove_within(&self.scope) {
+                contents.families.iter().for_each(|members| members.end(tables, removed));
+                for life in contents.lives.values().filter_map(|life| life.upgrade()) {
+                    tables.end(&life, removed);
+                }
+                let hooks =
+                    contents.collectors.iter().filter_map(|id| tables.collectors.remove(*id));
+                removed.hooks.extend(hooks);
+                removed.scopes.push(contents);
+            }
+        });
+    }
+
+    /// Unregisters the series `name` that has exactly `labels` and the labels of this scope. This removes series that have no
+    /// handle, such as a [callback gauge](crate::MetricBuilder::gauge_from) or an info metric.
+    ///
+    /// The series ends as described for [`Registry::unregister`], and so do the other series of its enum family or state set.
+    /// Returns `false` if there is no such series, or if it belongs to a `static` handle or was read from another program.
+    ///
+    /// ```
+    /// use tachometer::Registry;
+    /// let registry = Registry::new();
+    /// let depth = || registry.metric("queue_depth", "Queued jobs.").label("queue", "mail");
+    /// depth().gauge_from(|| 900.0)?;
+    /// assert!(registry.unregister_series("queue_depth", &[("queue", "mail")]));
+    /// depth().gauge_from(|| 3.0)?;
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn unregister_series(&self, name: &str, labels: &[(&str, &str)]) -> bool {
+        let own = labels.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        let all = self.scope.iter().cloned().chain(own).collect();
+        let Ok(labels) = checked_labels(all, Kind::Gauge) else { return false };
+        self.inner.unregister(|tables, removed| {
+            let series = tables.families.get(name).and_then(|family| family.live(&labels));
+            series.map(|series| series.life.clone()).is_some_and(|life| tables.end(&life, removed))
+        })
+    }
+}
+
+impl HeldSlot {
+    /// Unregisters the series in these slots, and those that were registered together with them.
+    pub(crate) fn unregister(&self) {
+        for life in self.owners() {
+            if let Some(registry) = life.scope.as_ref().and_then(|scope| scope.registry.upgrade()) {
+                registry.unregister(|tables, removed| tables.end(life, removed));
+            }
+        }
+    }
+}
+
+impl Inner {
+    /// Calls `end` under the locks. Without an engine, no snapshot would ever remove what has ended, so that is done at once.
+    pub(super) fn unregister<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
+        // Declared first, so that it is dropped last.
+        let mut removed = Removed::default();
+        let _setup = locks::setup();
+        let mut tables = self.lock();
+        let result = end(&mut tables, &mut removed);
+        if tables.running != Some(locks::forks()) {
+            removed.lives = tables.remove_ended(usize::MAX).lives;
+        }
+        result
+    }
+
+    /// The number of registrations that have ended and are still shown. The caller holds the cutter's lock.
+    pub(crate) fn ended(&self) -> usize {
+        self.lock().ended.len()
+    }
+
+    /// Of the first `due` registrations that have ended, adds those that are waiting to the series that is shown in their place.
+    ///
+    /// A counter or histogram can be registered and unregistered many times between two snapshots. One snapshot then shows the sum.
+    pub(crate) fn merge_ended(&self, due: usize, cutter: &mut Cutter) {
+        for start in (0..due).step_by(CHUNK) {
+            let mut merges = Vec::new();
+            let tables = self.lock();
+            for life in tables.ended.range(start..due.min(start + CHUNK)) {
+                let family = tables.families.get(&life.definition.name);
+                // Only counters and histograms wait.
+                let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
+                let width = DurationScale::of(&life.definition).width();
+                for (index, labels) in life.labels().enumerate() {
+                    let shown = family.series.get(labels).filter(|it| !Arc::ptr_eq(&it.life, life));
+                    merges.extend(shown.map(|it| (life.source(index * width), it.source(), width)));
+                }
+            }
+            drop(tables);
+            for merge in merges {
+                match merge {
+                    (ValueSource::Cells(from), ValueSource::Cells(to), _) => {
+                        cutter.transfer(from, to, cutter.scalar(from));
+                    }
+                    (ValueSource::Head(from), ValueSource::Head(to), width) => {
+                        (0..width).for_each(|offset| cutter.merge(from + offset, to + offset));
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Removes the first `due` registrations that have ended, whose final values are in a snapshot. The caller holds the cutter's lock.
+    pub(crate) fn remove_ended(&self, due: usize) -> Removed {
+        let mut removed = Removed::default();
+        for start in (0..due).step_by(CHUNK) {
+            removed.lives.append(&mut self.lock().remove_ended(CHUNK.min(due - start)).lives);
+        }
+        removed
+    }
+}
+
+impl Tables {
+    /// Ends the series of `life`. Returns `false` if they have ended before, or cannot end.
+    pub(super) fn end(&mut self, life: &Arc<Life>, removed: &mut Removed) -> bool {
+        if life.is(Flag::Member) && life.can_end() {
+            let family = self.families.get(&life.definition.name);
+            let families = family.into_iter().flat_map(|family| family.dynamic.values());
+            families.for_each(|members| members.dismiss(life));
+        }
+        self.end_alone(life, removed)
+    }
+
+    /// Like [`Tables::end`], for series that are not members of any family now.
+    pub(super) fn end_alone(&mut self, life: &Arc<Life>, removed: &mut Removed) -> bool {
+        if !life.can_end() {
+            return false;
+        }
+        self.push_ended(life);
+        if let Some(scope) = &life.scope {
+            let leave = |contents: &mut Contents| drop(contents.lives.remove(&life.id));
+            removed.scopes.extend(self.scopes.leave(&scope.labels, leave));
+        }
+        true
+    }
+
+    /// Marks `life` as ended and queues it for removal.
+    pub(super) fn push_ended(&mut self, life: &Arc<Life>) {
+        life.set(Flag::Ended);
+        self.ended.push_back(life.clone());
+    }
+
+    /// Removes the oldest registrations that have ended, at most `limit`.
+    pub(super) fn remove_ended(&mut self, limit: usize) -> Removed {
+        let lives: Vec<_> = self.ended.drain(..limit.min(self.ended.len())).collect();
+        if self.ended.is_empty() {
+            self.ended.shrink_to(CHUNK);
+        }
+        for life in &lives {
+            life.labels().for_each(|labels| self.remove(life, labels));
+            self.give_up(&life.definition.name);
+        }
+        Removed { lives, ..Removed::default() }
+    }
+}
+
+impl Life {
+    fn can_end(&self) -> bool {
+        self.scope.is_some() && !self.is(Flag::Ended) && !self.is(Flag::Pinned)
+    }
+}

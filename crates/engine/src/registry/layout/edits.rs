@@ -1,0 +1,80 @@
+//! The series that were added and removed since the latest layout.
+
+use super::{Labels, ValueSource};
+use crate::registry::{Definition, Series};
+use std::sync::Arc;
+
+/// With more edits than this, the next layout is built from scratch. That bounds the log if no snapshots are taken.
+const MOST_EDITS: usize = 1 << 17;
+
+/// The addition or removal of one series.
+#[derive(Debug)]
+pub(in crate::registry) struct Edit {
+    /// For an addition, the definition that snapshots show.
+    pub(super) definition: Arc<Definition>,
+    pub(super) labels: Labels,
+    pub(super) life: u64,
+    /// `None` for a removal.
+    pub(super) source: Option<ValueSource>,
+}
+
+impl Edit {
+    /// `with_durations` is the definition of a histogram that shows its [pair of slots](crate::registry::durations).
+    pub(in crate::registry) fn add(
+        definition: &Arc<Definition>,
+        with_durations: Option<&Arc<Definition>>,
+        labels: &Labels,
+        series: &Series,
+    ) -> Edit {
+        Edit {
+            definition: with_durations.unwrap_or(definition).clone(),
+            labels: labels.clone(),
+            life: series.life.id,
+            source: Some(series.shown_source(with_durations.is_some())),
+        }
+    }
+
+    pub(in crate::registry) fn remove(labels: &Labels, series: &Series) -> Edit {
+        let life = &series.life;
+        Edit {
+            definition: life.definition.clone(),
+            labels: labels.clone(),
+            life: life.id,
+            source: None,
+        }
+    }
+}
+
+/// The edits since a layout was started, oldest first.
+#[derive(Debug, Default)]
+pub(in crate::registry) struct EditLog {
+    /// The ID of that layout; `None` if edits are not being logged.
+    since: Option<u64>,
+    edits: Vec<Edit>,
+}
+
+impl EditLog {
+    pub(in crate::registry) fn push(&mut self, edit: impl FnOnce() -> Edit) {
+        match self.since {
+            Some(_) if self.edits.len() < MOST_EDITS => self.edits.push(edit()),
+            Some(_) => self.stop(),
+            None => {}
+        }
+    }
+
+    /// Discards the log, so that the next layout is built from scratch.
+    pub(in crate::registry) fn stop(&mut self) {
+        *self = EditLog::default();
+    }
+
+    /// Whether nothing has changed since the layout `id`.
+    pub(super) fn is_empty_since(&self, id: u64) -> bool {
+        self.since == Some(id) && self.edits.is_empty()
+    }
+
+    /// Starts a log for the layout `next`. Returns the previous log and the ID of its layout, if it is complete.
+    pub(super) fn restart(&mut self, next: u64) -> Option<(u64, Vec<Edit>)> {
+        let last = std::mem::replace(self, EditLog { since: Some(next), edits: Vec::new() });
+        Some((last.since?, last.edits))
+    }
+}

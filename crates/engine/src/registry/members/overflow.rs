@@ -1,0 +1,115 @@
+//! The overflow series of a family, which counts the updates of label values that find no room.
+//!
+//! A label value can be counted there and get a series of its own later. For an up-down counter, the increment is then in one series
+//! and the decrement in the other. [`Members::balance`] moves such increments to the member after each cut.
+
+use super::Members;
+use crate::registry::{HeldSlot, Inner, Kind, Tables};
+use std::sync::atomic::{AtomicU64, Ordering};
+use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::{Statistic, locks};
+
+/// A set of hashes that may have false positives.
+#[derive(Debug)]
+pub(super) struct Filter([AtomicU64; Filter::WORDS]);
+
+// Relaxed: the cut that has an update also has the insertion before it.
+impl Filter {
+    const WORDS: usize = 128;
+
+    fn bit(&self, hash: u64) -> (&AtomicU64, u64) {
+        (&self.0[(hash / 64) as usize % Self::WORDS], 1 << (hash % 64))
+    }
+
+    fn contains(&self, hash: u64) -> bool {
+        let (word, bit) = self.bit(hash);
+        word.load(Ordering::Relaxed) & bit != 0
+    }
+
+    fn insert(&self, hash: u64) {
+        if !self.contains(hash) {
+            let (word, bit) = self.bit(hash);
+            word.fetch_or(bit, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Members {
+    /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] puts it on the page.
+    pub(crate) fn overflow(&self) -> &HeldSlot {
+        // Relaxed: the same thread settles it.
+        self.unsettled.store(true, Ordering::Relaxed);
+        &self.overflow
+    }
+
+    pub(crate) fn settle(&self) {
+        // Relaxed: as above.
+        if self.unsettled.load(Ordering::Relaxed) && self.unsettled.swap(false, Ordering::Relaxed) {
+            self.show_overflow();
+        }
+    }
+
+    /// Notes that the label values with `hash` go to the overflow series, which is shown.
+    pub(super) fn count_overflow(&self, hash: u64) {
+        tachometer_kernel::count(Statistic::OverflowSeries);
+        self.overflowed.get().inspect(|filter| filter.insert(hash));
+    }
+
+    /// Puts the overflow series on the page, when it is first needed.
+    pub(super) fn show_overflow(&self) {
+        if self.refused || self.is_overflow_shown.load(Ordering::Acquire) {
+            return;
+        }
+        let Some(registry) = self.home.registry.upgrade() else { return };
+        let _setup = locks::setup();
+        self.show_overflow_in(&mut registry.lock());
+    }
+
+    pub(super) fn show_overflow_in(&self, tables: &mut Tables) {
+        if self.is_overflow_shown.load(Ordering::Relaxed) || self.has_ended() {
+            return;
+        }
+        let (life, labels) = self.overflow.series();
+        let family = &tables.families[&self.definition.name];
+        if self.definition.kind == Kind::UpDownCounter {
+            let empty = || Box::new(Filter([const { AtomicU64::new(0) }; Filter::WORDS]));
+            self.overflowed.get_or_init(empty);
+            tables.overflowed.push(std::sync::Arc::downgrade(&family.dynamic[&self.scope]));
+        }
+        // It takes the place of a series that was registered with these labels.
+        if let Some(other) = family.live(labels).map(|series| series.life.clone()) {
+            tables.remove(&other, labels);
+        }
+        tables.insert(life);
+        self.is_overflow_shown.store(true, Ordering::Release);
+    }
+
+    /// Brings members that were once counted in the overflow series back from below zero, at the expense of that series.
+    fn balance(&self, cutter: &mut Cutter) {
+        let overflow = self.overflow.slot();
+        let level = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
+        let Some(filter) = self.overflowed.get().filter(|_| level(cutter, overflow) > 0) else {
+            return;
+        };
+        let tenants = self.lock();
+        for tenant in tenants.all.iter().filter(|it| it.is_late && filter.contains(it.member.hash))
+        {
+            let slot = tenant.bound.slot();
+            let owed = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
+            if owed > 0 {
+                cutter.transfer(overflow, slot, owed as u64);
+            }
+        }
+    }
+}
+
+impl Inner {
+    /// [Balances](Members::balance) each family of up-down counters that has overflowed. Called after each complete cut.
+    pub(crate) fn balance_overflows(&self, cutter: &mut Cutter) {
+        self.for_each(
+            |tables| &mut tables.overflowed,
+            |_, members| members.upgrade(),
+            |members| members.balance(cutter),
+        );
+    }
+}

@@ -1,0 +1,107 @@
+//! Removes members at the application's request, and unregisters a family.
+//!
+//! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like any other. An update that has
+//! already found the member is in the next cut, and so in the series' final value.
+
+use super::key::is_key;
+use super::{Members, Tenant, hash_of, member_labels};
+use crate::registry::end::Removed;
+use crate::registry::held::Flag;
+use crate::registry::scope::Contents;
+use crate::registry::{Life, Tables};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+impl Members {
+    /// Removes the member of `values`. Returns `false` if there is none.
+    pub(crate) fn remove(&self, values: &[&str]) -> bool {
+        let Some(registry) = self.home.registry.upgrade() else { return false };
+        registry.unregister(|tables, removed| {
+            self.take(values).map(|tenant| tenant.end(tables, removed)).is_some()
+        })
+    }
+
+    /// Removes all members.
+    pub(crate) fn clear(&self) {
+        let Some(registry) = self.home.registry.upgrade() else { return };
+        registry.unregister(|tables, removed| {
+            self.take_all().iter().for_each(|tenant| tenant.end(tables, removed));
+        });
+    }
+
+    /// Keeps the family from being unregistered. Returns `false` if that has just happened.
+    pub(super) fn pin(&self) -> bool {
+        let Some(registry) = self.home.registry.upgrade() else { return true };
+        let _setup = tachometer_kernel::locks::setup();
+        let _tables = registry.lock();
+        self.is_pinned.store(true, Ordering::Relaxed);
+        !self.has_ended()
+    }
+
+    /// Unregisters the family. One that a `static` refers to only loses its members.
+    pub(crate) fn unregister(&self) {
+        let Some(registry) = self.home.registry.upgrade() else { return };
+        registry.unregister(|tables, removed| {
+            self.end(tables, removed);
+            let leave = |contents: &mut Contents| contents.families.retain(|it| !it.has_ended());
+            removed.scopes.extend(tables.scopes.leave(&self.home.labels, leave));
+        });
+    }
+
+    /// Ends the family and the series that it created.
+    pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut Removed) {
+        if self.refused || self.has_ended() {
+            return;
+        }
+        let stays = self.is_pinned.load(Ordering::Relaxed);
+        self.has_ended.store(!stays, Ordering::Release);
+        let tenants = self.take_all();
+        tenants.iter().filter(|it| !it.is_adopted).for_each(|it| it.end(tables, removed));
+        if stays {
+            return;
+        }
+        if self.is_overflow_shown.load(Ordering::Relaxed) {
+            tables.push_ended(self.overflow.life());
+        }
+        if let Some(family) = tables.families.get_mut(&self.definition.name) {
+            family.dynamic.remove(&self.scope);
+        }
+        tables.give_up(&self.definition.name);
+    }
+
+    /// Drops the members whose series belong to `life`, which is about to end.
+    pub(in crate::registry) fn dismiss(&self, life: &Arc<Life>) {
+        for labels in life.labels().filter(|all| self.scope.iter().all(|it| all.contains(it))) {
+            let value = |key: &String| labels.iter().find(|it| it.0 == *key).map_or("", |it| &it.1);
+            let values: Vec<&str> = self.keys.iter().map(value).collect();
+            if member_labels(&self.scope, self.keys.iter().map(String::as_str), &values) == *labels
+            {
+                self.take(&values);
+            }
+        }
+    }
+
+    fn take(&self, values: &[&str]) -> Option<Tenant> {
+        let mut tenants = self.lock();
+        let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
+        self.is_full.store(false, Ordering::Relaxed);
+        Some(tenants.take(member.position.load(Ordering::Relaxed) as usize, &self.table))
+    }
+
+    fn take_all(&self) -> Vec<Tenant> {
+        let mut tenants = self.lock();
+        self.is_full.store(false, Ordering::Relaxed);
+        tenants.all.iter().for_each(|tenant| self.table.remove(&tenant.member));
+        std::mem::take(&mut tenants.all)
+    }
+}
+
+impl Tenant {
+    /// Ends the series of a tenant that has left its family.
+    fn end(&self, tables: &mut Tables, removed: &mut Removed) {
+        match self.bound.series() {
+            (life, _) if life.is(Flag::Adopted) => tables.end(life, removed),
+            (life, _) => tables.end_alone(life, removed),
+        };
+    }
+}

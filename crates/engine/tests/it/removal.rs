@@ -1,0 +1,120 @@
+//! Series leave a family with dynamic labels, and their label values come back.
+
+use std::time::Duration;
+use tachometer::{Counter, Engine, Family, Gauge, ManualClock, Metric, Registry, UpDownCounter};
+use test_support::{by_hand, by_hand_with, page_of};
+
+fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
+    let metric = registry.metric("m", "Help.").limit(limit).expire_after(Duration::from_secs(60));
+    metric.family(["k"]).unwrap()
+}
+
+fn lines(engine: &Engine) -> Vec<String> {
+    page_of(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+}
+
+#[test]
+fn a_removed_series_shows_its_final_value_and_frees_its_place_at_once() {
+    let registry = Registry::new();
+    let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 1));
+    let handle = sent.handle(["a"]);
+    handle.add(5);
+    assert_eq!([["a"], ["a"], ["b"]].map(|values| sent.remove(values)), [true, false, false]);
+    sent.at(["b"]).inc();
+    assert_eq!(lines(&engine), [r#"m{k="a"} 5"#, r#"m{k="b"} 1"#]);
+    handle.inc();
+    assert_eq!(lines(&engine), [r#"m{k="b"} 1"#]);
+
+    sent.at(["b"]).inc();
+    sent.clear();
+    sent.at(["b"]).add(40);
+    assert_eq!([lines(&engine), lines(&engine)], [[r#"m{k="b"} 2"#], [r#"m{k="b"} 40"#]]);
+}
+
+#[test]
+fn gauges_that_are_set_after_clear_have_no_gap() {
+    let registry = Registry::new();
+    let (engine, up) = (by_hand(&registry), family::<Gauge>(&registry, 9));
+    ["a", "b"].into_iter().for_each(|peer| up.at([peer]).set(1.0));
+    engine.refresh();
+    up.clear();
+    up.at(["b"]).set(2.0);
+    assert_eq!(lines(&engine), [r#"m{k="a"} 1"#, r#"m{k="b"} 2"#]);
+    assert_eq!(lines(&engine), [r#"m{k="b"} 2"#]);
+}
+
+#[test]
+fn a_member_that_is_unregistered_by_a_handle_can_join_again() {
+    let registry = Registry::new();
+    let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 9));
+    let adopted = registry.metric("m", "Help.").label("k", "a").counter().unwrap();
+    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).add(5));
+    adopted.unregister();
+    sent.handle(["b"]).unregister();
+    engine.refresh();
+    assert_eq!(lines(&engine), [""; 0]);
+    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
+    assert_eq!(lines(&engine), [r#"m{k="a"} 1"#, r#"m{k="b"} 1"#]);
+}
+
+#[test]
+fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
+    let registry = Registry::new();
+    let (engine, sent) = (by_hand(&registry), family::<Counter>(&registry, 1));
+    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
+    sent.unregister();
+    ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
+    sent.handle(["c"]).inc();
+    assert_eq!(lines(&engine), [r#"m{k="a"} 1"#, r#"m{overflow="true"} 1"#]);
+    assert_eq!((lines(&engine).len(), registry.names().len()), (0, 0));
+}
+
+#[test]
+fn a_gauge_that_is_set_after_forget_stays() {
+    for (same_thread, snapshots) in [(true, 0), (false, 0), (true, 1), (false, 1), (true, 3)] {
+        let registry = Registry::new();
+        let (engine, up) = (by_hand(&registry), family::<Gauge>(&registry, 9));
+        ["stays", "goes"].into_iter().for_each(|peer| up.at([peer]).set(0.0));
+        engine.refresh();
+        up.at(["goes"]).set(5.0);
+        ["stays", "goes"].into_iter().for_each(|peer| up.forget("k", peer));
+        (0..snapshots).for_each(|_| drop(engine.refresh()));
+        let set = || up.at(["stays"]).set(0.0);
+        if same_thread {
+            set()
+        } else {
+            std::thread::scope(|scope| drop(scope.spawn(set)))
+        }
+        let shown = [(); 8].map(|()| engine.refresh().gauge_with("m", &[("k", "stays")]).ok());
+        assert_eq!(shown, [Some(0.0); 8], "{same_thread} {snapshots}");
+        assert_eq!(lines(&engine), [r#"m{k="stays"} 0"#]);
+    }
+}
+
+#[test]
+fn a_decrement_finds_its_increment_in_the_overflow_series() {
+    let by_lookup = |open: &Family<UpDownCounter, 1>, client: &str, n| open.at([client]).add(n);
+    let by_handle = |open: &Family<UpDownCounter, 1>, client: &str, n| open.handle([client]).add(n);
+    for add in [by_lookup, by_handle] {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let (engine, open) = (by_hand_with(&registry, &clock), family(&registry, 1));
+        let expire = || {
+            for _ in 0..5 {
+                clock.advance(Duration::from_secs(60));
+                engine.refresh();
+            }
+        };
+        [("a", 1), ("b", 2), ("c", 1), ("a", -1)].into_iter().for_each(|(k, n)| add(&open, k, n));
+        expire();
+        add(&open, "b", -1);
+        assert_eq!(lines(&engine), [r#"m{k="b"} 0"#, r#"m{overflow="true"} 2"#]);
+        add(&open, "b", 1);
+        assert_eq!(lines(&engine), [r#"m{k="b"} 1"#, r#"m{overflow="true"} 2"#]);
+        add(&open, "b", -2);
+        assert_eq!(lines(&engine), [r#"m{k="b"} 0"#, r#"m{overflow="true"} 1"#]);
+        expire();
+        // A series that never overflowed may be negative.
+        add(&open, "d", -1);
+        assert_eq!(lines(&engine), [r#"m{k="d"} -1"#, r#"m{overflow="true"} 1"#]);
+    }
+}

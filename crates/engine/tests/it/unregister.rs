@@ -1,0 +1,298 @@
+//! Scopes, bundles, handles and callbacks can be unregistered and registered again.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tachometer::catalogue::hotstuff2::HotStuffMetrics;
+use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc};
+use tachometer::{Counter, Error, Family, Registry, Snapshot, Unit};
+use tachometer_kernel::locks;
+use tachometer_kernel::slots::Class;
+use test_support::{by_hand, own_process};
+
+fn group(registry: &Registry, name: &str) -> Registry {
+    registry.scope([("group", name)]).unwrap()
+}
+
+fn series_of(snapshot: &Snapshot, group: &str) -> usize {
+    snapshot.series().filter(|series| series.label("group") == Some(group)).count()
+}
+
+#[test]
+fn a_group_shows_its_final_values_once_and_is_then_gone() {
+    let by_scope = |scope: &Registry, _: &RaftMetrics| scope.unregister();
+    let by_bundle = |_: &Registry, raft: &RaftMetrics| raft.unregister();
+    for unregister in [by_scope, by_bundle] {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        let stays = RaftMetrics::register(&group(&registry, "a")).unwrap();
+        stays.commit_latency.record(5);
+        let others = engine.refresh().len();
+        let raft = RaftMetrics::register(&group(&registry, "b")).unwrap();
+        let peer = raft.peer("2");
+        raft.node_state.at(["1"]).set(NodeState::Leader.value());
+        raft.commit_index.set(10.0);
+        raft.commit_latency.record(7);
+        peer.append_entries_sent.add(3);
+        unregister(&group(&registry, "b"), &raft);
+
+        let (last, b) = (engine.refresh(), &[("group", "b")]);
+        assert_eq!(series_of(&last, "b"), others + 26 + 1);
+        assert_eq!(last.gauge_with("raft_commit_index", b).unwrap(), 10.0);
+        assert_eq!(last.gauge_with("raft_node_state", b).unwrap(), 1.0);
+        assert_eq!(last.counter_with("raft_append_entries_sent_total", b).unwrap(), 3);
+        assert_eq!(last.histogram_with("raft_commit_latency_seconds", b).unwrap().sum(), 7);
+        let after = engine.refresh();
+        assert_eq!((series_of(&after, "b"), after.len()), (0, others));
+        assert_eq!(after.histogram("raft_commit_latency_seconds").unwrap().sum(), 5);
+    }
+}
+
+#[test]
+fn dropping_handles_and_scopes_removes_nothing() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    RaftMetrics::register(&group(&registry, "a")).unwrap().commit_index.set(10.0);
+    registry.unregister();
+    group(&registry, "").unregister();
+    let shown = [(); 5].map(|()| engine.refresh().gauge("raft_commit_index").ok());
+    assert_eq!(shown, [Some(10.0); 5]);
+}
+
+#[test]
+fn a_scope_includes_every_view_that_has_its_labels() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    for (node, name) in [("1", "a"), ("2", "a"), ("1", "b"), ("1", "ab")] {
+        let node = registry.scope([("node", node)]).unwrap();
+        HotStuffMetrics::register(&group(&node, name)).unwrap();
+    }
+    let each = engine.refresh().len() / 4;
+    let left = |unregistered: Registry| {
+        unregistered.unregister();
+        engine.refresh();
+        let now = engine.refresh();
+        ["a", "b", "ab"].map(|name| series_of(&now, name) as f64 / each as f64)
+    };
+    assert_eq!(left(registry.scope([("node", "2"), ("group", "b")]).unwrap()), [2.0, 1.0, 1.0]);
+    assert_eq!(left(group(&registry, "a")), [0.0, 1.0, 1.0]);
+    assert_eq!(left(registry.scope([("node", "1")]).unwrap()), [0.0; 3]);
+    assert_eq!(registry.names(), [""; 0]);
+}
+
+#[test]
+fn old_handles_reach_neither_the_next_registration_nor_other_series() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let old = RaftMetrics::register(&group(&registry, "a")).unwrap();
+    let peer = old.peer("2");
+    old.entries_committed.add(5);
+    old.unregister();
+    (0..3).for_each(|_| drop(engine.refresh()));
+    let new = ["a", "b"].map(|name| RaftMetrics::register(&group(&registry, name)).unwrap());
+    let _peers = new.each_ref().map(|raft| raft.peer("2"));
+    let series = engine.refresh().len();
+
+    old.entries_committed.inc();
+    old.commit_index.set(9.0);
+    old.rpc_duration.at(Rpc::Vote).record(9);
+    old.node_state.at(["7"]).set(1.0);
+    old.peer("3").append_entries_sent.inc();
+    peer.append_entries_sent.inc();
+    old.unregister();
+    engine.refresh();
+    let now = engine.refresh();
+    assert_eq!(now.len(), series);
+    let columns = now.columns();
+    assert!(columns.scalars.iter().all(|value| *value == 0));
+    assert!(columns.histograms.iter().all(|histogram| histogram.is_empty()));
+}
+
+#[test]
+fn registering_again_before_the_next_snapshot_loses_nothing() {
+    let registry = Registry::new();
+    let (engine, scope) = (by_hand(&registry), group(&registry, "a"));
+    for value in [1, 20, 300, 4_000] {
+        scope.unregister();
+        scope.counter("sent_total", "Sent.").unwrap().add(value);
+        scope.gauge("level", "Level.").unwrap().set(value as f64);
+        let wait = scope.metric("wait_seconds", "Wait.").unit(Unit::Seconds).histogram().unwrap();
+        wait.record_duration(Duration::from_nanos(value));
+    }
+    let shown = [(); 3].map(|()| {
+        let now = engine.refresh();
+        let wait = now.histogram("wait_seconds").unwrap().sum();
+        (now.len(), now.counter("sent_total").unwrap(), wait, now.gauge("level").unwrap())
+    });
+    let live = (3, 4_000, 4_000, 4_000.0);
+    assert_eq!(shown, [(3, 321, 321, 4_000.0), live, live]);
+}
+
+#[test]
+fn a_name_is_free_once_its_last_series_is_gone() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    registry.counter("jobs", "Jobs.").unwrap().unregister();
+    assert!(matches!(registry.gauge("jobs", "Jobs."), Err(Error::Conflict { .. })));
+    engine.refresh();
+    registry.gauge("jobs", "Jobs.").unwrap().set(2.0);
+    assert_eq!(engine.refresh().gauge("jobs").unwrap(), 2.0);
+}
+
+#[test]
+fn a_callback_is_called_once_more_and_dropped() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let start = |queue: &Arc<Vec<u8>>| {
+        let queue = queue.clone();
+        registry.metric("queue_depth", "Depth.").gauge_from(move || queue.len() as f64)
+    };
+    let depth = || engine.refresh().gauge("queue_depth").ok();
+    let (first, second) = (Arc::new(vec![0; 900]), Arc::new(vec![0; 3]));
+    start(&first).unwrap();
+    assert_eq!(depth(), Some(900.0));
+    assert!(registry.unregister_series("queue_depth", &[]));
+    assert!(!registry.unregister_series("queue_depth", &[]));
+    start(&second).unwrap();
+    assert_eq!((depth(), Arc::strong_count(&first)), (Some(3.0), 1));
+    assert!(registry.unregister_series("queue_depth", &[]));
+    assert_eq!((depth(), depth(), Arc::strong_count(&second)), (Some(3.0), None, 1));
+}
+
+#[test]
+fn the_destructor_of_a_callback_may_use_the_registry() {
+    struct Registers(Registry);
+    impl Drop for Registers {
+        fn drop(&mut self) {
+            self.0.counter("dropped_total", "Dropped.").unwrap().inc();
+        }
+    }
+    let registry = Registry::new();
+    let add_and_remove = || {
+        let scope = group(&registry, "a");
+        let (gauge, collector) = (Registers(registry.clone()), Registers(registry.clone()));
+        let read = move || std::hint::black_box(&gauge).0.constant_labels().len() as f64;
+        scope.metric("level", "Level.").gauge_from(read).unwrap();
+        scope.before_snapshots(move || _ = std::hint::black_box(&collector));
+        scope.unregister();
+    };
+    add_and_remove();
+    let engine = by_hand(&registry);
+    add_and_remove();
+    (0..2).for_each(|_| drop(engine.refresh()));
+    assert_eq!(engine.refresh().counter("dropped_total").unwrap(), 4);
+}
+
+#[test]
+fn a_collector_stops_with_its_handle_or_its_scope() {
+    let registry = Registry::new();
+    let (engine, calls) = (by_hand(&registry), Arc::new(AtomicU64::new(0)));
+    let adds = |n| {
+        let calls = calls.clone();
+        move || _ = calls.fetch_add(n, Ordering::Relaxed)
+    };
+    let called = || (engine.refresh(), calls.swap(0, Ordering::Relaxed)).1;
+    let collector = registry.add_collector(adds(1));
+    group(&registry, "a").before_snapshots(adds(10));
+    assert_eq!(called(), 11);
+    collector.unregister();
+    assert_eq!(called(), 10);
+    group(&registry, "a").unregister();
+    assert_eq!((called(), Arc::strong_count(&calls)), (0, 1));
+}
+
+#[test]
+fn statics_stay_registered() {
+    static JOBS: Counter = Counter::new("jobs_total", "Jobs.");
+    static SENT: Family<Counter, 1> = Family::new("sent_total", "Sent.", ["peer"]);
+    own_process(|| {
+        let engine = by_hand(Registry::global());
+        JOBS.inc();
+        SENT.at(["a"]).inc();
+        JOBS.unregister();
+        Registry::global().counter("jobs_total", "Jobs.").unwrap().unregister();
+        SENT.unregister();
+        engine.refresh();
+        JOBS.inc();
+        SENT.at(["b"]).add(7);
+        let now = engine.refresh();
+        assert_eq!(["jobs_total", "sent_total"].map(|name| now.counter(name).unwrap()), [2, 7]);
+    });
+}
+
+#[test]
+fn every_update_before_an_unregistration_is_in_some_snapshot() {
+    const ROUNDS: u64 = 500;
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let (mut latest, mut total) = (None, 0);
+    let mut take = || {
+        let now = engine.refresh();
+        let identity = now.columns().layout.series().next().map(|(_, it)| it.identity());
+        let value = now.counter("sent_total").unwrap_or(0);
+        let earlier = latest.replace((identity, value)).filter(|it| it.0 == identity);
+        total += value - earlier.map_or(0, |it| it.1);
+    };
+    std::thread::scope(|threads| {
+        let worker = threads.spawn(|| {
+            for _ in 0..ROUNDS {
+                let scope = group(&registry, "a");
+                scope.counter("sent_total", "Sent.").unwrap().add(3);
+                scope.unregister();
+            }
+        });
+        while !worker.is_finished() {
+            take();
+        }
+    });
+    (0..3).for_each(|_| take());
+    assert_eq!(total, 3 * ROUNDS);
+}
+
+#[test]
+fn groups_that_have_come_and_gone_leave_nothing_behind() {
+    own_process(|| {
+        let registry = Registry::new();
+        let next_slots = || {
+            // No range of this length is ever freed, so it begins after all slots that were used.
+            [Class::Scalar, Class::Histogram(2)].map(|it| locks::setup().allot(it, 9).unwrap().slot)
+        };
+        let engine = by_hand(&registry);
+        let come_and_go = |ids: std::ops::Range<usize>| {
+            for id in ids {
+                let scope = group(&registry, &id.to_string());
+                let raft = RaftMetrics::register(&scope).unwrap();
+                raft.peer("2").append_entries_sent.inc();
+                if id % 2 == 0 {
+                    raft.unregister()
+                } else {
+                    scope.unregister()
+                }
+                engine.refresh();
+            }
+        };
+        come_and_go(0..10);
+        let before = next_slots();
+        come_and_go(10..60);
+        assert_eq!(next_slots(), before.map(|slot| slot + 9));
+        assert_eq!((engine.refresh().len(), registry.names().len()), (0, 0));
+    });
+}
+
+#[test]
+fn the_twenty_thousandth_group_fits_with_default_settings() {
+    own_process(|| {
+        // The slots of 19,999 groups of five replicas.
+        locks::setup().allot(Class::Scalar, 19_999 * 170).unwrap();
+        locks::setup().allot(Class::Histogram(2), 19_999 * 11).unwrap();
+        let registry = Registry::new();
+        let raft = RaftMetrics::register(&group(&registry, "last")).unwrap();
+        raft.entries_committed.add(3);
+        raft.node_state.at(["1"]).set(2.0);
+        raft.rpc_duration.at(Rpc::Vote).record(9);
+        let now = by_hand(&registry).refresh();
+        assert_eq!(now.counter("raft_entries_committed_total").unwrap(), 3);
+        assert_eq!(now.gauge_with("raft_node_state", &[("node", "1")]).unwrap(), 2.0);
+        assert_eq!(now.histogram("raft_rpc_duration_seconds").unwrap().sum(), 9);
+    });
+}
