@@ -83,6 +83,7 @@ impl Series {
 pub fn update(update: Update) {
     let is_done = match update {
         Update::Add { slot, n } => record::try_add(slot, n),
+        Update::AddFloat { slot, value } => record::try_add_float(slot, value),
         Update::Gauge { slot, change } => record::try_change_gauge(slot, change),
         Update::Record { slot, value, n } => record::try_record(slot, value, n),
         Update::Traced { .. } => false,

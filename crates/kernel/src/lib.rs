@@ -61,6 +61,7 @@ pub mod binding;
 pub mod cut;
 mod domain;
 mod epoch;
+mod floats;
 pub mod histogram;
 pub mod lease;
 pub mod limits;

@@ -99,6 +99,13 @@ impl Shared {
         }
     }
 
+    pub(crate) fn add_float(&self, epoch: u64, slot: usize, value: f64) {
+        if slot < self.arena.scalars() {
+            self.count(Statistic::OverflowRecords, 1);
+            scalars::add_float_shared(self.pool(epoch).bank, slot, value);
+        }
+    }
+
     pub(crate) fn record(&self, epoch: u64, slot: usize, shape: Shape, value: u64, n: u64) {
         if slot >= self.arena.histograms() {
             return;

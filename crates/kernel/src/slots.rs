@@ -5,6 +5,7 @@
 
 use crate::bank::buckets::most_bytes;
 use crate::domain::domain;
+use crate::floats;
 use crate::histogram::Shape;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
@@ -87,6 +88,19 @@ impl Slots {
         let scalars = if class == Class::Scalar { range.slot..range.slot + len } else { 0..0 };
         prepare_thread(scalars, journal_bytes);
         Ok(range)
+    }
+
+    /// Allocates `len` neighbouring counters for a caller that can do without them, and so leaves the last quarter of the slots to
+    /// others. With `has_float`, the first is a *float cell*: it holds the bits of an `f64`, and takes float additions only.
+    pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {
+        let capacity = domain().create_shared()?.arena.plan.capacity.scalars;
+        let range = if self.used.scalars.saturating_add(len) <= capacity - capacity / 4 {
+            self.allot(Class::Scalar, len).ok()?
+        } else {
+            self.take_free(Class::Scalar, len)?
+        };
+        floats::set(range.slot, has_float);
+        Some(range)
     }
 
     fn allot_fresh(&mut self, shared: &Shared, class: Class, len: usize) -> Result<Range, Full> {

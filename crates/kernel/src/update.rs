@@ -7,6 +7,8 @@ pub use crate::bank::exemplars::Traced;
 pub enum Update {
     /// Adds to a counter, wrapping.
     Add { slot: u32, n: u64 },
+    /// Adds to a [float cell](crate::slots::Slots::allot_sums).
+    AddFloat { slot: u32, value: f64 },
     /// Changes a gauge.
     Gauge { slot: u32, change: GaugeChange },
     /// Records a value `n` times in a histogram.

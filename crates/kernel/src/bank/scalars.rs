@@ -1,6 +1,7 @@
 //! Counter deltas, and the marks that tell the cut which lines of scalars to read.
 
 use super::Read;
+use crate::floats;
 use crate::storage::Cells;
 use crate::storage::layout::{LINE, MARK_BYTES, cell, mark};
 use crate::sync::Ordering;
@@ -24,6 +25,20 @@ pub(crate) fn add_in_one_instruction(bank: Cells, slot: usize, n: u64) {
 /// Adds to a counter in a shared bank.
 pub(crate) fn add_shared(bank: Cells, slot: usize, n: u64) {
     bank.word(cell(slot)).fetch_add(n, Ordering::Relaxed);
+    set_mark(bank, slot);
+}
+
+/// Adds to a float cell in the calling thread's own bank.
+#[inline(always)]
+pub(crate) fn add_float(bank: Cells, slot: usize, value: f64) {
+    bank.store(cell(slot), floats::add(bank.read_own(cell(slot)), value));
+    set_mark(bank, slot);
+}
+
+/// Adds to a float cell in a shared bank.
+pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
+    let add = |bits| Some(floats::add(bits, value));
+    let _ = bank.word(cell(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
     set_mark(bank, slot);
 }
 

@@ -62,7 +62,7 @@ impl Cut {
 /// The totals of the process, and the means to advance them.
 #[derive(Debug)]
 pub struct Cutter {
-    scalars: Scalars,
+    pub(super) scalars: Scalars,
     histograms: Histograms,
     waiter: Waiter,
     trimmer: Trimmer,

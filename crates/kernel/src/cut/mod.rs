@@ -4,6 +4,7 @@ mod changes;
 mod cutter;
 mod exemplars;
 mod histograms;
+mod latest;
 mod scalars;
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests;

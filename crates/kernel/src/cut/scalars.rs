@@ -2,6 +2,7 @@
 
 use super::changes::Changes;
 use crate::bank::{Read, scalars};
+use crate::floats;
 use crate::shared::Shared;
 use crate::slots::SINK;
 use crate::storage::Cells;
@@ -49,17 +50,19 @@ impl Scalars {
         mut marked: impl FnMut(usize),
     ) {
         scalars::read(bank, open, how, |first, deltas| {
-            if first >= self.counters.len() {
-                self.counters.resize(first + LINE, 0);
-                self.gauges.resize(first + LINE, 0);
-                self.is_marked.resize(first / LINE + 1, false);
-            }
+            self.make_room(first);
             if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
                 self.marked.push(first as u32);
             }
             marked(first);
             for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
-                self.counters[slot] = self.counters[slot].wrapping_add(delta);
+                let total = &mut self.counters[slot];
+                *total = match (floats::is_float(slot), how) {
+                    (false, _) => total.wrapping_add(delta),
+                    (true, Read::Drain) => floats::add(*total, f64::from_bits(delta)),
+                    // A float addition cannot be taken back exactly, so it waits for the drain.
+                    (true, Read::Peek) => continue,
+                };
                 self.changes.push(slot);
                 if how == Read::Peek {
                     self.provisional.push((slot, delta));
@@ -92,19 +95,38 @@ impl Scalars {
 
     /// Moves `n` from the total of one counter to that of another.
     pub(super) fn transfer(&mut self, from: usize, to: usize, n: u64) {
-        let len = (from.max(to) + 1).next_multiple_of(LINE);
-        if len > self.counters.len() {
-            self.counters.resize(len, 0);
-            self.gauges.resize(len, 0);
-            self.is_marked.resize(len / LINE, false);
-        }
+        self.make_room(from.max(to) / LINE * LINE);
         self.counters[from] = self.counters[from].wrapping_sub(n);
         self.counters[to] = self.counters[to].wrapping_add(n);
         [from, to].into_iter().for_each(|slot| self.changes.push(slot));
     }
 
+    /// The total of a counter or float cell, without what is still in a bank.
+    pub(super) fn drained(&self, slot: usize) -> u64 {
+        let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
+        let total = self.counters.get(slot).copied().unwrap_or(0);
+        provisional.fold(total, |total, (_, delta)| total.wrapping_sub(*delta))
+    }
+
+    /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
+    pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
+        self.make_room(slot / LINE * LINE);
+        let provisional = self.counters[slot].wrapping_sub(self.drained(slot));
+        self.counters[slot] = total.wrapping_add(provisional);
+    }
+
+    #[inline]
+    fn make_room(&mut self, first: usize) {
+        if first >= self.counters.len() {
+            self.counters.resize(first + LINE, 0);
+            self.gauges.resize(first + LINE, 0);
+            self.is_marked.resize(first / LINE + 1, false);
+        }
+    }
+
     /// Makes a retired slot zero.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
+        floats::set(slot, false);
         if slot < self.counters.len() {
             (self.counters[slot], self.gauges[slot]) = (0, 0);
             shared.gauges.take(8 * slot);

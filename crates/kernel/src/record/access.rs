@@ -160,6 +160,10 @@ impl Target {
                 Some(seat) => scalars::add(seat.bank, slot as usize, n),
                 None => shared.add(self.epoch, slot as usize, n),
             },
+            Update::AddFloat { slot, value } => match self.with_scalar(slot) {
+                Some(seat) => scalars::add_float(seat.bank, slot as usize, value),
+                None => shared.add_float(self.epoch, slot as usize, value),
+            },
             Update::Gauge { slot, change } => self.change_gauge(shared, slot, change, is_commit),
             Update::Record { n: 0, .. } => {}
             Update::Record { slot, value, n } => self.record(shared, slot, value, n),

@@ -57,6 +57,27 @@ pub fn try_add_leased(lease: &Lease, n: u64) -> bool {
     true
 }
 
+/// Adds to a float cell.
+#[inline(always)]
+pub fn try_add_float(slot: u32, value: f64) -> bool {
+    let Some((bank, slot)) = enter::<SCALAR_GATE>(slot) else { return false };
+    scalars::add_float(bank, slot, value);
+    leave(bank, 0);
+    true
+}
+
+/// Adds `value` to the float cell in `slot` and one to the counter `offset` slots after it, as one update.
+#[inline(always)]
+pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
+    // The gate is above the counter, and so it is above the float cell too.
+    let counter = slot.saturating_add(offset.into());
+    let Some((bank, counter)) = enter::<SCALAR_GATE>(counter) else { return false };
+    scalars::add(bank, counter, 1);
+    scalars::add_float(bank, slot as usize, value);
+    leave(bank, 0);
+    true
+}
+
 /// Changes a gauge.
 #[inline(always)]
 pub fn try_change_gauge(slot: u32, change: GaugeChange) -> bool {

@@ -157,6 +157,7 @@ fn update(update: Update) -> bool {
         (Update::Add { slot, n }, None) => record::try_add(slot, n),
         (Update::Record { slot, value, n }, Some(group)) => group.try_record(slot, value, n),
         (Update::Record { slot, value, n }, None) => record::try_record(slot, value, n),
+        (Update::AddFloat { slot, value }, _) => record::try_add_float(slot, value),
         (Update::Gauge { slot, change }, _) => record::try_change_gauge(slot, change),
         (Update::Traced { .. }, _) => false,
     });
