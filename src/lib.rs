@@ -179,6 +179,10 @@ pub use tachometer_engine::{
     barrier_mode, bundle, group, labels, prepare_thread,
 };
 #[doc(inline)]
+pub use tachometer_engine::{
+    FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer, OwnedTimer,
+};
+#[doc(inline)]
 pub use tachometer_export::{
     CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder, OpenMetricsEncoder,
     OtlpEncoder, ProtobufEncoder, Sink, StatsdEncoder, Temporality, TextEncoder,

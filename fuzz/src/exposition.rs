@@ -289,16 +289,19 @@ impl Model {
         let histogram = metric.kind == Type::Histogram;
         let labels = self.labels_of(metric.labels());
         let name = &metric.name.0;
-        let reserved = ["_bucket", "_count", "_sum"];
+        let other_units = "ns nanos nanoseconds us micros microseconds ms millis milliseconds minutes hours days bytes ratio";
+        let last_word = |name: &str| name.rsplit('_').next().unwrap_or_default().to_owned();
+        let stem = last_word(name.strip_suffix("_total").unwrap_or(name));
+        let names_no_unit = other_units.split(' ').all(|unit| unit != stem);
         let suffix = match metric.unit() {
             Unit::None => "",
+            Unit::Nanoseconds if histogram && names_no_unit => "",
             Unit::Nanoseconds | Unit::Seconds => "_seconds",
             Unit::Bytes => "_bytes",
             _ => "_ratio",
         };
         let alone = name_is_valid(name, true)
             && metric.help.0.len() <= limits::MAX_HELP_BYTES
-            && !(histogram && reserved.iter().any(|suffix| name.ends_with(suffix)))
             && name.strip_suffix("_total").unwrap_or(name).ends_with(suffix)
             && metric.buckets().1
             && labels_are_valid(&labels, histogram)

@@ -38,9 +38,11 @@ pub use crate::record::counter::{Counter, CounterRef};
 pub use crate::record::family::Metric;
 pub use crate::record::family::dynamic::{Family, Lookup};
 pub use crate::record::family::enums::{EnumFamily, EnumLabels, LabelEnum};
+pub use crate::record::float::handles::{FloatCounter, FloatFamily, FloatHistogram, FloatMetric};
 pub use crate::record::gauge::{Gauge, GaugeRef};
 pub use crate::record::group::{Group, group};
 pub use crate::record::histogram::{Histogram, HistogramRef};
+pub use crate::record::owned_timer::{LookupTimer, OwnedTimer};
 pub use crate::record::prepare::prepare_thread;
 pub use crate::record::sampler::Sampler;
 pub use crate::record::state_set::StateSet;
@@ -70,6 +72,10 @@ pub mod inside {
     pub use crate::degraded::{Condition, Degradation, Part};
     pub use crate::page::{Page, Values, Versioned};
     pub use crate::process::ShardUse;
+    pub use crate::record::float::bounds::Bounds;
+    pub use crate::record::float::map::LabelMap;
+    pub use crate::record::float::publish::Publisher;
+    pub use crate::record::float::sums::{BucketSums, FloatSum, IntSum};
     pub use crate::record::lease::Lease;
     pub use crate::registry::definition::{
         canonical_bound, check_label_name, check_label_value, check_metric_name,

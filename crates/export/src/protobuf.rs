@@ -194,7 +194,10 @@ fn head(definition: &Definition) -> Vec<u8> {
     out.bytes(family::NAME, definition.name.as_bytes());
     out.bytes(family::HELP, definition.help.as_bytes());
     out.uint_always(family::TYPE, kind);
-    out.bytes(family::UNIT, definition.unit.suffix().unwrap_or_default().as_bytes());
+    // Prometheus rejects a unit that the name does not end in.
+    let stem = definition.name.strip_suffix("_total").unwrap_or(&definition.name);
+    let unit = definition.unit.suffix().filter(|unit| stem.ends_with(unit));
+    out.bytes(family::UNIT, unit.unwrap_or_default().as_bytes());
     out
 }
 

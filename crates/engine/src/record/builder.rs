@@ -21,7 +21,7 @@ use tachometer_kernel::Statistic;
 #[derive(Clone, Debug)]
 #[must_use = "nothing is registered until the type is named"]
 pub struct MetricBuilder<'a> {
-    registry: &'a Registry,
+    pub(crate) registry: &'a Registry,
     name: String,
     help: String,
     pub(crate) labels: Vec<(String, String)>,
@@ -154,7 +154,7 @@ impl MetricBuilder<'_> {
         expire_after(idle: Duration) => options.expire_after;
     }
 
-    fn definition(&self, kind: Kind) -> Definition {
+    pub(crate) fn definition(&self, kind: Kind) -> Definition {
         self.options.definition(self.registry, kind, &self.name, &self.help)
     }
 

@@ -195,6 +195,19 @@ impl Histogram {
         self.as_ref().start()
     }
 
+    /// Returns the number of values recorded so far; see [`Histogram::sum`] for the cost.
+    pub fn count(&self) -> u64 {
+        self.as_ref().totals().0
+    }
+
+    /// Returns the sum of the values recorded so far, in the unit that [`Histogram::record`] takes.
+    ///
+    /// This needs no engine. It collects the pending updates of all threads, as a snapshot does, so it takes microseconds and waits
+    /// for open [groups](crate::group). Do not call it inside one.
+    pub fn sum(&self) -> f64 {
+        self.as_ref().totals().1
+    }
+
     /// Runs `f` and records its [duration](Histogram::record_duration).
     #[inline(always)]
     pub fn time<T>(&self, f: impl FnOnce() -> T) -> T {

@@ -15,6 +15,7 @@ pub(crate) mod counter;
 #[allow(unsafe_code)]
 mod details;
 pub(crate) mod family;
+pub(crate) mod float;
 pub(crate) mod gauge;
 #[allow(unsafe_code)]
 pub(crate) mod group;
@@ -23,8 +24,11 @@ pub(crate) mod histogram;
 pub(crate) mod ignored;
 #[doc(hidden)]
 pub mod lease;
+pub(crate) mod owned_timer;
 pub(crate) mod prepare;
+mod read;
 pub(crate) mod sampler;
+mod slice;
 pub(crate) mod state_set;
 pub(crate) mod timer;
 pub(crate) mod updown;

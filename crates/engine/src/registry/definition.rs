@@ -3,6 +3,7 @@
 //! Names follow the data models of Prometheus and OpenMetrics
 //! (<https://prometheus.io/docs/concepts/data_model/>, <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 
+use super::durations::DurationScale;
 use crate::error::Error;
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use std::fmt;
@@ -53,7 +54,7 @@ pub enum Unit {
     /// No unit, or one that the name tells; exported as recorded. [Durations](crate::Histogram::record_duration) are converted to
     /// the unit of time that the name ends in.
     None,
-    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`.
+    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's name may also name no unit at all.
     Nanoseconds,
     /// Recorded and exported in seconds; the name ends in `_seconds`. [Durations](crate::Histogram::record_duration) keep their
     /// fractions.
@@ -249,18 +250,13 @@ impl Definition {
     pub(crate) fn check(&self) -> Result<(), Error> {
         check_metric_name(&self.name)?;
         let refuse = |reason: String| Err(Error::InvalidName { name: self.name.clone(), reason });
-        if self.kind == Kind::Histogram
-            && let Some(suffix) = RESERVED.iter().find(|s| self.name.ends_with(*s))
-        {
-            return refuse(format!("a histogram adds {suffix} by itself; leave it out"));
-        }
         if self.kind == Kind::Info && self.name.strip_suffix("_info").is_none_or(str::is_empty) {
             return refuse("an info metric's name ends in _info".to_owned());
         }
         if matches!(self.kind, Kind::Info | Kind::StateSet) && self.unit != Unit::None {
             return refuse(format!("a metric of type {} has no unit", self.kind.name()));
         }
-        if let Some(unit) = self.unit.suffix() {
+        if let Some(unit) = self.unit.suffix().filter(|_| !self.is_unnamed_duration()) {
             let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
             if !stem.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')) {
                 return refuse(format!(
@@ -277,6 +273,16 @@ impl Definition {
             });
         }
         self.buckets.check(&self.name)
+    }
+
+    /// Whether this is a histogram of nanoseconds whose name does not contradict that it is exported in seconds.
+    fn is_unnamed_duration(&self) -> bool {
+        let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
+        let last = stem.rsplit('_').next().unwrap_or_default();
+        (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
+            && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&last)
+            && DurationScale::of(&Definition { unit: Unit::Billionths, ..self.clone() })
+                == DurationScale::NANOSECONDS
     }
 
     /// The bounds that a histogram exports, in the unit that is recorded.

@@ -85,12 +85,7 @@ fn labels_that_are_there_twice() {
 fn suffixes_and_units() {
     let registry = Registry::new();
     for suffix in ["_bucket", "_count", "_sum"] {
-        let error = registry.histogram(&format!("size{suffix}"), "Sizes.").unwrap_err();
-        let text = error.to_string();
-        assert!(
-            text.contains(&format!("a histogram adds {suffix} by itself; leave it out")),
-            "{text}"
-        );
+        registry.histogram(&format!("size{suffix}"), "Sizes.").unwrap();
         registry.counter(&format!("alone{suffix}"), "Of no histogram.").unwrap();
     }
     for (name, unit, suffix) in [

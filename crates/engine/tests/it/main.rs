@@ -9,6 +9,7 @@ mod durations;
 mod empty_labels;
 mod exemplars;
 mod expiry;
+mod floats;
 mod fork;
 mod frugal;
 mod full_arena;
@@ -28,6 +29,7 @@ mod refused;
 mod registry_settings;
 mod removal;
 mod safety;
+mod shapes;
 mod stragglers;
 mod unregister;
 

@@ -1,0 +1,97 @@
+//! Finds the bucket of a value.
+
+/// The most entries of a lookup table.
+const MOST_STARTS: i64 = 1024;
+/// At best, the table tells apart values that differ in their sign, their exponent or the next four bits.
+const FINEST_SHIFT: u32 = 48;
+
+/// The ascending upper bounds of a histogram's buckets, without `+Inf`.
+///
+/// The bits of positive floats ascend with their values. A table that is indexed by the leading bits of a value gives the first
+/// bound that it needs to be compared with, and for most values that is also the last.
+#[derive(Debug)]
+pub struct Bounds {
+    bounds: Box<[f64]>,
+    /// For each key from `first_key` on, the number of bounds below all values with that key. Lower keys share the first entry, and
+    /// higher ones the last.
+    starts: Box<[u32]>,
+    first_key: i64,
+    shift: u32,
+}
+
+/// Negative for negative values.
+#[inline(always)]
+fn key(value: f64, shift: u32) -> i64 {
+    value.to_bits() as i64 >> shift
+}
+
+impl Bounds {
+    /// Prepares the search in `bounds`, which ascend.
+    pub fn new(bounds: &[f64]) -> Bounds {
+        let mut positive = bounds.iter().copied().filter(|bound| *bound > 0.0);
+        let low = positive.next().unwrap_or(1.0);
+        let high = positive.fold(low, f64::max);
+        let mut shift = FINEST_SHIFT;
+        while key(high, shift) - key(low, shift) > MOST_STARTS {
+            shift += 1;
+        }
+        let first_key = key(low, shift) - 1;
+        let start = |key: i64| {
+            let lowest = f64::from_bits((key << shift) as u64);
+            bounds.partition_point(|bound| *bound < lowest) as u32
+        };
+        let starts = [0].into_iter().chain((first_key + 1..=key(high, shift) + 1).map(start));
+        Bounds { bounds: bounds.into(), starts: starts.collect(), first_key, shift }
+    }
+
+    /// The bounds.
+    #[inline]
+    pub fn as_slice(&self) -> &[f64] {
+        &self.bounds
+    }
+
+    /// The index of the first bound that is at least `value`. If there is none, as for NaN, it is the number of bounds.
+    #[inline(always)]
+    pub fn bucket(&self, value: f64) -> usize {
+        let entry = (key(value, self.shift) - self.first_key).max(0) as usize;
+        let start = self.starts.get(entry.min(self.starts.len().wrapping_sub(1)));
+        let mut at = start.map_or(0, |start| *start as usize);
+        while let Some(bound) = self.bounds.get(at) {
+            if value <= *bound {
+                break;
+            }
+            at += 1;
+        }
+        at
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::num::f64::ANY;
+    use proptest::prelude::*;
+
+    fn float() -> impl Strategy<Value = f64> {
+        prop_oneof![ANY, -4.0..4.0, (-3..4).prop_map(f64::from), Just(f64::MAX), Just(5e-324)]
+    }
+
+    proptest! {
+        #[test]
+        fn agrees_with_a_linear_search(
+            mut bounds in prop::collection::vec(float(), 0..20),
+            values in prop::collection::vec(float(), 20),
+        ) {
+            bounds.retain(|bound| bound.is_finite());
+            bounds.sort_by(f64::total_cmp);
+            bounds.dedup();
+            let table = Bounds::new(&bounds);
+            let near = bounds.iter().flat_map(|bound| [bound.next_down(), *bound, bound.next_up()]);
+            let special = [0.0, -0.0, f64::NAN, -f64::NAN, f64::INFINITY, f64::NEG_INFINITY];
+            for value in values.into_iter().chain(near).chain(special) {
+                let expected = bounds.iter().position(|bound| value <= *bound);
+                prop_assert_eq!(table.bucket(value), expected.unwrap_or(bounds.len()), "{}", value);
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Timers that do not borrow a histogram's handle.
+
+use crate::{Histogram, Lookup, Stamp};
+use std::time::Duration;
+
+/// A running timer that keeps its histogram alive, so it can be returned, stored or sent to another thread.
+///
+/// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
+#[derive(Debug)]
+#[must_use = "a timer that is dropped at once measures nothing"]
+pub struct OwnedTimer {
+    /// `None` once the timer has stopped.
+    histogram: Option<Histogram>,
+    start: Stamp,
+}
+
+/// A running timer of a series in a [`Family`](crate::Family). The series is looked up when the timer stops.
+///
+/// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
+#[derive(Debug)]
+#[must_use = "a timer that is dropped at once measures nothing"]
+pub struct LookupTimer<'a, const N: usize> {
+    /// `None` once the timer has stopped.
+    histogram: Option<Lookup<'a, Histogram, N>>,
+    start: Stamp,
+}
+
+macro_rules! timer {
+    ([$($generics:tt)*] $timer:ty) => {
+        impl<$($generics)*> $timer {
+            /// Returns the time since the timer started, without recording it.
+            #[inline]
+            pub fn elapsed(&self) -> Duration {
+                Duration::from_nanos(self.start.elapsed_ns())
+            }
+
+            /// Stops the timer, records the elapsed time and returns it.
+            #[inline]
+            pub fn stop(mut self) -> Duration {
+                let elapsed = self.elapsed();
+                if let Some(histogram) = self.histogram.take() {
+                    histogram.record_duration(elapsed);
+                }
+                elapsed
+            }
+
+            /// Stops the timer without recording, for example because the operation failed.
+            pub fn discard(mut self) {
+                self.histogram = None;
+            }
+        }
+
+        impl<$($generics)*> Drop for $timer {
+            #[inline]
+            fn drop(&mut self) {
+                if let Some(histogram) = self.histogram.take() {
+                    histogram.record_duration(self.elapsed());
+                }
+            }
+        }
+    };
+}
+timer!([] OwnedTimer);
+timer!([const N: usize] LookupTimer<'_, N>);
+
+impl Histogram {
+    /// Starts a timer that holds a clone of this handle instead of borrowing it.
+    ///
+    /// ```
+    /// use tachometer::{Family, Histogram, OwnedTimer};
+    /// fn begin(latency: &Family<Histogram, 1>, status: u16) -> OwnedTimer {
+    ///     latency.handle([&status.to_string()]).start_owned()
+    /// }
+    /// ```
+    pub fn start_owned(&self) -> OwnedTimer {
+        OwnedTimer { histogram: Some(self.clone()), start: Stamp::now() }
+    }
+
+    /// Returns a future that runs `future` and records the time from its first poll until it completes or is dropped.
+    ///
+    /// A future that is never polled records nothing. The result does not borrow this handle, so it can be spawned.
+    ///
+    /// ```
+    /// # async fn example(fetch: tachometer::Histogram) {
+    /// let body = fetch.time_future(async { "the response" }).await;
+    /// # }
+    /// ```
+    pub fn time_future<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
+        let histogram = self.clone();
+        async move {
+            let _timer = histogram.start();
+            future.await
+        }
+    }
+}
+
+impl<'a, const N: usize> Lookup<'a, Histogram, N> {
+    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or dropped.
+    ///
+    /// ```
+    /// use tachometer::{Family, Histogram, Unit};
+    /// static LATENCY: Family<Histogram, 1> =
+    ///     Family::new("latency_seconds", "Latency.", ["route"]).unit(Unit::Nanoseconds);
+    /// let _timer = LATENCY.at(["/pay"]).start();
+    /// ```
+    #[inline]
+    pub fn start(self) -> LookupTimer<'a, N> {
+        LookupTimer { histogram: Some(self), start: Stamp::now() }
+    }
+
+    /// Runs `f` and records its [duration](Histogram::record_duration).
+    #[inline]
+    pub fn time<T>(self, f: impl FnOnce() -> T) -> T {
+        let _timer = self.start();
+        f()
+    }
+}

@@ -1,0 +1,71 @@
+//! Reading a series through its handle, with or without an engine.
+
+use super::histogram::HistogramRef;
+use crate::limits::DEFAULT_CUT_TIMEOUT;
+use crate::{Counter, CounterRef, Unit, UpDownCounter, UpDownCounterRef};
+use tachometer_kernel::locks;
+use tachometer_kernel::slots::{NOWHERE, SINK};
+
+impl Counter {
+    /// Returns the current count, which includes every update that happens before the call. It needs no engine.
+    ///
+    /// This reads one word of each recording thread, and waits while a snapshot is being taken, so do not call it inside a
+    /// [group](crate::group). Values that are read one after another are not a consistent cut; use a snapshot to compare series.
+    ///
+    /// ```
+    /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;
+    /// commits.add(3);
+    /// assert_eq!(commits.value(), 3);
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn value(&self) -> u64 {
+        self.as_ref().value()
+    }
+}
+
+impl CounterRef<'_> {
+    /// Returns the current count; see [`Counter::value`].
+    pub fn value(self) -> u64 {
+        latest(self.slot)
+    }
+}
+
+impl UpDownCounter {
+    /// Returns the current count; see [`Counter::value`].
+    ///
+    /// While other threads update it, the result can include a decrement without the increment that caused it.
+    pub fn value(&self) -> i64 {
+        self.as_ref().value()
+    }
+}
+
+impl UpDownCounterRef<'_> {
+    /// Returns the current count; see [`UpDownCounter::value`].
+    pub fn value(self) -> i64 {
+        latest(self.slot) as i64
+    }
+}
+
+/// The sink is shared by unrelated handles, so it has no value.
+fn latest(slot: u32) -> u64 {
+    if slot as usize == SINK { 0 } else { locks::cutter().latest(slot as usize) }
+}
+
+impl HistogramRef<'_> {
+    /// The count, and the sum in the declared unit.
+    pub(super) fn totals(self) -> (u64, f64) {
+        if [SINK, NOWHERE].contains(&(self.slot as usize)) {
+            return (0, 0.0);
+        }
+        let mut cutter = locks::cutter();
+        locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
+        let read = |slot: u32| {
+            let counts = cutter.counts(slot as usize);
+            counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
+        };
+        let (count, sum) = read(self.slot);
+        let (durations, billionths) =
+            if self.scale.is_paired() { read(self.scale.slot(self.slot)) } else { (0, 0.0) };
+        (count.saturating_add(durations), sum + billionths / Unit::Billionths.divisor() as f64)
+    }
+}

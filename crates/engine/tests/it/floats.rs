@@ -1,0 +1,101 @@
+//! Float counters and histograms.
+
+use std::time::Duration;
+use tachometer::{Engine, Error, Registry, TextEncoder, Unit};
+use test_support::by_hand;
+
+#[track_caller]
+fn assert_shows(engine: &Engine, lines: &[&str]) {
+    let mut page = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut page);
+    let page = String::from_utf8(page).unwrap();
+    for line in lines {
+        assert!(page.lines().any(|other| other == *line), "no {line:?} in:\n{page}");
+    }
+}
+
+#[test]
+fn a_float_counter_adds_up_across_threads_and_snapshots() {
+    let registry = Registry::new().scope([("node", "n1")]).unwrap();
+    let register = || registry.metric("spent_total", "Spent.").label("shop", "a").float_counter();
+    let (spent, engine) = (register().unwrap(), by_hand(&registry));
+    spent.add(0.25);
+    assert_shows(
+        &engine,
+        &["# TYPE spent_total counter", r#"spent_total{node="n1",shop="a"} 0.25"#],
+    );
+    std::thread::scope(|scope| drop(scope.spawn(|| register().unwrap().add(1.5))));
+    for ignored in [-1.0, f64::NAN, f64::INFINITY] {
+        spent.add(ignored);
+    }
+    assert_eq!(spent.value(), 1.75);
+    assert_shows(&engine, &[r#"spent_total{node="n1",shop="a"} 1.75"#]);
+}
+
+#[test]
+fn a_float_histogram_counts_exactly_at_its_bounds() {
+    let registry = Registry::new();
+    let bounds: Vec<_> = (1..=2).map(|step| f64::from(step) / 2.0).collect();
+    let wait = registry.metric("wait", "Waits.").float_histogram(&bounds).unwrap();
+    wait.record(1.0);
+    wait.record_duration(Duration::from_millis(1_002));
+    assert_eq!((wait.count(), wait.sum()), (2, 1.0 + 1.002));
+    let lines = ["# TYPE wait histogram", r#"wait_bucket{le="1.0"} 1"#, "wait_sum 2.002"];
+    assert_shows(&by_hand(&registry), &lines);
+}
+
+#[test]
+fn a_float_histogram_takes_negative_values() {
+    let registry = Registry::new();
+    let scores = registry.metric("score", "Scores.").float_histogram(&[-16e3, 0.0]).unwrap();
+    [-20e3, -0.5, 3.0].into_iter().for_each(|score| scores.record(score));
+    assert_eq!(scores.buckets(), [(-16e3, 1), (0.0, 2), (f64::INFINITY, 3)]);
+    let lines = [r#"score_bucket{le="-16000.0"} 1"#, "score_sum -19997.5", "score_count 3"];
+    assert_shows(&by_hand(&registry), &lines);
+}
+
+#[test]
+fn what_a_float_family_refuses_goes_to_its_overflow_series() {
+    let registry = Registry::new();
+    let spent =
+        registry.metric("spent", "Spent.").limit(1).float_counter_family(&["shop"]).unwrap();
+    spent.at(&["a", "b"]).add(0.5);
+    spent.at(&["x".repeat(5_000)]).add(1.0);
+    spent.at(&["a"]).add(2.0);
+    spent.at(&["b"]).add(4.0);
+    let engine = by_hand(&registry);
+    assert_shows(&engine, &[r#"spent{shop="a"} 2"#, r#"spent{overflow="true"} 5.5"#]);
+    assert_eq!([spent.remove(&["a"]), spent.remove(&["a"])], [true, false]);
+    spent.at(&["b"]).add(8.0);
+    assert_shows(&engine, &[r#"spent{shop="b"} 8"#]);
+}
+
+#[test]
+fn invalid_float_metrics_are_refused() {
+    let registry = Registry::new();
+    let metric = |name| registry.metric(name, "Help.");
+    registry.gauge("native", "Help.").unwrap();
+    metric("known").float_histogram(&[1.0]).unwrap();
+    for error in [
+        metric("native").float_counter().unwrap_err(),
+        metric("known").float_counter().unwrap_err(),
+        metric("known").float_histogram(&[2.0]).unwrap_err(),
+    ] {
+        assert!(matches!(error, Error::Conflict { .. }), "{error}");
+    }
+    for error in [
+        metric("a").float_histogram(&[1.0, 1.0]).unwrap_err(),
+        metric("a").float_histogram(&[f64::NAN]).unwrap_err(),
+        metric("a").unit(Unit::Billionths).float_counter().unwrap_err(),
+        metric("a").expire_after(Duration::MAX).float_counter().unwrap_err(),
+    ] {
+        assert!(matches!(error, Error::InvalidSetting { .. }), "{error}");
+    }
+    for error in [
+        metric("a-b").float_counter().unwrap_err(),
+        metric("a").float_histogram_family(&["le"], &[]).unwrap_err(),
+        metric("a").label("k", "v").float_counter_family(&["k"]).unwrap_err(),
+    ] {
+        assert!(matches!(error, Error::InvalidName { .. }), "{error}");
+    }
+}

@@ -1,0 +1,84 @@
+//! Reading handles, timers that do not borrow, label slices, and the names that Prometheus allows.
+
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use tachometer::{Counter, Family, Histogram, Registry, Unit};
+use test_support::by_hand;
+
+#[test]
+fn handles_read_back_before_and_after_a_snapshot() {
+    let registry = Registry::new();
+    let (sent, open) =
+        (registry.counter("sent", "S.").unwrap(), registry.up_down_counter("open", "O.").unwrap());
+    let wait = registry.histogram("wait_seconds", "W.").unwrap();
+    let record = || {
+        sent.add(3);
+        open.dec();
+        wait.record(2);
+        wait.record_duration(Duration::from_millis(250));
+    };
+    let read = || (sent.value(), open.value(), wait.count(), wait.sum());
+    record();
+    assert_eq!(read(), (3, -1, 2, 2.25));
+    let engine = by_hand(&registry);
+    assert_eq!(engine.refresh().counter("sent").unwrap(), 3);
+    std::thread::scope(|scope| drop(scope.spawn(record)));
+    assert_eq!(read(), (6, -2, 4, 4.5));
+    // Reading takes nothing away from the next snapshot.
+    let snapshot = engine.refresh();
+    assert_eq!(snapshot.counter("sent").unwrap(), 6);
+    assert_eq!(snapshot.histogram("wait_seconds").unwrap().sum_exported(), 4.5);
+}
+
+#[test]
+fn each_timer_records_once_unless_it_is_discarded() {
+    let registry = Registry::new();
+    let family = registry.metric("latency", "L.").unit(Unit::Nanoseconds).family(["route"]);
+    let family: Family<Histogram, 1> = family.unwrap();
+    let series = family.handle(["/pay"]);
+    let stopped = family.at(["/pay"]).start().stop() + series.start_owned().stop();
+    assert_eq!((series.count(), series.sum()), (2, stopped.as_nanos() as f64));
+    family.at(["/pay"]).start().discard();
+    series.start_owned().discard();
+    assert_eq!(series.count(), 2);
+    drop(family.at(["/pay"]).start());
+    family.at(["/pay"]).time(|| ());
+    let timer = family.handle(["/pay"]).start_owned();
+    std::thread::spawn(move || drop(timer)).join().unwrap();
+    assert_eq!(series.count(), 5);
+}
+
+#[test]
+fn a_future_is_timed_from_its_first_poll_until_it_ends() {
+    let wait = Registry::new().histogram("wait_seconds", "W.").unwrap();
+    let context = &mut Context::from_waker(Waker::noop());
+    drop(wait.time_future(async {}));
+    let mut cancelled = Box::pin(wait.time_future(std::future::pending::<()>()));
+    assert!(cancelled.as_mut().poll(context).is_pending());
+    assert_eq!(wait.count(), 0);
+    drop(cancelled);
+    let mut finished = Box::pin(wait.time_future(async { 7 }));
+    assert_eq!(finished.as_mut().poll(context), Poll::Ready(7));
+    assert_eq!(wait.count(), 2);
+}
+
+#[test]
+fn a_slice_needs_the_right_number_of_label_values() {
+    let sent: Family<Counter, 2> = Registry::new().metric("sent", "S.").family(["a", "b"]).unwrap();
+    sent.at_slice(&["x".to_owned(), "y".to_owned()]).unwrap().inc();
+    assert_eq!(sent.handle(["x", "y"]).value(), 1);
+    let error = sent.at_slice(&["x"]).unwrap_err().to_string();
+    assert!(error.contains("takes 2 label values, not 1"), "{error}");
+}
+
+#[test]
+fn a_duration_needs_no_suffix_but_must_not_name_another_unit() {
+    let registry = Registry::new();
+    let register = |name| registry.metric(name, "D.").unit(Unit::Nanoseconds).histogram();
+    register("apply_duration").unwrap().record_duration(Duration::from_millis(250));
+    let snapshot = by_hand(&registry).refresh();
+    assert_eq!(snapshot.histogram("apply_duration").unwrap().sum_exported(), 0.25);
+    for name in ["wait_ms", "wait_ns", "wait_minutes", "size_bytes"] {
+        assert!(register(name).unwrap_err().to_string().contains("must end in _seconds"), "{name}");
+    }
+}
