@@ -1,0 +1,18 @@
+//! The API of the `prometheus` crate, version 0.13, on tachometer's engine.
+//!
+//! Counters and histograms record in per-thread storage. Everything works without an engine. While one runs on tachometer's global
+//! registry, its snapshots include the [default registry](default_registry); [`Registry::include_in`] adds any other.
+
+#![warn(missing_docs, missing_debug_implementations, clippy::undocumented_unsafe_blocks)]
+
+/// Selects the items of this version.
+macro_rules! by_version {
+    (v13 { $($v13:tt)* } v14 { $($v14:tt)* }) => { $($v13)* };
+}
+
+#[cfg(feature = "protobuf")]
+mod runtime;
+#[path = "../../shared/mod.rs"]
+mod shared;
+
+pub use shared::*;

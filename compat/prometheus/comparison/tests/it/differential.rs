@@ -1,0 +1,263 @@
+//! Applies the same random operations to the original crate and to ours, and compares everything that can be observed.
+
+/// The SplitMix64 generator.
+struct Random {
+    state: u64,
+    /// Whether values are multiples of 1/8, whose sums have no rounding.
+    is_exact: bool,
+}
+
+const LABEL_VALUES: [&str; 6] = ["a", "b", "", "quote\" and \\", "line\nbreak", "größe"];
+const NAMES: [&str; 7] = ["a", "b_total", "c_count", "d:e", "f_seconds", "9", "g-h"];
+const HELP: [&str; 8] = ["Help.", "Help.", "Help.", "Help.", "Help.", "Help.", "A \"\\\n.", ""];
+
+impl Random {
+    fn below(&mut self, limit: usize) -> usize {
+        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((mixed ^ (mixed >> 31)) % limit as u64) as usize
+    }
+
+    fn pick<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.below(all.len())]
+    }
+
+    fn value(&mut self) -> f64 {
+        let exact = (self.below(200) as f64 - 40.0) / 8.0;
+        match self.below(100) {
+            _ if self.is_exact => exact,
+            0 => self.pick(&[f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.0, 5e-324]),
+            1..20 => exact.next_up(),
+            20..40 => exact,
+            _ => exact * self.pick(&[1e-9, 0.001, 0.3, 1.002, 77.7]),
+        }
+    }
+
+    fn bounds(&mut self) -> Vec<f64> {
+        let mut bounds: Vec<_> = (0..self.below(9)).map(|_| self.value()).collect();
+        bounds.retain(|bound| !bound.is_nan());
+        bounds.sort_by(f64::total_cmp);
+        bounds.extend((self.below(4) == 0).then_some(f64::INFINITY));
+        bounds
+    }
+
+    /// Usually two values. The original crate confuses lists whose values concatenate to the same text, so the second is distinct.
+    fn label_values(&mut self) -> Vec<&'static str> {
+        let values = [self.pick(&LABEL_VALUES), self.pick(&["1", "2"]), "extra"];
+        values[..self.pick(&[2, 2, 2, 2, 2, 2, 1, 3])].to_vec()
+    }
+}
+
+/// Defines a function that runs the operations of a seed on one crate, and returns a line for each observation.
+macro_rules! runner {
+    ($prometheus:ident) => {
+        fn $prometheus(seed: u64, is_exact: bool) -> Vec<String> {
+            use $prometheus::core::{Collector, Metric as _};
+            use $prometheus::local::{LocalCounter, LocalHistogram};
+            use $prometheus::local::{LocalHistogramVec, LocalIntCounterVec};
+            use $prometheus::*;
+
+            enum Metric {
+                Counter(Counter, LocalCounter),
+                IntCounter(IntCounter),
+                Gauge(Gauge),
+                IntGauge(IntGauge),
+                Histogram(Histogram, LocalHistogram),
+                CounterVec(CounterVec),
+                IntCounterVec(IntCounterVec, LocalIntCounterVec),
+                GaugeVec(GaugeVec),
+                HistogramVec(HistogramVec, LocalHistogramVec),
+            }
+
+            fn create(random: &mut Random) -> Result<Metric> {
+                let mut opts = Opts::new(random.pick(&NAMES), random.pick(&HELP));
+                // One type for each name, as Prometheus requires.
+                let kind = random.below(9);
+                opts = opts.namespace(random.pick(&["", "ns"])).subsystem(format!("k{kind}"));
+                if random.below(2) == 0 {
+                    let name = random.pick(&["m", "m", "m", "m", "le", "0"]);
+                    opts = opts.const_label(name, random.pick(&LABEL_VALUES));
+                }
+                let keys = &random.pick(&[["z", "k"], ["z", "k"], ["z", "x"], ["k", "k"]]);
+                let histogram = HistogramOpts::from(opts.clone()).buckets(random.bounds());
+                Ok(match kind {
+                    0 => Counter::with_opts(opts)
+                        .map(|it| Metric::Counter(it.clone(), it.local()))?,
+                    1 => Metric::IntCounter(IntCounter::with_opts(opts)?),
+                    2 => Metric::Gauge(Gauge::with_opts(opts)?),
+                    3 => Metric::IntGauge(IntGauge::with_opts(opts)?),
+                    4 => Histogram::with_opts(histogram)
+                        .map(|it| Metric::Histogram(it.clone(), it.local()))?,
+                    5 => Metric::CounterVec(CounterVec::new(opts, keys)?),
+                    6 => IntCounterVec::new(opts, keys)
+                        .map(|it| Metric::IntCounterVec(it.clone(), it.local()))?,
+                    7 => Metric::GaugeVec(GaugeVec::new(opts, keys)?),
+                    _ => HistogramVec::new(histogram, keys)
+                        .map(|it| Metric::HistogramVec(it.clone(), it.local()))?,
+                })
+            }
+
+            fn collector(metric: &Metric) -> Box<dyn Collector> {
+                match metric {
+                    Metric::Counter(it, _) => Box::new(it.clone()),
+                    Metric::IntCounter(it) => Box::new(it.clone()),
+                    Metric::Gauge(it) => Box::new(it.clone()),
+                    Metric::IntGauge(it) => Box::new(it.clone()),
+                    Metric::Histogram(it, _) => Box::new(it.clone()),
+                    Metric::CounterVec(it) => Box::new(it.clone()),
+                    Metric::IntCounterVec(it, _) => Box::new(it.clone()),
+                    Metric::GaugeVec(it) => Box::new(it.clone()),
+                    Metric::HistogramVec(it, _) => Box::new(it.clone()),
+                }
+            }
+
+            /// Makes one update, and returns a value that it has read.
+            fn update(metric: &mut Metric, random: &mut Random) -> Result<f64> {
+                let (value, whole) = (random.value(), random.below(1000) as u64);
+                let amount = if value.is_nan() { 1.0 } else { value.abs() };
+                let values = &random.label_values()[..];
+                let by_name = labels! {"z" => values[0], random.pick(&["k", "k", "x"]) => "1"};
+                match (metric, random.below(12)) {
+                    (Metric::Counter(it, _), 0) => it.reset(),
+                    (Metric::Counter(it, _), 1) => it.inc(),
+                    (Metric::Counter(it, _), 2..4) => return Ok(it.get()),
+                    (Metric::Counter(_, local), 4..6) => local.inc_by(amount),
+                    (Metric::Counter(_, local), 6) => local.flush(),
+                    (Metric::Counter(_, local), 7) => return Ok(local.get() + local.clone().get()),
+                    (Metric::Counter(it, _), _) => it.inc_by(amount),
+                    (Metric::IntCounter(it), 0) => it.reset(),
+                    (Metric::IntCounter(it), 1..4) => return Ok(it.get() as f64),
+                    (Metric::IntCounter(it), 4) => {
+                        std::thread::scope(|scope| drop(scope.spawn(|| it.inc())));
+                    }
+                    (Metric::IntCounter(it), _) => it.inc_by(whole),
+                    (Metric::Gauge(it), 0..3) => it.set(value),
+                    (Metric::Gauge(it), 3..6) => it.sub(value),
+                    (Metric::Gauge(it), 6..9) => it.inc(),
+                    (Metric::Gauge(it), _) => return Ok(it.get()),
+                    (Metric::IntGauge(it), 0..3) => it.set(whole as i64 - 500),
+                    (Metric::IntGauge(it), 3..6) => it.add(whole as i64 - 500),
+                    (Metric::IntGauge(it), 6..9) => it.dec(),
+                    (Metric::IntGauge(it), _) => return Ok(it.get() as f64),
+                    (Metric::Histogram(it, _), 0) => return Ok(it.get_sample_sum()),
+                    (Metric::Histogram(it, _), 1) => return Ok(it.get_sample_count() as f64),
+                    (Metric::Histogram(_, local), 2..4) => local.observe(value),
+                    (Metric::Histogram(_, local), 4) => local.flush(),
+                    (Metric::Histogram(it, local), 5) => *local = it.local(),
+                    (Metric::Histogram(_, local), 6) => local.clear(),
+                    (Metric::Histogram(it, _), 7) => {
+                        std::thread::scope(|scope| drop(scope.spawn(|| it.observe(value))));
+                    }
+                    (Metric::Histogram(it, _), _) => it.observe(value),
+                    (Metric::CounterVec(it), 0) => it.reset(),
+                    (Metric::CounterVec(it), 1..3) => it.remove_label_values(values)?,
+                    (Metric::CounterVec(it), 3) => return Ok(it.get_metric_with(&by_name)?.get()),
+                    (Metric::CounterVec(it), _) => {
+                        it.get_metric_with_label_values(values)?.inc_by(amount);
+                    }
+                    (Metric::IntCounterVec(_, local), 0) => local.remove_label_values(values)?,
+                    (Metric::IntCounterVec(_, local), 1..3) => local.flush(),
+                    (Metric::IntCounterVec(it, _), 3) => it.remove_label_values(values)?,
+                    (Metric::IntCounterVec(it, local), _) => {
+                        it.get_metric_with_label_values(values)?.inc();
+                        local.with_label_values(values).inc_by(whole);
+                    }
+                    (Metric::GaugeVec(it), 0..3) => it.remove(&by_name)?,
+                    (Metric::GaugeVec(it), _) => {
+                        it.get_metric_with_label_values(values)?.add(value)
+                    }
+                    (Metric::HistogramVec(_, local), 0) => local.remove_label_values(values)?,
+                    (Metric::HistogramVec(_, local), 1..3) => local.flush(),
+                    (Metric::HistogramVec(it, local), _) => {
+                        let series = it.get_metric_with_label_values(values)?;
+                        series.observe(value);
+                        local.with_label_values(values).observe(amount);
+                        return Ok(series.metric().get_histogram().get_sample_count() as f64);
+                    }
+                }
+                Ok(0.0)
+            }
+
+            fn outcome(result: Result<f64>) -> String {
+                match result {
+                    Ok(value) => format!("read {value}"),
+                    Err(Error::Msg(_)) => "an error with a message".to_owned(),
+                    Err(other) => format!("{other:?}: {other}"),
+                }
+            }
+
+            let random = &mut Random { state: seed, is_exact };
+            let prefix = random.pick(&[None, Some("app")]).map(str::to_owned);
+            let labels = random.pick(&[None, Some("n1")]);
+            let labels = labels.map(|node| labels! {"node".to_owned() => node.to_owned()});
+            let registry = Registry::new_custom(prefix, labels).unwrap();
+            let (mut metrics, mut log) = (Vec::new(), Vec::new());
+            for step in 0..1_500 {
+                let (choice, at) = (random.below(100), random.below(metrics.len().max(1)));
+                let result = match choice {
+                    _ if choice < 4 || step < 30 || metrics.is_empty() => {
+                        create(random).and_then(|new| {
+                            metrics.push(new);
+                            registry.register(collector(&metrics[metrics.len() - 1])).map(|()| 0.0)
+                        })
+                    }
+                    4 => registry.unregister(collector(&metrics[at])).map(|()| 0.0),
+                    5..7 => registry.register(collector(&metrics[at])).map(|()| 0.0),
+                    _ => update(&mut metrics[at], random),
+                };
+                log.push(outcome(result));
+                if step % 150 == 149 {
+                    let text = TextEncoder::new().encode_to_string(&registry.gather()).unwrap();
+                    log.extend(text.lines().map(str::to_owned));
+                    #[cfg(feature = "protobuf")]
+                    if is_exact {
+                        let mut bytes = Vec::new();
+                        ProtobufEncoder::new().encode(&registry.gather(), &mut bytes).unwrap();
+                        log.push(format!("{bytes:02x?}"));
+                    }
+                }
+            }
+            log
+        }
+    };
+}
+runner!(ours13);
+runner!(ours14);
+runner!(real13);
+runner!(real14);
+
+/// Whether two lines differ only by the rounding of the number that they end in. Counts are too small to be affected.
+fn is_rounded(ours: &str, real: &str) -> bool {
+    let split = |line: &str| {
+        let (start, number) = line.rsplit_once(' ')?;
+        Some((start.to_owned(), number.parse::<f64>().ok()?))
+    };
+    let (Some((start, a)), Some((other, b))) = (split(ours), split(real)) else { return false };
+    start == other && (a - b).abs() <= 1e-9
+}
+
+fn compare(ours: fn(u64, bool) -> Vec<String>, real: fn(u64, bool) -> Vec<String>) {
+    let mut buckets = 0;
+    for seed in 0..24 {
+        let is_exact = seed % 2 == 0;
+        let (ours, real) = (ours(seed, is_exact), real(seed, is_exact));
+        for (at, (ours, real)) in ours.iter().zip(&real).enumerate() {
+            let agree = ours == real || !is_exact && is_rounded(ours, real);
+            assert!(agree, "seed {seed}, line {at}:\nours: {ours}\nreal: {real}");
+        }
+        assert_eq!(ours.len(), real.len(), "seed {seed}");
+        buckets += real.iter().filter(|line| line.contains("_bucket{")).count();
+    }
+    assert!(buckets > 1_000, "the operations created only {buckets} buckets");
+}
+
+#[test]
+fn version_0_13_agrees_with_the_original() {
+    compare(ours13, real13);
+}
+
+#[test]
+fn version_0_14_agrees_with_the_original() {
+    compare(ours14, real14);
+}

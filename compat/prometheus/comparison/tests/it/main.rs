@@ -1,0 +1,32 @@
+//! Tests of the `prometheus` packages.
+
+mod api;
+mod differential;
+mod engine;
+#[cfg(feature = "extras")]
+mod extras;
+#[cfg(feature = "protobuf")]
+mod protobuf;
+mod threads;
+
+use std::time::Duration;
+use tachometer_engine::{Engine, ManualClock, Registry};
+
+/// An engine that takes snapshots only when asked.
+fn manual_engine(registry: &Registry) -> Engine {
+    Engine::builder().registry(registry).manual(&ManualClock::at(Duration::ZERO)).start().unwrap()
+}
+
+/// A new snapshot in the text format.
+fn page(engine: &Engine) -> String {
+    let mut page = Vec::new();
+    tachometer_export::TextEncoder::new().encode(&engine.refresh(), &mut page);
+    String::from_utf8(page).unwrap()
+}
+
+#[track_caller]
+fn assert_has_lines(page: &str, lines: &[&str]) {
+    for line in lines {
+        assert!(page.lines().any(|other| other == *line), "no {line:?} in:\n{page}");
+    }
+}

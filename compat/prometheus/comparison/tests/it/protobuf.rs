@@ -1,0 +1,40 @@
+//! The messages with the `protobuf` crate.
+
+macro_rules! round_trip {
+    ($name:ident, $ours:ident, $real:ident, $protobuf:ident) => {
+        #[test]
+        fn $name() {
+            use $ours::core::Collector;
+            use $protobuf::Message;
+            let opts = $ours::histogram_opts!("h", "Help.", vec![-1.0, 1.0]).const_label("k", "v");
+            let histogram = $ours::Histogram::with_opts(opts).unwrap();
+            histogram.observe(0.5);
+            let mut family = histogram.collect().remove(0);
+            family.mut_metric()[0].set_timestamp_ms(-5);
+
+            let bytes = family.write_to_bytes().unwrap();
+            let real = $real::proto::MetricFamily::parse_from_bytes(&bytes).unwrap();
+            assert_eq!(real.get_metric()[0].get_histogram().get_sample_sum(), 0.5);
+            let bytes = real.write_to_bytes().unwrap();
+            let again = $ours::proto::MetricFamily::parse_from_bytes(&bytes).unwrap();
+            assert_eq!(again, family);
+            assert!(
+                $ours::proto::MetricFamily::parse_from_bytes(&bytes[..bytes.len() - 1]).is_err()
+            );
+        }
+    };
+}
+round_trip!(version_0_13_exchanges_messages_with_the_original, ours13, real13, protobuf2);
+round_trip!(version_0_14_exchanges_messages_with_the_original, ours14, real14, protobuf3);
+
+#[test]
+fn fields_have_the_types_of_the_protobuf_crate() {
+    let mut old = ours13::proto::MetricFamily::new();
+    old.set_metric(protobuf2::RepeatedField::from_vec(vec![ours13::proto::Metric::new()]));
+    assert_eq!(old.take_metric().into_vec().len(), 1);
+
+    let gauge = ours14::proto::Gauge { value: Some(2.0), ..Default::default() };
+    let gauge = protobuf3::MessageField::some(gauge);
+    let new = ours14::proto::Metric { gauge, ..Default::default() };
+    assert_eq!((new.gauge.value(), new.get_counter().is_none()), (2.0, true));
+}

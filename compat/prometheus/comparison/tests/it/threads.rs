@@ -1,0 +1,75 @@
+//! Reading while other threads record.
+
+use ours14::core::Metric;
+use ours14::*;
+use std::thread;
+
+const UPDATES: u64 = 100_000;
+
+#[test]
+fn reads_never_go_back_and_collections_are_consistent() {
+    let counter = IntCounter::new("c", "Help.").unwrap();
+    let float = Counter::new("f", "Help.").unwrap();
+    let histogram = Histogram::with_opts(histogram_opts!("h", "Help.", vec![0.5])).unwrap();
+    thread::scope(|scope| {
+        let record = || {
+            for _ in 0..UPDATES {
+                counter.inc();
+                float.inc_by(0.5);
+                histogram.observe(0.25);
+            }
+        };
+        let writers = [scope.spawn(record), scope.spawn(record)];
+        let mut last = (0, 0.0);
+        while writers.iter().any(|writer| !writer.is_finished()) {
+            let now = (counter.get(), float.get());
+            assert!(now.0 >= last.0 && now.1 >= last.1, "{now:?} after {last:?}");
+            last = now;
+            let metric = histogram.metric();
+            let seen = metric.get_histogram();
+            assert_eq!(seen.get_bucket()[0].cumulative_count(), seen.sample_count());
+        }
+    });
+    assert_eq!((counter.get(), float.get()), (2 * UPDATES, UPDATES as f64));
+    assert_eq!(histogram.get_sample_count(), 2 * UPDATES);
+    assert_eq!(histogram.get_sample_sum(), UPDATES as f64 / 2.0);
+}
+
+#[test]
+fn threads_that_race_to_create_a_series_share_it() {
+    let counters = IntCounterVec::new(opts!("c", "Help."), &["k"]).unwrap();
+    let series = |index: u32| counters.with_label_values(&[index.to_string()]);
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| (0..1_000).for_each(|index| series(index).inc()));
+        }
+    });
+    assert!((0..1_000).all(|index| series(index).get() == 4));
+}
+
+#[test]
+fn a_series_starts_from_zero_in_storage_that_another_type_has_used() {
+    for round in 0..40_000u64 {
+        if round / 20_000 == 0 {
+            let counter = Counter::new("f", "Help.").unwrap();
+            counter.inc_by(0.5);
+            assert_eq!(counter.get(), 0.5);
+        } else {
+            let counter = IntCounter::new("c", "Help.").unwrap();
+            counter.inc_by(round);
+            assert_eq!(counter.get(), round);
+        }
+    }
+}
+
+#[test]
+fn a_histogram_that_does_not_fit_the_shards_is_still_exact() {
+    let bounds = linear_buckets(0.0, 1.0, 70_000).unwrap();
+    let histogram = Histogram::with_opts(histogram_opts!("h", "Help.", bounds)).unwrap();
+    histogram.observe(69_000.0);
+    histogram.local().observe(-0.5);
+    assert_eq!((histogram.get_sample_count(), histogram.get_sample_sum()), (2, 68_999.5));
+    let metric = histogram.metric();
+    let count = |at: usize| metric.get_histogram().get_bucket()[at].cumulative_count();
+    assert_eq!([0, 68_999, 69_000].map(count), [1, 1, 2]);
+}

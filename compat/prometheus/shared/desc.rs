@@ -1,0 +1,81 @@
+//! Descriptors, which identify metrics in a registry.
+
+use crate::proto::LabelPair;
+use crate::{Error, Result};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// The name, help text and labels of a metric.
+///
+/// In one registry, descriptors of the same name must have the same help text and label names, and differ in the value of a constant
+/// label.
+#[derive(Clone, Debug)]
+pub struct Desc {
+    /// The name, with its namespace and subsystem.
+    pub fq_name: String,
+    /// The help text.
+    pub help: String,
+    /// The constant labels, sorted by name.
+    pub const_label_pairs: Vec<LabelPair>,
+    /// The names of the labels whose values differ between the series of a vector.
+    pub variable_labels: Vec<String>,
+    /// A hash of the name and the values of the constant labels.
+    pub id: u64,
+    /// A hash of the help text and the label names.
+    pub dim_hash: u64,
+}
+
+/// Options from which a [`Desc`] can be made.
+pub trait Describer {
+    /// Returns the descriptor, or an error if a name is invalid.
+    fn describe(&self) -> Result<Desc>;
+}
+
+impl Desc {
+    /// Creates a descriptor. Returns an error if the help text is empty, a name is invalid, or a label is repeated.
+    pub fn new(
+        fq_name: String,
+        help: String,
+        variable_labels: Vec<String>,
+        const_labels: HashMap<String, String>,
+    ) -> Result<Desc> {
+        if help.is_empty() {
+            return Err(Error::Msg(format!("the help text of {fq_name:?} is empty")));
+        }
+        if !is_name(&fq_name, b"_:") {
+            return Err(Error::Msg(format!("'{fq_name}' is not a valid metric name")));
+        }
+        let constant: BTreeMap<_, _> = const_labels.into_iter().collect();
+        if let Some(name) = constant.keys().chain(&variable_labels).find(|it| !is_name(it, b"_")) {
+            return Err(Error::Msg(format!("'{name}' is not a valid label name")));
+        }
+        let mut variable = BTreeSet::new();
+        if let Some(name) = variable_labels.iter().find(|name| !variable.insert(*name)) {
+            return Err(Error::Msg(format!("{fq_name:?} has the label {name:?} twice")));
+        }
+        let id = hash((&fq_name, Vec::from_iter(constant.values())));
+        let dim_hash = hash((&help, Vec::from_iter(constant.keys()), variable));
+        let const_label_pairs =
+            constant.into_iter().map(|(name, value)| LabelPair::of(name, value)).collect();
+        Ok(Desc { fq_name, help, const_label_pairs, variable_labels, id, dim_hash })
+    }
+
+    /// Returns an error unless `got` is the number of variable labels.
+    pub(crate) fn check_width(&self, got: usize) -> Result<()> {
+        match self.variable_labels.len() {
+            expect if expect == got => Ok(()),
+            expect => Err(Error::InconsistentCardinality { expect, got }),
+        }
+    }
+}
+
+fn is_name(name: &str, also: &[u8]) -> bool {
+    name.bytes().next().is_some_and(|first| !first.is_ascii_digit())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || also.contains(&byte))
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}

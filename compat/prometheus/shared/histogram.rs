@@ -1,0 +1,275 @@
+//! Histograms.
+
+use super::metric::{Identity, cached, family};
+use crate::core::{Collector, Desc, Metric, MetricVec, MetricVecBuilder};
+use crate::proto::{self, MetricType};
+use crate::{Error, HistogramOpts, Result};
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+use tachometer_engine::inside::{Bounds, BucketSums};
+
+/// The default bounds, which suit the response times of a network service in seconds.
+pub const DEFAULT_BUCKETS: &[f64; 11] =
+    &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+
+/// Counts values in buckets, and keeps their sum. Clones share the counts.
+#[derive(Clone, Debug)]
+pub struct Histogram(Arc<Inner>);
+
+/// [`Histogram`]s by label values.
+pub type HistogramVec = MetricVec<HistogramVecBuilder>;
+
+#[derive(Debug)]
+struct Inner {
+    sums: BucketSums,
+    identity: Identity,
+}
+
+/// Writes the timer methods of a histogram that has `observe`.
+macro_rules! timer_methods {
+    ($timer:ident) => {
+        /// Starts a timer that records the elapsed seconds when it is stopped or dropped.
+        #[inline]
+        pub fn start_timer(&self) -> $timer {
+            $timer::new(self.shared().clone(), Start::now())
+        }
+
+        /// Like [`start_timer`](Self::start_timer), with a clock that is faster to read and slightly less accurate.
+        #[cfg(feature = "nightly")]
+        #[inline]
+        pub fn start_coarse_timer(&self) -> $timer {
+            $timer::new(self.shared().clone(), Start::coarse())
+        }
+
+        /// Runs `f` and records the seconds that it took.
+        #[inline]
+        pub fn observe_closure_duration<F: FnOnce() -> T, T>(&self, f: F) -> T {
+            let (start, result) = (Start::now(), f());
+            self.observe(start.seconds());
+            result
+        }
+
+        /// Like [`observe_closure_duration`](Self::observe_closure_duration), with the faster clock.
+        #[cfg(feature = "nightly")]
+        #[inline]
+        pub fn observe_closure_duration_coarse<F: FnOnce() -> T, T>(&self, f: F) -> T {
+            let (start, result) = (Start::coarse(), f());
+            self.observe(start.seconds());
+            result
+        }
+    };
+}
+pub(crate) use timer_methods;
+
+/// Declares a timer.
+macro_rules! timer {
+    ($(#[$doc:meta])* $name:ident) => {
+        $(#[$doc])*
+        #[derive(Debug)]
+        #[must_use = "a timer that is dropped at once measures nothing"]
+        pub struct $name {
+            /// `None` once the timer has stopped.
+            histogram: Option<Histogram>,
+            start: Start,
+        }
+
+        impl $name {
+            #[inline]
+            fn new(histogram: Histogram, start: Start) -> Self {
+                $name { histogram: Some(histogram), start }
+            }
+
+            /// Stops the timer and records the elapsed seconds.
+            #[inline]
+            pub fn observe_duration(self) {}
+
+            /// Stops the timer, records the elapsed seconds and returns them.
+            #[inline]
+            pub fn stop_and_record(mut self) -> f64 {
+                let seconds = self.start.seconds();
+                if let Some(histogram) = self.histogram.take() {
+                    histogram.observe(seconds);
+                }
+                seconds
+            }
+
+            /// Stops the timer and returns the elapsed seconds without recording them.
+            pub fn stop_and_discard(mut self) -> f64 {
+                self.histogram = None;
+                self.start.seconds()
+            }
+        }
+
+        impl Drop for $name {
+            #[inline]
+            fn drop(&mut self) {
+                if let Some(histogram) = &self.histogram {
+                    histogram.observe(self.start.seconds());
+                }
+            }
+        }
+    };
+}
+pub(crate) use timer;
+
+timer! {
+    /// A running timer of a [`Histogram`]. It records the elapsed seconds when it is stopped or dropped.
+    HistogramTimer
+}
+
+/// When a timer started.
+#[derive(Debug)]
+pub(crate) enum Start {
+    System(Instant),
+    #[cfg(feature = "nightly")]
+    Coarse(tachometer_engine::Stamp),
+}
+
+impl Start {
+    #[inline]
+    pub(crate) fn now() -> Start {
+        Start::System(Instant::now())
+    }
+
+    #[cfg(feature = "nightly")]
+    #[inline]
+    pub(crate) fn coarse() -> Start {
+        Start::Coarse(tachometer_engine::Stamp::now())
+    }
+
+    #[inline]
+    pub(crate) fn seconds(&self) -> f64 {
+        match self {
+            Start::System(start) => start.elapsed().as_secs_f64(),
+            #[cfg(feature = "nightly")]
+            Start::Coarse(start) => start.elapsed_ns() as f64 / 1e9,
+        }
+    }
+}
+
+impl Histogram {
+    /// Creates a histogram. Returns an error if the options are invalid or the bounds do not ascend.
+    pub fn with_opts(opts: HistogramOpts) -> Result<Histogram> {
+        HistogramVecBuilder::default().series(&opts, &[""; 0])
+    }
+
+    /// Records a value.
+    #[inline]
+    pub fn observe(&self, v: f64) {
+        self.0.sums.observe(v);
+    }
+
+    timer_methods!(HistogramTimer);
+
+    /// Returns the sum of all values. This takes a lock and reads from each recording thread.
+    pub fn get_sample_sum(&self) -> f64 {
+        self.0.sums.sum()
+    }
+
+    /// Returns the number of values. This takes a lock and reads from each recording thread.
+    pub fn get_sample_count(&self) -> u64 {
+        self.0.sums.count()
+    }
+
+    fn shared(&self) -> &Histogram {
+        self
+    }
+
+    #[inline]
+    pub(crate) fn sums(&self) -> &BucketSums {
+        &self.0.sums
+    }
+}
+
+impl Metric for Histogram {
+    fn metric(&self) -> proto::Metric {
+        let (sum, count, buckets) = self.0.sums.read();
+        let buckets = buckets.into_iter().map(|(bound, count)| {
+            let mut bucket = proto::Bucket::default();
+            bucket.set_cumulative_count(count);
+            bucket.set_upper_bound(bound);
+            bucket
+        });
+        let mut metric = self.0.identity.metric();
+        let histogram = metric.mut_histogram();
+        histogram.set_sample_sum(sum);
+        histogram.set_sample_count(count);
+        histogram.set_bucket(buckets.collect());
+        metric
+    }
+}
+
+impl Collector for Histogram {
+    fn desc(&self) -> Vec<&Desc> {
+        vec![&self.0.identity.desc]
+    }
+
+    fn collect(&self) -> Vec<proto::MetricFamily> {
+        vec![family(&self.0.identity.desc, MetricType::HISTOGRAM, [self.metric()])]
+    }
+}
+
+/// Creates the series of one vector.
+#[derive(Clone, Debug, Default)]
+pub struct HistogramVecBuilder {
+    desc: OnceLock<Arc<Desc>>,
+    bounds: OnceLock<Arc<Bounds>>,
+}
+
+impl HistogramVecBuilder {
+    fn series(&self, opts: &HistogramOpts, values: &[impl AsRef<str>]) -> Result<Histogram> {
+        let identity = Identity::new(&self.desc, opts, values)?;
+        let sums = BucketSums::new(cached(&self.bounds, || checked_bounds(opts))?);
+        Ok(Histogram(Arc::new(Inner { sums, identity })))
+    }
+}
+
+fn checked_bounds(opts: &HistogramOpts) -> Result<Bounds> {
+    let invalid = |reason| Err(Error::Msg(format!("the histogram {:?} {reason}", opts.fq_name())));
+    let common = &opts.common_opts;
+    if common.const_labels.keys().chain(&common.variable_labels).any(|name| name == "le") {
+        return invalid("has the label `le`, which is reserved for its buckets".to_owned());
+    }
+    let bounds = if opts.buckets.is_empty() { &DEFAULT_BUCKETS[..] } else { &opts.buckets };
+    if let Some([low, high]) = bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
+        return invalid(format!("has the bound {low} before {high}; bounds must ascend strictly"));
+    }
+    Ok(Bounds::new(bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds)))
+}
+
+impl MetricVecBuilder for HistogramVecBuilder {
+    type M = Histogram;
+    type P = HistogramOpts;
+    super::vec::build_by_series!();
+}
+
+impl HistogramVec {
+    /// Creates an empty vector with the given label names. Returns an error if the options or names are invalid.
+    ///
+    /// The bounds are checked when the first series is created.
+    pub fn new(mut opts: HistogramOpts, label_names: &[&str]) -> Result<HistogramVec> {
+        opts.common_opts = opts.common_opts.with_label_names(label_names);
+        Self::create(MetricType::HISTOGRAM, HistogramVecBuilder::default(), opts)
+    }
+}
+
+/// Returns `count` bounds from `start` on, `width` apart. Returns an error if `count` is zero or `width` is not positive.
+pub fn linear_buckets(start: f64, width: f64, count: usize) -> Result<Vec<f64>> {
+    if count == 0 || width <= 0.0 {
+        let given = format!("the count is {count} and the width is {width}");
+        return Err(Error::Msg(format!("linear buckets need a positive count and width; {given}")));
+    }
+    Ok((0..count).map(|index| start + width * index as f64).collect())
+}
+
+/// Returns `count` bounds from `start` on, each `factor` times the previous one.
+///
+/// Returns an error if `count` is zero, `start` is not positive, or `factor` is not above 1.
+pub fn exponential_buckets(start: f64, factor: f64, count: usize) -> Result<Vec<f64>> {
+    if count == 0 || start <= 0.0 || factor <= 1.0 {
+        return Err(Error::Msg(format!(
+            "exponential buckets need a positive count and start, and a factor above 1; they are {count}, {start} and {factor}"
+        )));
+    }
+    Ok(std::iter::successors(Some(start), |bound| Some(bound * factor)).take(count).collect())
+}

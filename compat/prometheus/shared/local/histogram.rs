@@ -1,0 +1,106 @@
+//! Local histograms.
+
+use super::LocalMetric;
+use super::map::{LocalMap, local_vec};
+use crate::shared::histogram::{Start, timer, timer_methods};
+use crate::{Histogram, HistogramVec};
+use std::cell::Cell;
+
+/// A histogram of one thread. It is flushed when it is dropped.
+#[derive(Debug)]
+pub struct LocalHistogram {
+    shared: Histogram,
+    /// One for each bucket, including that of `+Inf`.
+    counts: Box<[Cell<u64>]>,
+    count: Cell<u64>,
+    sum: Cell<f64>,
+}
+
+/// Local histograms by label values.
+pub struct LocalHistogramVec {
+    shared: HistogramVec,
+    series: LocalMap<LocalHistogram>,
+}
+
+timer! {
+    /// A running timer of a [`LocalHistogram`]. It records in the shared histogram when it is stopped or dropped.
+    LocalHistogramTimer
+}
+
+impl Histogram {
+    /// Returns a local histogram that flushes to this one.
+    pub fn local(&self) -> LocalHistogram {
+        let counts = vec![Cell::new(0); self.sums().bounds().as_slice().len() + 1].into();
+        LocalHistogram { shared: self.clone(), counts, count: Cell::new(0), sum: Cell::new(0.0) }
+    }
+}
+
+impl LocalHistogram {
+    /// Records a value.
+    #[inline]
+    pub fn observe(&self, v: f64) {
+        self.counts[self.shared.sums().bounds().bucket(v)].update(|count| count + 1);
+        self.count.update(|count| count + 1);
+        self.sum.update(|sum| sum + v);
+    }
+
+    timer_methods!(LocalHistogramTimer);
+
+    /// Discards the values since the last flush.
+    pub fn clear(&self) {
+        self.counts.iter().for_each(|count| count.set(0));
+        self.count.set(0);
+        self.sum.set(0.0);
+    }
+
+    /// Moves the values to the shared histogram.
+    pub fn flush(&self) {
+        if self.count.get() > 0 {
+            self.shared.sums().add(self.sum.get(), self.counts.iter().map(Cell::get));
+            self.clear();
+        }
+    }
+
+    /// Returns the sum of the values since the last flush.
+    pub fn get_sample_sum(&self) -> f64 {
+        self.sum.get()
+    }
+
+    /// Returns the number of values since the last flush.
+    pub fn get_sample_count(&self) -> u64 {
+        self.count.get()
+    }
+
+    fn shared(&self) -> &Histogram {
+        &self.shared
+    }
+}
+
+impl LocalMetric for LocalHistogram {
+    fn flush(&self) {
+        LocalHistogram::flush(self);
+    }
+}
+
+impl Clone for LocalHistogram {
+    /// Returns an empty local histogram of the same shared one.
+    fn clone(&self) -> Self {
+        self.shared.local()
+    }
+}
+
+impl Drop for LocalHistogram {
+    fn drop(&mut self) {
+        self.flush();
+    }
+}
+
+local_vec!([] LocalHistogramVec, LocalHistogramVec, HistogramVec);
+
+impl LocalHistogramVec {
+    /// Returns the series with the label values `vals`, and creates it if necessary. Panics if the number of values is wrong.
+    #[inline]
+    pub fn with_label_values<'a>(&'a mut self, vals: &[&str]) -> &'a LocalHistogram {
+        self.series.get_or_insert(vals, || self.shared.with_label_values(vals).local())
+    }
+}

@@ -1,0 +1,93 @@
+//! The series of a local vector.
+
+use foldhash::fast::RandomState;
+use hashbrown::HashTable;
+use std::hash::{BuildHasher, Hasher};
+
+/// Local metrics by label values. Finding one does not allocate.
+#[derive(Debug)]
+pub(super) struct LocalMap<L> {
+    table: HashTable<(Box<[String]>, L)>,
+    hasher: RandomState,
+}
+
+#[inline]
+fn hash(hasher: &RandomState, values: &[impl AsRef<str>]) -> u64 {
+    let mut hasher = hasher.build_hasher();
+    values.iter().for_each(|value| hasher.write(value.as_ref().as_bytes()));
+    hasher.finish()
+}
+
+impl<L> LocalMap<L> {
+    pub(super) fn new() -> Self {
+        LocalMap { table: HashTable::new(), hasher: RandomState::default() }
+    }
+
+    #[inline]
+    pub(super) fn get_or_insert(&mut self, values: &[&str], make: impl FnOnce() -> L) -> &mut L {
+        let LocalMap { table, hasher } = self;
+        let entry = table.entry(
+            hash(hasher, values),
+            |(own, _)| **own == *values,
+            |(own, _)| hash(hasher, own),
+        );
+        let new = || (values.iter().map(|&value| value.to_owned()).collect(), make());
+        &mut entry.or_insert_with(new).into_mut().1
+    }
+
+    pub(super) fn remove(&mut self, values: &[&str]) {
+        let hash = hash(&self.hasher, values);
+        if let Ok(entry) = self.table.find_entry(hash, |(own, _)| **own == *values) {
+            entry.remove();
+        }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &L> {
+        self.table.iter().map(|(_, local)| local)
+    }
+}
+
+/// Writes what local vectors have in common. `$local` has the fields `shared` and `series`.
+macro_rules! local_vec {
+    ([$($generics:tt)*] $name:ident, $local:ty, $shared:ty) => {
+        impl<$($generics)*> $shared {
+            /// Returns an empty local vector that flushes to this one.
+            pub fn local(&self) -> $local {
+                $name { shared: self.clone(), series: LocalMap::new() }
+            }
+        }
+
+        impl<$($generics)*> $local {
+            /// Removes a series from this vector and from the shared one. Returns an error if that has no such series.
+            pub fn remove_label_values(&mut self, vals: &[&str]) -> crate::Result<()> {
+                self.series.remove(vals);
+                self.shared.remove_label_values(vals)
+            }
+
+            /// Flushes all series.
+            pub fn flush(&self) {
+                self.series.iter().for_each(|series| series.flush());
+            }
+        }
+
+        impl<$($generics)*> LocalMetric for $local {
+            fn flush(&self) {
+                <$local>::flush(self);
+            }
+        }
+
+        impl<$($generics)*> Clone for $local {
+            /// Returns an empty local vector of the same shared one.
+            fn clone(&self) -> Self {
+                self.shared.local()
+            }
+        }
+
+        impl<$($generics)*> std::fmt::Debug for $local {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.debug_tuple(stringify!($name)).field(&self.shared).finish()
+            }
+        }
+    };
+}
+pub(super) use local_vec;

@@ -1,0 +1,114 @@
+//! The macros that create and register metrics.
+
+/// Creates a `HashMap` of labels from `name => value` pairs.
+#[macro_export]
+macro_rules! labels {
+    ($($name:expr => $value:expr),* $(,)?) => {
+        <::std::collections::HashMap<_, _>>::from([$(($name, $value)),*])
+    };
+}
+
+/// Creates [`Opts`](crate::Opts) from a name, a help text and any number of maps of constant labels.
+#[macro_export]
+macro_rules! opts {
+    ($name:expr, $help:expr $(, $labels:expr)* $(,)?) => {
+        $crate::Opts::new($name, $help).const_labels(::std::iter::Iterator::collect(
+            ::std::iter::empty::<(::std::string::String, ::std::string::String)>()
+                $(.chain($labels.iter().map(|(name, value)| (name.to_string(), value.to_string()))))*
+        ))
+    };
+}
+
+/// Creates [`HistogramOpts`](crate::HistogramOpts) from a name, a help text, and optionally bounds and constant labels.
+#[macro_export]
+macro_rules! histogram_opts {
+    ($name:expr, $help:expr $(, $buckets:expr $(, $labels:expr)?)? $(,)?) => {
+        $crate::HistogramOpts::new($name, $help) $(.buckets($buckets) $(.const_labels($labels))?)?
+    };
+}
+
+/// Registers a newly created metric and returns it. Panics if it could not be created.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __register {
+    ($created:expr, $registry:expr) => {{
+        let metric = $created.expect("the options of the metric are invalid");
+        let collector = ::std::boxed::Box::new(::std::clone::Clone::clone(&metric));
+        $registry.register(collector).map(|()| metric)
+    }};
+}
+
+/// Declares the macros of one type of metric, and of its vector. `$d` is a dollar sign, and `$buckets` is given for histograms.
+macro_rules! declare {
+    (
+        $d:tt $opts:ident $($buckets:ident)?,
+        $type:ident: $one:ident $one_in:ident,
+        $vec_type:ident: $vec:ident $vec_in:ident
+    ) => {
+        #[doc = concat!("Creates a `", stringify!($type), "` and adds it to the default registry.")]
+        ///
+        /// Takes options, or a name and a help text. A histogram's bounds may follow these two.
+        #[macro_export]
+        macro_rules! $one {
+            ($d ($d argument:expr),+ $d (,)?) => {
+                $crate::$one_in!($d ($d argument,)+ $crate::default_registry())
+            };
+        }
+
+        #[doc = concat!("Like `", stringify!($one), "!`, with a registry as the last argument.")]
+        #[macro_export]
+        macro_rules! $one_in {
+            ($d options:expr, $d registry:expr $d (,)?) => {
+                $crate::__register!($crate::$type::with_opts($d options), $d registry)
+            };
+            ($d name:expr, $d help:expr, $d registry:expr $d (,)?) => {
+                $crate::$one_in!($crate::$opts::new($d name, $d help), $d registry)
+            };
+            $(($d name:expr, $d help:expr, $d bounds:expr, $d registry:expr $d (,)?) => {
+                $crate::$one_in!($crate::$opts::new($d name, $d help).$buckets($d bounds), $d registry)
+            };)?
+        }
+
+        #[doc = concat!("Creates a `", stringify!($vec_type), "` and adds it to the default registry.")]
+        ///
+        /// Takes options and label names, or a name, a help text and label names. A histogram's bounds may follow these three.
+        #[macro_export]
+        macro_rules! $vec {
+            ($d ($d argument:expr),+ $d (,)?) => {
+                $crate::$vec_in!($d ($d argument,)+ $crate::default_registry())
+            };
+        }
+
+        #[doc = concat!("Like `", stringify!($vec), "!`, with a registry as the last argument.")]
+        #[macro_export]
+        macro_rules! $vec_in {
+            ($d options:expr, $d labels:expr, $d registry:expr $d (,)?) => {
+                $crate::__register!($crate::$vec_type::new($d options, $d labels), $d registry)
+            };
+            ($d name:expr, $d help:expr, $d labels:expr, $d registry:expr $d (,)?) => {
+                $crate::$vec_in!($crate::$opts::new($d name, $d help), $d labels, $d registry)
+            };
+            $(($d name:expr, $d help:expr, $d labels:expr, $d bounds:expr, $d registry:expr $d (,)?) => {
+                $crate::$vec_in!(
+                    $crate::$opts::new($d name, $d help).$buckets($d bounds), $d labels, $d registry
+                )
+            };)?
+        }
+    };
+}
+
+declare!($ Opts,
+    Counter: register_counter register_counter_with_registry,
+    CounterVec: register_counter_vec register_counter_vec_with_registry);
+declare!($ Opts,
+    IntCounter: register_int_counter register_int_counter_with_registry,
+    IntCounterVec: register_int_counter_vec register_int_counter_vec_with_registry);
+declare!($ Opts,
+    Gauge: register_gauge register_gauge_with_registry,
+    GaugeVec: register_gauge_vec register_gauge_vec_with_registry);
+declare!($ Opts,
+    IntGauge: register_int_gauge register_int_gauge_with_registry,
+    IntGaugeVec: register_int_gauge_vec register_int_gauge_vec_with_registry);
+declare!($ HistogramOpts buckets,
+    Histogram: register_histogram register_histogram_with_registry,
+    HistogramVec: register_histogram_vec register_histogram_vec_with_registry);

@@ -1,0 +1,173 @@
+//! Macros that declare messages and their accessors.
+//!
+//! Each field has the accessors of both versions, `get_x` and `x`.
+
+macro_rules! message {
+    ($(#[$doc:meta])* $name:ident { $($number:literal $field:ident: $type:ty,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Debug, Default, PartialEq)]
+        pub struct $name {
+            $(
+                #[doc = concat!("Field ", $number, " of the message.")]
+                pub $field: $type,
+            )*
+            #[doc(hidden)]
+            pub special_fields: Special,
+        }
+
+        impl $name {
+            /// Creates an empty message.
+            pub fn new() -> Self {
+                Self::default()
+            }
+        }
+
+        impl Empty for $name {
+            fn empty() -> &'static Self {
+                static EMPTY: std::sync::LazyLock<$name> = std::sync::LazyLock::new($name::new);
+                &EMPTY
+            }
+        }
+
+        #[cfg(feature = "protobuf")]
+        impl wire::Message for $name {
+            fn write_fields(&self, out: &mut Vec<u8>) {
+                $(wire::Field::write(&self.$field, $number, out);)*
+            }
+
+            fn read_field(&mut self, number: u64, raw: wire::Raw<'_>) -> Option<()> {
+                match number {
+                    $($number => wire::Field::read(&mut self.$field, raw),)*
+                    _ => Some(()),
+                }
+            }
+        }
+
+        #[cfg(feature = "protobuf")]
+        crate::runtime::runtime_traits!($name);
+    };
+}
+
+macro_rules! optional {
+    ($field:ident: $type:ty, $set:ident $has:ident $clear:ident) => {
+        /// Sets the field.
+        pub fn $set(&mut self, v: $type) {
+            self.$field = Some(v);
+        }
+
+        /// Returns whether the field is set.
+        pub fn $has(&self) -> bool {
+            self.$field.is_some()
+        }
+
+        /// Removes the field.
+        pub fn $clear(&mut self) {
+            self.$field = None;
+        }
+    };
+}
+
+macro_rules! number {
+    ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident) => {
+        optional!($field: $type, $set $has $clear);
+
+        /// Returns the field, or zero.
+        pub fn $field(&self) -> $type {
+            self.$field.unwrap_or_default()
+        }
+
+        /// Returns the field, or zero.
+        pub fn $get(&self) -> $type {
+            self.$field()
+        }
+    };
+}
+
+macro_rules! text {
+    ($field:ident, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
+        optional!($field: String, $set $has $clear);
+
+        /// Returns the field, or an empty string.
+        pub fn $field(&self) -> &str {
+            self.$field.as_deref().unwrap_or_default()
+        }
+
+        /// Returns the field, or an empty string.
+        pub fn $get(&self) -> &str {
+            self.$field()
+        }
+
+        /// Returns the field for editing, and creates it if necessary.
+        pub fn $edit(&mut self) -> &mut String {
+            self.$field.get_or_insert_default()
+        }
+
+        /// Removes and returns the field.
+        pub fn $take(&mut self) -> String {
+            self.$field.take().unwrap_or_default()
+        }
+    };
+}
+
+macro_rules! child {
+    ($field:ident: $type:ty, $get:ident $set:ident $has:ident $clear:ident $edit:ident $take:ident) => {
+        /// Returns the field, or an empty message.
+        pub fn $get(&self) -> &Shown<$type> {
+            &self.$field
+        }
+
+        /// Sets the field.
+        pub fn $set(&mut self, v: $type) {
+            self.$field.0 = Some(Box::new(v));
+        }
+
+        /// Returns whether the field is set.
+        pub fn $has(&self) -> bool {
+            self.$field.0.is_some()
+        }
+
+        /// Removes the field.
+        pub fn $clear(&mut self) {
+            self.$field.0 = None;
+        }
+
+        /// Returns the field for editing, and creates it if necessary.
+        pub fn $edit(&mut self) -> &mut $type {
+            self.$field.0.get_or_insert_default()
+        }
+
+        /// Removes and returns the field.
+        pub fn $take(&mut self) -> $type {
+            *self.$field.0.take().unwrap_or_default()
+        }
+    };
+}
+
+macro_rules! list {
+    ($field:ident: $type:ty, $get:ident $set:ident $clear:ident $edit:ident $take:ident) => {
+        /// Returns the list.
+        pub fn $get(&self) -> &[$type] {
+            &self.$field
+        }
+
+        /// Replaces the list.
+        pub fn $set(&mut self, v: List<$type>) {
+            self.$field = v;
+        }
+
+        /// Empties the list.
+        pub fn $clear(&mut self) {
+            self.$field = List::new();
+        }
+
+        /// Returns the list for editing.
+        pub fn $edit(&mut self) -> &mut List<$type> {
+            &mut self.$field
+        }
+
+        /// Returns the list and leaves an empty one.
+        pub fn $take(&mut self) -> List<$type> {
+            std::mem::take(&mut self.$field)
+        }
+    };
+}

@@ -1,0 +1,35 @@
+//! The field types of messages where the `protobuf` crate does not provide them.
+
+#![allow(dead_code, unused_imports, reason = "each version of `protobuf` replaces some of these")]
+
+use super::MetricType;
+use std::ops::Deref;
+
+pub(crate) use std::vec::Vec as List;
+
+/// What the getter of a [`Child`] refers to.
+pub(crate) type Shown<T> = T;
+pub(crate) type Special = ();
+pub(crate) type TypeField = MetricType;
+
+pub(crate) fn metric_type(field: TypeField) -> MetricType {
+    field
+}
+
+/// A message that has a shared empty instance.
+pub trait Empty: Default + 'static {
+    /// Returns that instance.
+    fn empty() -> &'static Self;
+}
+
+/// An optional message, which reads as an empty one while it is missing.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Child<T>(pub Option<Box<T>>);
+
+impl<T: Empty> Deref for Child<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.0.as_deref().unwrap_or_else(|| T::empty())
+    }
+}

@@ -1,0 +1,192 @@
+//! The protobuf wire format (<https://protobuf.dev/programming-guides/encoding/>), for the field types of the data model.
+
+use super::{Child, List, MetricType, TypeField, metric_type};
+use std::io;
+
+const VARINT: u64 = 0;
+const FIXED_64: u64 = 1;
+const DELIMITED: u64 = 2;
+const FIXED_32: u64 = 5;
+
+/// The value of a field, as it was read.
+pub(crate) enum Raw<'a> {
+    Varint(u64),
+    Fixed(u64),
+    Bytes(&'a [u8]),
+}
+
+pub(crate) trait Message: Default {
+    fn write_fields(&self, out: &mut Vec<u8>);
+    /// Ignores unknown fields. Returns `None` if a known one is malformed.
+    fn read_field(&mut self, number: u64, raw: Raw<'_>) -> Option<()>;
+}
+
+/// One value of a field.
+pub(crate) trait Value: Sized {
+    fn write(&self, number: u64, out: &mut Vec<u8>);
+    fn read(raw: Raw<'_>) -> Option<Self>;
+}
+
+/// A field, which is optional or repeated.
+pub(crate) trait Field {
+    fn write(&self, number: u64, out: &mut Vec<u8>);
+    fn read(&mut self, raw: Raw<'_>) -> Option<()>;
+}
+
+pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    message.write_fields(&mut bytes);
+    bytes
+}
+
+/// Appends the length of `bytes`, and then them.
+pub(crate) fn delimited(bytes: &[u8], out: &mut Vec<u8>) {
+    write_varint(bytes.len() as u64, out);
+    out.extend_from_slice(bytes);
+}
+
+/// Reads the rest of `input` into `message`.
+pub(crate) fn merge_from(message: &mut impl Message, input: &mut impl io::Read) -> io::Result<()> {
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+    let malformed = || io::Error::new(io::ErrorKind::InvalidData, "malformed Prometheus message");
+    merge(message, &bytes).ok_or_else(malformed)
+}
+
+fn merge(message: &mut impl Message, mut bytes: &[u8]) -> Option<()> {
+    while !bytes.is_empty() {
+        let key = read_varint(&mut bytes)?;
+        let raw = match key & 7 {
+            VARINT => Raw::Varint(read_varint(&mut bytes)?),
+            FIXED_64 => Raw::Fixed(u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?)),
+            DELIMITED => {
+                let len = usize::try_from(read_varint(&mut bytes)?).ok()?;
+                Raw::Bytes(bytes.split_off(..len)?)
+            }
+            // No known field has this type.
+            FIXED_32 => {
+                bytes.split_off(..4)?;
+                continue;
+            }
+            _ => return None,
+        };
+        message.read_field(key >> 3, raw)?;
+    }
+    Some(())
+}
+
+fn write_varint(mut value: u64, out: &mut Vec<u8>) {
+    while value >= 0x80 {
+        out.push(value as u8 | 0x80);
+        value >>= 7;
+    }
+    out.push(value as u8);
+}
+
+fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
+    let mut value = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *bytes.split_off_first()?;
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(value);
+        }
+    }
+    None
+}
+
+impl Value for u64 {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        write_varint(number << 3 | VARINT, out);
+        write_varint(*self, out);
+    }
+
+    fn read(raw: Raw<'_>) -> Option<Self> {
+        if let Raw::Varint(value) = raw { Some(value) } else { None }
+    }
+}
+
+impl Value for i64 {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        (*self as u64).write(number, out);
+    }
+
+    fn read(raw: Raw<'_>) -> Option<Self> {
+        u64::read(raw).map(|value| value as i64)
+    }
+}
+
+impl Value for TypeField {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        (metric_type(*self) as u64).write(number, out);
+    }
+
+    fn read(raw: Raw<'_>) -> Option<Self> {
+        MetricType::of(u64::read(raw)?.try_into().ok()?).map(MetricType::into_field)
+    }
+}
+
+impl Value for f64 {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        write_varint(number << 3 | FIXED_64, out);
+        out.extend_from_slice(&self.to_le_bytes());
+    }
+
+    fn read(raw: Raw<'_>) -> Option<Self> {
+        if let Raw::Fixed(bits) = raw { Some(f64::from_bits(bits)) } else { None }
+    }
+}
+
+impl Value for String {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        write_varint(number << 3 | DELIMITED, out);
+        delimited(self.as_bytes(), out);
+    }
+
+    fn read(raw: Raw<'_>) -> Option<Self> {
+        let Raw::Bytes(bytes) = raw else { return None };
+        str::from_utf8(bytes).ok().map(str::to_owned)
+    }
+}
+
+impl<M: Message> Value for M {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        write_varint(number << 3 | DELIMITED, out);
+        delimited(&encode(self), out);
+    }
+
+    fn read(raw: Raw<'_>) -> Option<Self> {
+        let (Raw::Bytes(bytes), mut message) = (raw, M::default()) else { return None };
+        merge(&mut message, bytes).map(|()| message)
+    }
+}
+
+impl<V: Value> Field for Option<V> {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        self.iter().for_each(|value| value.write(number, out));
+    }
+
+    fn read(&mut self, raw: Raw<'_>) -> Option<()> {
+        V::read(raw).map(|value| *self = Some(value))
+    }
+}
+
+impl<V: Value> Field for Child<V> {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        self.0.iter().for_each(|value| V::write(value, number, out));
+    }
+
+    fn read(&mut self, raw: Raw<'_>) -> Option<()> {
+        V::read(raw).map(|value| self.0 = Some(Box::new(value)))
+    }
+}
+
+impl<V: Value> Field for List<V> {
+    fn write(&self, number: u64, out: &mut Vec<u8>) {
+        self.iter().for_each(|value| value.write(number, out));
+    }
+
+    fn read(&mut self, raw: Raw<'_>) -> Option<()> {
+        V::read(raw).map(|value| self.push(value))
+    }
+}

@@ -1,0 +1,201 @@
+//! Registries.
+
+use crate::core::{Collector, Desc};
+use crate::proto::{self, LabelPair, MetricFamily};
+use crate::{Error, Result};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fmt;
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+
+/// A set of collectors. Clones are the same registry.
+#[derive(Clone, Default)]
+pub struct Registry(Arc<Inner>);
+
+#[derive(Default)]
+struct Inner {
+    prefix: Option<String>,
+    labels: BTreeMap<String, String>,
+    tables: Mutex<Tables>,
+}
+
+#[derive(Default)]
+struct Tables {
+    /// By the sorted IDs of their descriptors.
+    collectors: BTreeMap<Vec<u64>, Arc<dyn Collector>>,
+    ids: HashSet<u64>,
+    /// The [`Desc::dim_hash`] of each name that was ever registered.
+    dimensions: HashMap<String, u64>,
+}
+
+fn ids(descs: &[&Desc]) -> Vec<u64> {
+    let mut ids: Vec<_> = descs.iter().map(|desc| desc.id).collect();
+    ids.sort_unstable();
+    ids
+}
+
+impl Registry {
+    /// Creates an empty registry.
+    pub fn new() -> Registry {
+        Registry::default()
+    }
+
+    /// Creates a registry that puts `prefix` and `_` before each name, and adds `labels` to each series.
+    ///
+    /// Returns an error if the prefix is empty.
+    pub fn new_custom(
+        prefix: Option<String>,
+        labels: Option<HashMap<String, String>>,
+    ) -> Result<Registry> {
+        if prefix.as_deref() == Some("") {
+            return Err(Error::Msg("the prefix of a registry is empty; pass None".to_owned()));
+        }
+        let labels = labels.into_iter().flatten().collect();
+        Ok(Registry(Arc::new(Inner { prefix, labels, tables: Mutex::default() })))
+    }
+
+    fn tables(&self) -> MutexGuard<'_, Tables> {
+        self.0.tables.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a collector.
+    ///
+    /// Returns [`Error::AlreadyReg`] if the registry has one of its metrics, and another error if one of its names was registered
+    /// with other label names or another help text.
+    pub fn register(&self, c: Box<dyn Collector>) -> Result<()> {
+        let descs = c.desc();
+        let mut tables = self.tables();
+        let (mut own_ids, mut dimensions) = (HashSet::new(), HashMap::new());
+        for Desc { fq_name, id, dim_hash, .. } in descs.iter().copied() {
+            if tables.ids.contains(id) {
+                return Err(Error::AlreadyReg);
+            }
+            let own = dimensions.insert(fq_name.clone(), *dim_hash);
+            if own.as_ref().or(tables.dimensions.get(fq_name)).is_some_and(|it| it != dim_hash) {
+                return Err(Error::Msg(format!(
+                    "{fq_name:?} was previously registered with different label names or a different help string"
+                )));
+            }
+            if !own_ids.insert(*id) {
+                return Err(Error::Msg(format!("the collector describes {fq_name:?} twice")));
+            }
+        }
+        let Entry::Vacant(place) = tables.collectors.entry(ids(&descs)) else {
+            return Err(Error::AlreadyReg);
+        };
+        place.insert(c.into());
+        tables.ids.extend(own_ids);
+        tables.dimensions.extend(dimensions);
+        Ok(())
+    }
+
+    /// Removes the collector that has the same descriptors as `c`. Returns an error if there is none.
+    pub fn unregister(&self, c: Box<dyn Collector>) -> Result<()> {
+        let descs = c.desc();
+        let mut ids = ids(&descs);
+        ids.dedup();
+        let mut tables = self.tables();
+        let Some(_removed) = tables.collectors.remove(&ids) else {
+            let names: Vec<_> = descs.iter().map(|desc| &desc.fq_name).collect();
+            return Err(Error::Msg(format!("the collector of {names:?} is not registered")));
+        };
+        for id in &ids {
+            tables.ids.remove(id);
+        }
+        // The collector's destructor may use the registry.
+        drop(tables);
+        Ok(())
+    }
+
+    /// Collects all metrics. Families are sorted by name and their series by label values; those without series are left out.
+    pub fn gather(&self) -> Vec<MetricFamily> {
+        self.gather_with(|collector| collector.collect())
+    }
+
+    /// Calls `collect` without a lock, so a collector may use the registry.
+    pub(crate) fn gather_with(
+        &self,
+        collect: impl FnMut(Arc<dyn Collector>) -> Vec<MetricFamily>,
+    ) -> Vec<MetricFamily> {
+        let collectors: Vec<_> = self.tables().collectors.values().cloned().collect();
+        let mut families = BTreeMap::new();
+        let collected = collectors.into_iter().flat_map(collect);
+        for mut family in collected.filter(|family| !family.get_metric().is_empty()) {
+            match families.entry(family.name().to_owned()) {
+                Entry::Vacant(place) => drop(place.insert(family)),
+                Entry::Occupied(known) => {
+                    known.into_mut().mut_metric().extend(family.take_metric())
+                }
+            }
+        }
+        families.into_values().map(|family| self.finish(family)).collect()
+    }
+
+    /// Sorts the series, and applies the prefix and the labels.
+    fn finish(&self, mut family: MetricFamily) -> MetricFamily {
+        fn values(metric: &proto::Metric) -> impl Iterator<Item = &str> {
+            metric.get_label().iter().map(LabelPair::value)
+        }
+        family.mut_metric().sort_by(|a, b| {
+            let by_width = a.get_label().len().cmp(&b.get_label().len());
+            by_width
+                .then_with(|| values(a).cmp(values(b)))
+                .then(a.timestamp_ms().cmp(&b.timestamp_ms()))
+        });
+        if let Some(prefix) = &self.0.prefix {
+            family.set_name(format!("{prefix}_{}", family.name()));
+        }
+        for metric in family.mut_metric().iter_mut() {
+            let labels = self.0.labels.iter();
+            metric.mut_label().extend(labels.map(|(k, v)| LabelPair::of(k.clone(), v.clone())));
+        }
+        family
+    }
+
+    /// Tells this registry from all others that exist at the same time.
+    pub(crate) fn address(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+}
+
+impl fmt::Debug for Registry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let collectors = self.tables().collectors.len();
+        f.debug_struct("Registry").field("collectors", &collectors).finish_non_exhaustive()
+    }
+}
+
+// Nothing is left half changed by a panic.
+impl std::panic::UnwindSafe for Registry {}
+impl std::panic::RefUnwindSafe for Registry {}
+
+/// Returns the registry of the `register_*!` macros. It is [included](Registry::include_in) in tachometer's global registry.
+///
+/// With the feature `process` on Linux, it starts with a collector of the process's metrics.
+pub fn default_registry() -> &'static Registry {
+    static DEFAULT: LazyLock<Registry> = LazyLock::new(|| {
+        let registry = Registry::new();
+        #[cfg(all(feature = "process", target_os = "linux"))]
+        registry
+            .register(Box::new(crate::process_collector::ProcessCollector::for_self()))
+            .expect("the registry is empty");
+        registry.include_in(tachometer_engine::Registry::global());
+        registry
+    });
+    &DEFAULT
+}
+
+/// Adds a collector to the default registry; see [`Registry::register`].
+pub fn register(c: Box<dyn Collector>) -> Result<()> {
+    default_registry().register(c)
+}
+
+/// Removes a collector from the default registry; see [`Registry::unregister`].
+pub fn unregister(c: Box<dyn Collector>) -> Result<()> {
+    default_registry().unregister(c)
+}
+
+/// Collects the metrics of the default registry; see [`Registry::gather`].
+pub fn gather() -> Vec<MetricFamily> {
+    default_registry().gather()
+}

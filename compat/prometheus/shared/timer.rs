@@ -1,0 +1,46 @@
+//! The millisecond clock by which local metrics flush themselves.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{LazyLock, Once};
+use std::time::{Duration, Instant};
+use tachometer_engine::inside::{Level, tell};
+
+const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
+
+static RECENT: AtomicU64 = AtomicU64::new(0);
+
+/// Converts a duration to whole milliseconds.
+#[inline]
+pub fn duration_to_millis(dur: Duration) -> u64 {
+    dur.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+/// Returns the milliseconds since the first call.
+pub fn now_millis() -> u64 {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let now = duration_to_millis(START.elapsed());
+    RECENT.fetch_max(now, Ordering::Relaxed).max(now)
+}
+
+/// Returns the latest result of [`now_millis`].
+#[inline]
+pub fn recent_millis() -> u64 {
+    RECENT.load(Ordering::Relaxed)
+}
+
+/// Starts a thread that keeps [`recent_millis`] up to date, unless it is running.
+pub fn ensure_updater() {
+    static STARTED: Once = Once::new();
+    STARTED.call_once(|| {
+        let started = std::thread::Builder::new().name("time updater".to_owned()).spawn(|| {
+            loop {
+                std::thread::sleep(UPDATE_INTERVAL);
+                now_millis();
+            }
+        });
+        if let Err(error) = started {
+            let effect = "local metrics will not flush themselves";
+            tell(Level::Error, format_args!("cannot start a thread: {error}; {effect}"));
+        }
+    });
+}
