@@ -168,6 +168,9 @@ pub use tachometer_source as source;
 #[doc(inline)]
 pub use tachometer_testing as testing;
 
+#[cfg(feature = "json")]
+#[doc(inline)]
+pub use tachometer_engine::HdrInterval;
 #[doc(inline)]
 pub use tachometer_engine::{
     Buckets, Budget, BundleField, Clock, Collector, Counter, CounterRef, Definition, Delta, Engine,

@@ -136,6 +136,7 @@ fn check_histogram(bytes: &[u8]) {
     let theirs = Deserializer::new().deserialize::<u64, _>(&mut &read.to_hdr_v2()[..]);
     assert_eq!(theirs.expect("ours is theirs"), read.to_hdr());
     if let Ok(theirs) = Deserializer::new().deserialize::<u64, _>(&mut &bytes[..]) {
-        assert!(read.to_hdr() == theirs, "{read:?}");
+        assert_eq!(read.count(), theirs.len());
+        assert!(theirs.low() > 1 || read.to_hdr() == theirs, "{read:?}");
     }
 }

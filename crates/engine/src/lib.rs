@@ -52,6 +52,8 @@ pub use crate::registry::{
     Buckets, Collector, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit,
     WeakRegistry,
 };
+#[cfg(feature = "hdr-v2")]
+pub use crate::snapshot::hdr_log::HdrInterval;
 pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value};
 pub use crate::summary::{Summary, SummarySettings};
 pub use tachometer_kernel::cut::Exemplar;

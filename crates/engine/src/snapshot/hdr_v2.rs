@@ -151,16 +151,38 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, Refused> {
             return Err(format!("it has {figures} significant figures; 1, 2 or 3 can be read"));
         }
     };
-    match (at(0), at(4) as usize, at(8), (at(16), at(20))) {
-        (COOKIE, length, 0, (0, 1)) if length == counts.len() => {}
-        (COOKIE, length, 0, (0, 1)) => {
+    match (at(0), at(4) as usize, at(8)) {
+        (COOKIE, length, 0) if length == counts.len() => {}
+        (COOKIE, length, 0) => {
             return Err(format!("it says {length} bytes of counts, but has {}", counts.len()));
         }
-        (COOKIE, _, 0, _) => return Err("its lowest discernible value is not 1".to_owned()),
         (COOKIE, ..) => return Err("its buckets are shifted, which is not supported".to_owned()),
         (other, ..) => return Err(format!("what was compressed begins with {other:#010x}")),
     }
-    Ok(Decoded { precision, buckets: buckets(precision, counts)?, inflated_bytes: payload.len() })
+    let lowest = u64::from(at(16)) << 32 | u64::from(at(20));
+    let magnitude = lowest.checked_ilog2().ok_or("its lowest discernible value is 0")?;
+    let mut buckets = buckets(precision, counts)?;
+    if magnitude > 0 {
+        for (ordinal, _) in &mut buckets {
+            *ordinal = rescale(precision, *ordinal, magnitude).ok_or("a value exceeds 64 bits")?;
+        }
+    }
+    Ok(Decoded { precision, buckets, inflated_bytes: payload.len() })
+}
+
+/// Our bucket for the middle of a bucket whose values are in units of 2^`magnitude`. Ours are no wider, so the order is kept.
+fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize> {
+    let (low, high) = ends(precision, ordinal);
+    let middle = (u128::from(low) + u128::from(high) + 1) << (magnitude - 1);
+    let (octave, index) = precision.shape().locate(middle.try_into().ok()?);
+    Some(precision.shape().first_ordinal(octave) + index)
+}
+
+/// The histogram of the compressed V2 form.
+pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, Refused> {
+    let Decoded { precision, buckets, .. } = read(bytes)?;
+    let (extremes, sums) = (extremes(precision, &buckets), Sums::Middles);
+    Ok(HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes }))
 }
 
 fn word(bytes: &[u8]) -> Result<(u32, &[u8]), Refused> {
@@ -252,18 +274,15 @@ impl HistogramSnapshot {
     }
 
     /// The histogram of `unit` that another program wrote in the compressed V2 form. The sum counts each value with the
-    /// middle of its bucket; minimum and maximum are those of the buckets.
+    /// middle of its bucket; minimum and maximum are those of the buckets. If its lowest discernible value is above 1, each
+    /// count goes to the middle of its wider bucket.
     ///
     /// # Errors
     /// The bytes are not that form, or the histogram has a precision that is not ours, or more than
     /// [`MAX_JSON_COUNT`] values.
     pub fn from_hdr_v2(bytes: &[u8], unit: Unit) -> Result<Self, Error> {
-        let Decoded { precision, buckets, .. } = read(bytes).map_err(|reason| {
-            Error::Unreadable { what: "HdrHistogram", at: "its bytes".to_owned(), reason }
-        })?;
-        let extremes = extremes(precision, &buckets);
-        let sums = Sums::Middles;
-        Ok(Self::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes }))
+        let at = "its bytes".to_owned();
+        decode(bytes, unit).map_err(|reason| Error::Unreadable { what: "HdrHistogram", at, reason })
     }
 }
 

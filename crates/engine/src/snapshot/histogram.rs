@@ -182,23 +182,18 @@ impl HistogramSnapshot {
         hdr
     }
 
-    /// The counts of an `hdrhistogram::Histogram` that tells single values apart at the bottom (its lowest discernible
-    /// value is 1) and has 1 to 3 significant figures. Its buckets keep no exact sum: each counts with its middle, its extremes
-    /// with those of the buckets.
+    /// The counts of an `hdrhistogram::Histogram` that has 1 to 3 significant figures. It keeps no exact sum or extremes, so each
+    /// value counts as the middle of its bucket.
     ///
     /// # Errors
     /// Its precision is not one of ours.
     pub fn from_hdr(hdr: &hdrhistogram::Histogram<u64>, unit: Unit) -> Result<Self, Error> {
-        let precision = match (hdr.sigfig(), hdr.low()) {
-            (1, 1) => Precision::One,
-            (2, 1) => Precision::Two,
-            (3, 1) => Precision::Three,
-            (figures, low) => {
+        let precision = match hdr.sigfig() {
+            figures @ 1..=3 => Precision::of(figures),
+            figures => {
                 return Err(Error::InvalidSetting {
                     setting: "hdrhistogram",
-                    reason: format!(
-                        "it has {figures} significant figures from {low} on; 1, 2 or 3 from 1 on can be taken over"
-                    ),
+                    reason: format!("it has {figures} significant figures; 1, 2 or 3 can be read"),
                 });
             }
         };
@@ -206,7 +201,7 @@ impl HistogramSnapshot {
         for bucket in hdr.iter_recorded() {
             let (value, count) = (bucket.value_iterated_to(), bucket.count_at_value());
             let middle = hdr.median_equivalent(value);
-            counts.add_bucket(value, count, u128::from(middle) * u128::from(count));
+            counts.add_bucket(middle, count, u128::from(middle) * u128::from(count));
         }
         Ok(HistogramSnapshot::new(precision, unit, counts))
     }

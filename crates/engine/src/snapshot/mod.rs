@@ -8,6 +8,8 @@ mod filter;
 #[doc(hidden)]
 pub mod gain;
 #[cfg(feature = "hdr-v2")]
+pub(crate) mod hdr_log;
+#[cfg(feature = "hdr-v2")]
 pub mod hdr_v2;
 pub(crate) mod histogram;
 #[doc(hidden)]

@@ -335,8 +335,6 @@ fn histograms_of_different_precision_do_not_mix() {
     let odd = Hdr::<u64>::new_with_bounds(1, u64::MAX, 4).unwrap();
     let error = HistogramSnapshot::from_hdr(&odd, Unit::None).unwrap_err();
     assert!(error.to_string().contains("4 significant figures"), "{error}");
-    let coarse = Hdr::<u64>::new_with_bounds(1_000, u64::MAX, 2).unwrap();
-    assert!(HistogramSnapshot::from_hdr(&coarse, Unit::None).is_err());
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod fork;
 mod frugal;
 mod full_arena;
 mod handles;
+mod hdr_log;
 mod histogram_units;
 mod histograms;
 mod host_log;

@@ -314,7 +314,8 @@ fn histograms_of_other_makes_are_refused_with_a_reason() {
     for (bytes, reason) in [
         (packed(&payload(COOKIE, 0, 4, 1, &[2])), "it has 4 significant figures"),
         (packed(&payload(COOKIE, 0, 0, 1, &[2])), "it has 0 significant figures"),
-        (packed(&payload(COOKIE, 0, 2, 1000, &[2])), "its lowest discernible value is not 1"),
+        (packed(&payload(COOKIE, 0, 2, 0, &[2])), "its lowest discernible value is 0"),
+        (packed(&payload(COOKIE, 0, 2, 1 << 63, &[3, 2])), "a value exceeds 64 bits"),
         (packed(&payload(COOKIE, 7, 2, 1, &[2])), "its buckets are shifted"),
         (packed(&payload(1, 0, 2, 1, &[2])), "what was compressed begins with 0x00000001"),
         (packed(&payload(COOKIE, 0, 2, 1, &run)), "it has more than 7424 buckets"),
