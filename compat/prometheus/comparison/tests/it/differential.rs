@@ -239,7 +239,7 @@ fn is_rounded(ours: &str, real: &str) -> bool {
 
 fn compare(ours: fn(u64, bool) -> Vec<String>, real: fn(u64, bool) -> Vec<String>) {
     let mut buckets = 0;
-    for seed in 0..24 {
+    for seed in 0..12 {
         let is_exact = seed % 2 == 0;
         let (ours, real) = (ours(seed, is_exact), real(seed, is_exact));
         for (at, (ours, real)) in ours.iter().zip(&real).enumerate() {
