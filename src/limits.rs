@@ -1,5 +1,8 @@
 //! The engine's limits, what happens when each is reached, and where that is reported.
 //!
+//! A limit at which data is dropped, or a rule cannot be evaluated, also degrades monitoring: one line is logged when that starts and
+//! one when it ends, `/health` lists it under `degraded`, and `tachometer_degradations` counts it. The application stays ready.
+//!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
 //! | [`ARENA_BYTES`] of one thread, or the part of it that is writable so far | updates go to the storage that all threads share, which is slower but loses nothing | `tachometer_overflow_records_total` |
@@ -17,9 +20,12 @@
 //! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | the group writes its updates directly, and the cut repeats if it overlaps the group; if that keeps happening, the snapshot is incomplete | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STRAGGLERS`] threads that an incomplete snapshot names | the others are only counted | `tachometer_moving_shards_total` |
 //! | [`STRAGGLER_SERIES`] for the names of such threads, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread continues | further names share the series `overflow="true"` | `tachometer_overflow_series_records_total` |
+//! | [`CALLBACK_TIMEOUT`] for a gauge's callback or one that runs before snapshots | snapshots continue without it, and its gauge is NaN until it returns | `tachometer_degradations` |
+//! | [`MAX_BLOCKED_CALLBACKS`] of an engine, or a quarter of that for one metric | the other callbacks of the engine or metric are skipped | `tachometer_degradations` |
+//! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a problem that keeps returning | monitoring is no longer reported as degraded | the log |
 //! | [`CLOCK_TOLERANCE`] that the system's clock is off, for less than [`CLOCK_PATIENCE`] | the engine's time goes on | `tachometer_clock_jumps_total` |
 //! | [`CLOCK_SLEW`] that the system's clock is behind | the engine's time steps back, as a tenth slower would take days | `tachometer_clock_off_seconds` |
-//! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries, answers and pages, unless a [`Budget`](crate::Budget) says otherwise | 503 for whoever asks for more; a part is left to rules, and one to pages | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |
+//! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries, answers and pages, unless a [`Budget`](crate::Budget) says otherwise | cached scrape responses are dropped, then 503 for whoever asks for more; a part is left to rules, and one to pages | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |
 //! | [`MIN_BUDGET_MEMORY`], [`MIN_BUDGET_PROCESSOR`] of a budget | applying it returns an error | the error |
 //! | a budget of processor time | queries wait, then rules are evaluated and histories get rows less often, each at least every [`LONGEST_STEP`] | `/stats`, `tachometer_processor_seconds_total` |
 //! | [`MAX_REJECTED`] refused static handles | further ones share the last entry | `tachometer_rejected_registrations` |
@@ -51,6 +57,7 @@
 //! | [`HTTP_HEADER_TIMEOUT`] for a request | 408, and the connection is closed | `tachometer_http_requests_total{code="408"}` |
 //! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] of a connection | it is closed | `tachometer_http_connections_closed_total` |
 //! | [`MAX_HTTP_FILTERS`] of one scrape | 400 | `tachometer_http_requests_total{code="400"}` |
+//! | [`MAX_ENDED_SUMS`] sums over a label that contain ended series | those without a live series are no longer exported | `tachometer_degradations` |
 //! | [`MAX_HTTP_RENDERS`] different pages at once | further scrapes wait for the next turn | – |
 //! | [`MAX_HTTP_PAGES`] being sent at once | the connections that still read the oldest are closed | `tachometer_http_connections_closed_total{limit="pages"}` |
 //! | [`MAX_HTTP_QUERIES`] queries at once (features `http` and `promql`, as all of the following) | further ones get 503 `unavailable` | `tachometer_http_requests_total{path="/api/v1",code="503"}` |

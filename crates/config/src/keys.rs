@@ -24,7 +24,7 @@ pub(super) const SECRETS: [&str; 13] = [
 ];
 
 /// Tables whose keys the operator chooses.
-const CHOSEN: [&str; 12] = [
+const CHOSEN: [&str; 13] = [
     "backend_headers",
     "grouping",
     "headers",
@@ -35,6 +35,7 @@ const CHOSEN: [&str; 12] = [
     "precision",
     "resource",
     "sources",
+    "sum_over",
     "targets",
     "users",
 ];

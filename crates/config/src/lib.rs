@@ -29,6 +29,7 @@
 //! | `[engine]` | The snapshot interval, labels and the engine's own metrics | [`EngineConfig::builder`] |
 //! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
 //! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
+//! | `[scrape]` | Sums over a label in `/metrics` | `ScrapeConfig::apply`, before the listener is created |
 //! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
 //! | `[listener]` | The address, TLS, credentials, allowed networks and limits | `ListenerConfig::bind` (feature `http`) |
 //! | `[rules]`, `[alerts]` | Rule files and alert thresholds | `Config::rule_manager` (features `history` and `rules`) |
@@ -38,7 +39,7 @@
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
-//! `[queries]` and `[formats]`.
+//! `[queries]`, `[formats]` and `[scrape]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]): `TACHOMETER_ENGINE_INTERVAL=250ms` sets
 //! `interval` in `[engine]`.
@@ -68,6 +69,7 @@ mod push;
 mod queries;
 mod recording;
 mod rules;
+mod scrape;
 mod secret;
 mod shared;
 mod size;
@@ -91,6 +93,7 @@ pub use overrides::service_variables;
 pub use queries::QueriesConfig;
 pub use recording::{Figures, RecordingConfig};
 pub use rules::RulesConfig;
+pub use scrape::ScrapeConfig;
 pub use secret::Secret;
 pub use shared::SharedConfig;
 pub use size::parse_size;
@@ -154,6 +157,7 @@ struct Written {
     queries: QueriesConfig,
     budget: BudgetConfig,
     formats: FormatsConfig,
+    scrape: ScrapeConfig,
     listener: ListenerConfig,
     rules: RulesConfig,
     alerts: AlertConfig,
@@ -188,7 +192,15 @@ impl Written {
             push: self.push,
             targets: self.targets,
         };
-        (config, SharedConfig { queries: self.queries, budget: self.budget, formats: self.formats })
+        (
+            config,
+            SharedConfig {
+                queries: self.queries,
+                budget: self.budget,
+                formats: self.formats,
+                scrape: self.scrape,
+            },
+        )
     }
 }
 
@@ -203,7 +215,7 @@ impl From<Written> for Config {
 impl Config {
     /// Parses and validates a TOML configuration.
     ///
-    /// A `Config` cannot hold `[budget]`, `[queries]` or `[formats]`, so this logs a warning if
+    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]` or `[scrape]`, so this logs a warning if
     /// `text` changes one of them. [`Config::load_all`] returns those sections too.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! The sections that are no fields of [`Config`], as programs that put one together by themselves name all of its fields.
 
 use super::tables::Table as _;
-use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig};
+use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, ScrapeConfig};
 use std::path::Path;
 use tachometer_engine::Error;
 use tachometer_engine::inside::{Level, tell};
@@ -16,6 +16,8 @@ pub struct SharedConfig {
     pub budget: BudgetConfig,
     /// Optional parts of the exposition formats.
     pub formats: FormatsConfig,
+    /// What `/metrics` returns.
+    pub scrape: ScrapeConfig,
 }
 
 impl SharedConfig {
@@ -23,11 +25,13 @@ impl SharedConfig {
     /// targets and rules.
     ///
     /// # Errors
-    /// Returns an error if a budget limit is below its minimum.
+    /// Returns an error if a budget limit is below its minimum, or if `[scrape]` is invalid.
     pub fn apply(&self) -> Result<(), Error> {
         #[cfg(feature = "promql")]
         self.queries.apply();
         self.formats.apply();
+        #[cfg(feature = "http")]
+        self.scrape.apply()?;
         self.budget.apply()
     }
 
@@ -44,6 +48,10 @@ impl SharedConfig {
         if self.formats != FormatsConfig::default() {
             self.formats.apply();
         }
+        #[cfg(feature = "http")]
+        if self.scrape != ScrapeConfig::default() {
+            self.scrape.apply()?;
+        }
         if self.budget != BudgetConfig::default() {
             self.budget.apply()?;
         }
@@ -56,6 +64,7 @@ impl SharedConfig {
             ("budget", self.budget.set_keys()),
             ("queries", self.queries.set_keys()),
             ("formats", self.formats.set_keys()),
+            ("scrape", self.scrape.set_keys()),
         ];
         let keys = sections
             .iter()
@@ -72,7 +81,7 @@ impl SharedConfig {
 
     /// Describes the sections that differ from their defaults, one per line.
     pub(super) fn lines(&self) -> Vec<String> {
-        let SharedConfig { queries, budget, formats } = self;
+        let SharedConfig { queries, budget, formats, scrape } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
@@ -87,6 +96,9 @@ impl SharedConfig {
         }
         if !formats.created {
             lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        }
+        for (label, metrics) in &scrape.sum_over {
+            lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
         }
         lines
     }

@@ -55,6 +55,7 @@ impl Config {
 
     fn check_startup(&self, shared: &SharedConfig) -> Result<(), Problem> {
         shared.budget.check()?;
+        shared.scrape.check()?;
         self.check_history()?;
         #[cfg(feature = "http")]
         self.listener.check_outside()?;

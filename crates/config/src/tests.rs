@@ -1,7 +1,9 @@
 //! Keys against the example, and what errors show.
 
 use super::keys::{KEYS, Keys, SECRETS, uncommented};
-use super::{BudgetConfig, Config, EXAMPLE, FormatsConfig, QueriesConfig, Secret, Written};
+use super::{
+    BudgetConfig, Config, EXAMPLE, FormatsConfig, QueriesConfig, ScrapeConfig, Secret, Written,
+};
 use serde_json::Value;
 
 /// Asserts that `keys` has the keys that were written out as `value`, and no other, and that `SECRETS` names those of secrets.
@@ -30,6 +32,7 @@ fn the_example_has_every_key_and_no_other() {
     all["queries"] = serde_json::to_value(QueriesConfig::default()).unwrap();
     all["budget"] = serde_json::to_value(BudgetConfig::default()).unwrap();
     all["formats"] = serde_json::to_value(FormatsConfig::default()).unwrap();
+    all["scrape"] = serde_json::to_value(ScrapeConfig::default()).unwrap();
     compare(&KEYS, &all, &[]);
     #[cfg(any(
         not(feature = "push"),

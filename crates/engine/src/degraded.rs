@@ -7,8 +7,10 @@
 //! A problem that returns soon after it ended is flapping. It then ends only after it has been absent for a while, and that time
 //! doubles with each relapse, so neither the log nor the health status follows every oscillation.
 
+use crate::LabelEnum as _;
+use crate::Registry;
 use crate::aggregate::time::{Clock as _, EngineClock, Moment};
-use crate::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
+use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::tell::{Level, tell};
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -36,6 +38,13 @@ crate::labels! {
     }
 }
 
+impl Part {
+    /// Returns the name used in labels and JSON.
+    pub fn as_str(self) -> &'static str {
+        Part::VALUES[self.index()]
+    }
+}
+
 /// A problem that currently degrades monitoring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -55,7 +64,7 @@ pub struct Condition {
     id: u64,
 }
 
-/// The conditions of one engine.
+/// The conditions of one engine, or of a registry.
 #[derive(Debug)]
 pub(crate) struct Conditions {
     clock: Arc<EngineClock>,
@@ -63,6 +72,8 @@ pub(crate) struct Conditions {
     quiet: Duration,
     /// The fork generation of the engine. In a child, a thread that no longer exists may hold the lock.
     born: u64,
+    /// For an engine, the conditions of its registry.
+    registry: Option<Arc<Conditions>>,
     state: Mutex<State>,
 }
 
@@ -125,10 +136,15 @@ impl Entry {
 }
 
 impl Conditions {
-    pub(crate) fn new(clock: Arc<EngineClock>, interval: Duration) -> Arc<Conditions> {
+    pub(crate) fn new(
+        clock: Arc<EngineClock>,
+        interval: Duration,
+        registry: Option<&Registry>,
+    ) -> Conditions {
         // Some events can only recur with the next snapshot.
         let quiet = DEGRADATION_QUIET.max(interval.saturating_mul(2));
-        Arc::new(Conditions { clock, quiet, born: locks::forks(), state: Mutex::default() })
+        let registry = registry.map(Registry::conditions);
+        Conditions { clock, quiet, born: locks::forks(), registry, state: Mutex::default() }
     }
 
     fn change<T: Default>(&self, change: impl FnOnce(&mut State, &mut Lines) -> T) -> T {
@@ -180,8 +196,23 @@ impl Conditions {
             });
             active.collect()
         });
-        all.sort_by_key(|one| one.since.elapsed);
+        all.extend(self.registry.iter().flat_map(|registry| registry.current()));
+        all.sort_by_key(|one| one.since.unix);
         all
+    }
+}
+
+impl Registry {
+    /// Returns a new condition for code that has no engine. It uses the system's clock, and any engine of this registry lists it.
+    #[doc(hidden)]
+    pub fn condition(&self, part: Part, recovery: impl Into<String>) -> Condition {
+        self.conditions().add(part, recovery.into())
+    }
+
+    fn conditions(&self) -> Arc<Conditions> {
+        let new = || Conditions::new(Arc::new(EngineClock::new(None)), DEFAULT_INTERVAL, None);
+        // A forked child has its own.
+        self.without_scope().attached(&locks::forks().to_string(), new)
     }
 }
 
@@ -205,9 +236,9 @@ impl Condition {
     /// Reports that a [raised](Condition::raise) problem is over. Does nothing if there is none.
     pub fn clear(&self) {
         self.change(|entry, lines| {
-            if let Some(active) = entry.active.as_mut().filter(|active| active.until.is_none()) {
+            if let Some(active) = &mut entry.active {
                 let now = self.list.clock.elapsed();
-                active.until = Some(now.saturating_add(entry.hold));
+                active.until.get_or_insert(now.saturating_add(entry.hold));
                 entry.expire(now, lines);
             }
         });

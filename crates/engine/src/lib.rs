@@ -68,7 +68,7 @@ pub mod inside {
     pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
     pub use crate::aggregate::subscribe::Subscriber;
     pub use crate::aggregate::time::{SystemClock, unix_now};
-    pub use crate::budget::memory::{Claim, Kept, Memory, Room};
+    pub use crate::budget::memory::{Cache, Claim, Kept, Memory, Room, register_cache};
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
     pub use crate::collected::{Collected, CollectedFamily, CollectedValue, is_summary};
     pub use crate::degraded::{Condition, Degradation, Part};
@@ -96,9 +96,10 @@ pub mod inside {
     pub use crate::snapshot::histogram::{bucket_bounds, recorded_bounds};
     pub use crate::snapshot::outgoing::{Gone, Outgoing};
     pub use crate::snapshot::series::has_labels;
+    pub use crate::snapshot::sums::{LabelSums, SumOver};
     pub use crate::summary::family::{Distributions, Exported};
     pub use crate::tell::escape::{escape, escape_lines, needs_escape};
-    pub use crate::tell::{Level, Trouble, tell};
+    pub use crate::tell::{Level, tell};
     pub use crate::thread::OwnThread;
     pub use tachometer_kernel::histogram::{Cells, Extremes, Shape};
 }

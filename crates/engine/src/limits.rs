@@ -40,6 +40,8 @@ pub const DEGRADATION_QUIET: Duration = Duration::from_secs(30);
 /// A degradation that returns within this time is flapping. It then ends only after it has been absent for twice
 /// [`DEGRADATION_QUIET`], a time that doubles with each relapse up to this limit.
 pub const DEGRADATION_RELAPSE: Duration = Duration::from_secs(10 * 60);
+/// Sums over a label that keep the values of ended series, before those without a live series are forgotten.
+pub const MAX_ENDED_SUMS: usize = 10_000;
 /// How often the aggregator cuts unless told otherwise.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
 /// The shortest interval that the aggregator accepts.

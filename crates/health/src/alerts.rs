@@ -79,6 +79,7 @@ pub(super) fn read(
     let mut still_failing = Failing::new();
     let has_silences = rules.silences().next().is_some();
     let mut number = 0;
+    let worst_alert = &mut told.worst_alert;
     for (running, (file, group, statuses)) in rules.groups.iter().zip(rules.status()) {
         let states = running.rules.iter().zip(statuses);
         for (index, (rule, (state, status))) in group.rules().iter().zip(states).enumerate() {
@@ -102,6 +103,7 @@ pub(super) fn read(
                 let (component, fits) = names.at(alert.labels.get("component"));
                 counts.components_left_out += usize::from(!fits);
                 let severity = state_of(alert.labels.get("severity"));
+                let state = severity.unwrap_or(HealthState::Warning);
                 let is_silenced = || has_silences && rules.is_silenced(alert, now_ms);
                 let (list, count) = match alert.state {
                     // Remembered for a while, and so is their component.
@@ -113,11 +115,13 @@ pub(super) fn read(
                     AlertState::Firing if severity == Some(HealthState::Healthy) => {
                         (&mut component.informational, &mut counts.informational)
                     }
-                    AlertState::Firing => (&mut component.issues, &mut counts.firing),
+                    AlertState::Firing => {
+                        *worst_alert = state.max(*worst_alert);
+                        (&mut component.issues, &mut counts.firing)
+                    }
                 };
                 *count += 1;
                 counts.unknown_severities += usize::from(severity.is_none());
-                let state = severity.unwrap_or(HealthState::Warning);
                 let (since_ms, kind) = (alert.active_at_ms, Kind::Alert(alert));
                 list.push(Candidate { state, since_ms, number, group, rule, kind });
                 number += 1;

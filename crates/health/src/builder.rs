@@ -77,7 +77,7 @@ impl HealthBuilder {
         /// returns 503.
         unhealthy_from(state: HealthState) => unhealthy_from;
         /// Sets the state at or above which the node is not ready. Defaults to
-        /// [`Failing`](HealthState::Failing).
+        /// [`Failing`](HealthState::Failing). Degraded monitoring does not count.
         unready_from(state: HealthState) => unready_from;
     }
 

@@ -71,10 +71,15 @@
 //! | Firing and silenced | None; listed as silenced |
 //! | Pending | None; listed as pending |
 //!
-//! Severities are case-insensitive. A rule that cannot be evaluated causes a warning in `metrics`,
-//! because its result is unknown. So does a thread that delays snapshots for an interval by staying
-//! inside an update or keeping a group open; that warning names the thread. A check returns its own
-//! state, but is failing if it panics or times out.
+//! Severities are case-insensitive. A check returns its own state, but is failing if it panics or
+//! times out.
+//!
+//! # Degraded monitoring
+//!
+//! While any part of tachometer drops data or a rule cannot be evaluated, `metrics` has a warning
+//! that describes the problem, and [`HealthReport::degraded`] lists it. Examples are a full family,
+//! a blocked gauge callback, an exhausted budget and a push target that is down. This needs no
+//! setup, and it does not affect [readiness](HealthReport::ready).
 //!
 //! # Stale data
 //!
@@ -85,7 +90,8 @@
 //!   the status is failing regardless of anything else. This also applies to an engine with a
 //!   manual clock, which must be refreshed at its interval.
 //! - If rules have been evaluated before and an evaluation is overdue by more than three intervals,
-//!   the status is failing too.
+//!   the status is failing too, but the node stays ready. While a CPU budget slows evaluation,
+//!   the slower interval applies.
 //! - If data is not yet available, the status is failing and `state` is `starting`. This is the
 //!   case until the first snapshot, the first result of each check and, if rules are
 //!   [expected](HealthBuilder::rules_every), their first evaluation.
@@ -147,8 +153,8 @@ pub mod inside {
 pub use builder::HealthBuilder;
 pub use check::CheckOutcome;
 pub use report::{
-    CheckReport, ComponentReport, HealthReport, HealthState, Issue, IssueRule, RulesReport,
-    Threshold,
+    CheckReport, ComponentReport, DegradationReport, HealthReport, HealthState, Issue, IssueRule,
+    RulesReport, Threshold,
 };
 
 use shared::Shared;
@@ -166,6 +172,7 @@ const OTHER: &str = "other";
 /// Clones share the same state. The checks stop when the last clone is dropped, including any
 /// clones held by a listener or a rule manager.
 #[derive(Clone)]
+#[must_use = "health checks stop when the last clone is dropped"]
 pub struct Health {
     shared: Arc<Shared>,
     /// The checks' threads, which end with the last handle.

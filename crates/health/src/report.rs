@@ -1,9 +1,11 @@
 //! Reports: the state of the node, of its components, and what is wrong with them, as structures and as JSON.
 
+use super::check::millis;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
+use tachometer_engine::inside::Degradation;
 use tachometer_limits::MAX_HEALTH_TEXT_BYTES;
 
 /// The health state of a component. States are ordered by severity, so the worst compares greatest.
@@ -61,7 +63,8 @@ pub struct HealthReport {
     /// A one-line description of what is wrong, or `None` if nothing is.
     pub why: Option<String>,
     /// Whether the node is ready: all first results have arrived, and the status is better than
-    /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from).
+    /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from). Degraded monitoring and rules that fail or
+    /// are overdue do not count.
     pub ready: bool,
     /// Whether `/health` returns status 200.
     #[serde(skip)]
@@ -84,9 +87,38 @@ pub struct HealthReport {
     pub interval: Option<Duration>,
     /// A summary of the last rule evaluation, if rules are evaluated.
     pub rules: Option<RulesReport>,
+    /// The problems that degrade monitoring, oldest first. Each is also a warning of the `metrics`
+    /// component. The list is omitted from the JSON if it is empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub degraded: Vec<DegradationReport>,
     /// The components, sorted by name. They are omitted from the JSON of a summary.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub components: Vec<ComponentReport>,
+}
+
+/// A problem that degrades monitoring: data is dropped, or rules cannot be evaluated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct DegradationReport {
+    /// The affected part: `engine`, `history`, `rules`, `push`, `notify`, `source` or `http`.
+    pub part: &'static str,
+    /// A description of the problem. It is omitted from the JSON of a summary.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub what: String,
+    /// The time the problem began, in milliseconds since the Unix epoch. Serialized as `since`, in
+    /// seconds.
+    #[serde(rename = "since", serialize_with = "seconds")]
+    pub since_ms: i64,
+}
+
+impl DegradationReport {
+    pub(super) fn of(one: &Degradation) -> DegradationReport {
+        DegradationReport {
+            part: one.part.as_str(),
+            what: cut(&one.what),
+            since_ms: millis(one.since),
+        }
+    }
 }
 
 /// A summary of the last rule evaluation.

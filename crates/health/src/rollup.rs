@@ -5,13 +5,14 @@
 //! every question (the time, ages) is not in it.
 
 use super::METRICS;
-use super::check::{Check, CheckSpec};
-use super::report::{ComponentReport, HealthState, Issue, RulesReport};
+use super::check::{Check, CheckSpec, millis};
+use super::report::{ComponentReport, DegradationReport, HealthState, Issue, RulesReport};
 use super::vitals::Vitals;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tachometer_engine::inside::Degradation;
 use tachometer_limits::MAX_HEALTH_ISSUES;
 
 #[derive(Debug, Default)]
@@ -37,6 +38,8 @@ pub(super) struct Told {
     pub(super) components: Vec<ComponentReport>,
     /// Without the age, which depends on the time of the question.
     pub(super) counts: RulesReport,
+    /// The state of the worst firing alert.
+    pub(super) worst_alert: HealthState,
     /// When, on the monotonic clock.
     pub(super) at: Duration,
 }
@@ -49,13 +52,16 @@ struct Key {
     /// What has not reported yet.
     starting: Option<String>,
     rules_late: bool,
-    held_up: Option<(String, i64)>,
+    degradations: Vec<Degradation>,
 }
 
 /// The part of a report that does not change with every question.
 #[derive(Debug)]
 pub(super) struct Prepared {
     pub(super) status: HealthState,
+    /// The status without degraded monitoring, which decides readiness.
+    pub(super) readiness: HealthState,
+    pub(super) degraded: Vec<DegradationReport>,
     pub(super) since_ms: i64,
     /// What has not reported yet.
     pub(super) starting: Option<String>,
@@ -102,6 +108,7 @@ impl RollUp {
         let evaluated_at_ms = told.counts.evaluated_at_ms;
         let same = self.told.as_ref().is_some_and(|before| {
             before.components == told.components
+                && before.worst_alert == told.worst_alert
                 && RulesReport { evaluated_at_ms, ..before.counts } == told.counts
         });
         if !same {
@@ -120,7 +127,7 @@ impl RollUp {
         let hung = checks.filter_map(|(number, one)| one.look(vitals.now).then_some(number));
         let hung: Vec<usize> = hung.collect();
         self.version += u64::from(!hung.is_empty());
-        let every = self.rules_every.unwrap_or(vitals.interval);
+        let every = self.rules_every.unwrap_or(vitals.interval).max(vitals.rules_step);
         let late = |told: &Told| Vitals::is_late(vitals.now.elapsed, told.at, every);
         let key = Key {
             version: self.version,
@@ -128,7 +135,7 @@ impl RollUp {
             starting: self.starting(vitals),
             // Who stopped the engine on purpose knows why its rules are not evaluated.
             rules_late: !vitals.is_ill() && self.told.as_ref().is_some_and(late),
-            held_up: vitals.held_up.clone(),
+            degradations: vitals.degradations.clone(),
         };
         if let Some((_, prepared)) = self.prepared.as_ref().filter(|(known, _)| *known == key) {
             return (prepared.clone(), hung);
@@ -161,17 +168,20 @@ impl RollUp {
         for name in self.declared.iter() {
             at(&mut all, name);
         }
+        let mut readiness = self.told.as_ref().map(|told| told.worst_alert).unwrap_or_default();
         for check in &self.checks {
+            readiness = readiness.max(check.issue().map(|issue| issue.state).unwrap_or_default());
             let component = at(&mut all, &check.spec.component);
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
         let metrics = at(&mut all, METRICS);
         if let Some(what) = vitals.issue() {
+            readiness = HealthState::Failing;
             metrics.issues.push(Issue::new(&what, HealthState::Failing, vitals.since_ms(onset_ms)));
         }
-        if let Some((what, since_ms)) = &key.held_up {
-            metrics.issues.push(Issue::new(what, HealthState::Warning, *since_ms));
+        for one in &key.degradations {
+            metrics.issues.push(Issue::new(&one.what, HealthState::Warning, millis(one.since)));
         }
         if key.rules_late {
             let since_ms = self.told.as_ref().map_or(onset_ms, |told| told.counts.evaluated_at_ms);
@@ -190,6 +200,13 @@ impl RollUp {
         let since_ms = self.track(&mut components, status, onset_ms);
         Prepared {
             status,
+            readiness,
+            degraded: key
+                .degradations
+                .iter()
+                .take(MAX_HEALTH_ISSUES)
+                .map(DegradationReport::of)
+                .collect(),
             since_ms,
             starting: key.starting.clone(),
             rules_late: key.rules_late,

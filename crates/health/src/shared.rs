@@ -66,7 +66,7 @@ impl Shared {
             status: prepared.status,
             engine,
             why,
-            ready: prepared.starting.is_none() && prepared.status < self.unready_from,
+            ready: prepared.starting.is_none() && prepared.readiness < self.unready_from,
             ok: prepared.starting.is_none() && prepared.status < self.unhealthy_from,
             since_ms: prepared.since_ms,
             generated_at_ms: millis(vitals.now),
@@ -74,13 +74,18 @@ impl Shared {
             age: vitals.age,
             interval: Some(vitals.interval),
             rules: prepared.counts.map(age),
+            degraded: prepared.degraded.clone(),
             components: Vec::new(),
         };
         (report, prepared)
     }
 
     pub(super) fn answer(&self, whole: bool) -> (HealthReport, String) {
-        let (report, prepared) = self.summary();
+        let (mut report, prepared) = self.summary();
+        if !whole {
+            // A summary needs no credentials, and descriptions contain paths and addresses.
+            report.degraded.iter_mut().for_each(|one| one.what.clear());
+        }
         let json = if whole { spliced(&report, prepared.json()) } else { report.to_json() };
         (report, json)
     }

@@ -3,7 +3,7 @@
 use super::check::millis;
 use std::time::Duration;
 use tachometer_engine::Moment;
-use tachometer_engine::inside::{EngineHandle, LATE_INTERVALS, Vital};
+use tachometer_engine::inside::{Degradation, EngineHandle, LATE_INTERVALS, Processor, Vital};
 
 #[derive(Clone, Debug)]
 pub(super) struct Vitals {
@@ -14,8 +14,9 @@ pub(super) struct Vitals {
     pub(super) generation: Option<u64>,
     pub(super) age: Option<Duration>,
     by_hand: bool,
-    /// Who holds snapshots up, and since when in milliseconds since 1970.
-    pub(super) held_up: Option<(String, i64)>,
+    pub(super) degradations: Vec<Degradation>,
+    /// The time between rule evaluations that the CPU budget imposes, or zero.
+    pub(super) rules_step: Duration,
 }
 
 impl Vitals {
@@ -36,17 +37,24 @@ impl Vitals {
             generation: shown.then(|| latest.generation()),
             age: shown.then(|| now.elapsed.saturating_sub(cut_at)),
             by_hand,
-            held_up: latest.held_up(interval).map(|(what, held)| {
-                let began = latest.moment().unix.saturating_sub(held);
-                (what, millis(Moment { unix: began, ..now }))
-            }),
+            degradations: engine.degradations(),
+            rules_step: if by_hand { Duration::ZERO } else { Processor::now().rules_step },
         }
     }
 
     pub(super) fn gone(now: Moment, interval: Duration) -> Vitals {
         let vital = Vital::Stopped;
-        let (generation, age, held_up) = (None, None, None);
-        Vitals { now, vital, interval, generation, age, by_hand: false, held_up }
+        let (degradations, rules_step) = (Vec::new(), Duration::ZERO);
+        Vitals {
+            now,
+            vital,
+            interval,
+            generation: None,
+            age: None,
+            by_hand: false,
+            degradations,
+            rules_step,
+        }
     }
 
     /// Whether what happens `every` so often, and did so last at `last`, is overdue by so much that it counts as ill. All

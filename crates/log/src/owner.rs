@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
 
 /// The right to write a file: a lock on `PATH.lock`, which has the owner's process number. It ends with this, which takes the lock's
 /// file away, or with the process. A copy of the file has none, and is open to everybody.
@@ -71,27 +71,24 @@ pub fn beside(path: &Path, end: &str) -> PathBuf {
     name.into()
 }
 
-/// Whether a file can be kept now. When it cannot any more, and when it can again, an operator is told, once each.
+/// Whether a file can be written. While it cannot, monitoring is reported as degraded.
 #[derive(Debug)]
 pub struct Keeping {
     what: &'static str,
     path: PathBuf,
-    now: Mutex<Now>,
-}
-
-#[derive(Debug, Default)]
-struct Now {
-    trouble: Option<String>,
-    told: [bool; 2],
+    trouble: Mutex<Option<String>>,
+    condition: Condition,
 }
 
 /// All that there are, for [`troubles`].
 static ALL: Mutex<Vec<Weak<Keeping>>> = Mutex::new(Vec::new());
 
 impl Keeping {
-    /// Of the file at `path`, in which is `what`.
-    pub fn new(what: &'static str, path: &Path) -> Arc<Keeping> {
-        let new = Arc::new(Keeping { what, path: path.to_owned(), now: Mutex::default() });
+    /// Tracks the file at `path`, in which `part` of `engine` stores `what`.
+    pub fn new(what: &'static str, path: &Path, engine: &EngineHandle, part: Part) -> Arc<Keeping> {
+        let recovery = format!("{what} ({}) is written again", path.display());
+        let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
+        let new = Arc::new(Keeping { what, path, trouble: Mutex::default(), condition });
         let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|one| one.strong_count() > 0);
         all.push(Arc::downgrade(&new));
@@ -100,23 +97,20 @@ impl Keeping {
 
     /// How the last attempt went: why it failed, or `None`.
     pub fn set(&self, trouble: Option<String>) {
-        let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
-        let (was, is) = (now.trouble.is_some(), trouble.is_some());
-        let line = match &trouble {
-            Some(why) => format!("stays in memory, and is tried again: {why}"),
-            None => "is written again".to_owned(),
-        };
-        now.trouble = trouble;
-        if was != is && !std::mem::replace(&mut now.told[usize::from(is)], true) {
-            drop(now);
-            let level = if is { Level::Warn } else { Level::Info };
-            tell(level, format_args!("{} ({}) {line}", self.what, self.path.display()));
+        match &trouble {
+            Some(why) => {
+                let (what, path) = (self.what, self.path.display());
+                let line = format!("{what} ({path}) stays in memory, and is tried again: {why}");
+                self.condition.raise(Level::Warn, line);
+            }
+            None => self.condition.clear(),
         }
+        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
     }
 
     /// Why it cannot be kept now.
     pub fn trouble(&self) -> Option<String> {
-        self.now.lock().unwrap_or_else(PoisonError::into_inner).trouble.clone()
+        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 

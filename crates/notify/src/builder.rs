@@ -127,7 +127,7 @@ impl NotifierBuilder {
         }
         let (mut routes, mut endpoints, mut wants) = (Vec::new(), Vec::new(), Wants::default());
         for (name, handler) in self.handlers {
-            let (way, added) = prepare(&self.registry, &name, handler, &mut wants)
+            let (way, added) = prepare(&self.engine, &self.registry, &name, handler, &mut wants)
                 .map_err(|error| of_handler(error, &name))?;
             let queues = added.iter().map(|endpoint| endpoint.queue.clone()).collect();
             routes.push(Route { way, queues });
@@ -164,6 +164,7 @@ impl NotifierBuilder {
 
 /// What a handler is told, and its endpoints.
 fn prepare(
+    engine: &EngineHandle,
     registry: &Registry,
     name: &str,
     Handler { kind, pace }: Handler,
@@ -173,7 +174,7 @@ fn prepare(
     let endpoint = |at: &str, deliver: Box<dyn Deliver>| {
         let scope = [("handler", name), ("endpoint", at)];
         let own = registry.own_metrics(|own| own::Endpoint::register(&own.scope(scope)?))?;
-        let queue = Arc::new(Queue::new(name, at, pace.queue, own));
+        let queue = Arc::new(Queue::new(name, at, pace.queue, own, engine));
         Ok::<_, Error>(Endpoint { queue, deliver, pace: pace.clone() })
     };
     wants.pending |= pace.pending;

@@ -124,6 +124,7 @@ use tracker::{Due, Tracker};
 ///
 /// In a forked child process the notifier does nothing, because its threads belong to the parent.
 #[derive(Debug)]
+#[must_use = "notifications stop when the notifier is dropped"]
 pub struct Notifier {
     tracker: Mutex<Tracker>,
     routes: Vec<Route>,

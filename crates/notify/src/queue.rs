@@ -11,7 +11,7 @@ use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{Level, Trouble, unix_now};
+use tachometer_engine::inside::{Condition, EngineHandle, Level, Part, unix_now};
 use tachometer_query::Labels;
 
 /// What an endpoint is told.
@@ -99,6 +99,10 @@ pub(super) struct Queue {
     /// None if the engine does not record its own metrics.
     own: Option<Endpoint>,
     pub(super) bound: usize,
+    /// The start of each log message.
+    name: String,
+    delivery: Condition,
+    loss: Condition,
 }
 
 #[derive(Debug, Default)]
@@ -122,15 +126,24 @@ struct Waiting {
     is_closed: bool,
     has_ended: bool,
     status: HandlerStatus,
-    trouble: Trouble,
 }
 
 impl Queue {
-    pub(super) fn new(handler: &str, endpoint: &str, bound: usize, own: Option<Endpoint>) -> Queue {
+    pub(super) fn new(
+        handler: &str,
+        endpoint: &str,
+        bound: usize,
+        own: Option<Endpoint>,
+        engine: &EngineHandle,
+    ) -> Queue {
+        let name = format!("handler {handler:?}: {endpoint}");
+        let delivery = engine.condition(Part::Notify, format!("{name} receives alerts again"));
+        let loss =
+            engine.condition(Part::Notify, format!("{name}: notifications are no longer dropped"));
         let (handler, endpoint) = (handler.to_owned(), endpoint.to_owned());
         let status = HandlerStatus { handler, endpoint, ..HandlerStatus::default() };
         let state = Mutex::new(Waiting { status, ..Waiting::default() });
-        Queue { state, changed: Condvar::new(), own, bound }
+        Queue { state, changed: Condvar::new(), own, bound, name, delivery, loss }
     }
 
     /// Records in the endpoint's own metrics.
@@ -227,9 +240,7 @@ impl Queue {
         state.status.sent += count;
         state.status.last_success = Some(now);
         state.status.last_error = None;
-        let Waiting { status, trouble, .. } = &mut *state;
-        let HandlerStatus { handler, endpoint, .. } = status;
-        trouble.ended(format_args!("handler {handler:?}: {endpoint} is told of alerts again"));
+        self.delivery.clear();
         self.own(|own| {
             own.sent.add(count);
             own.last_success.set(now.as_secs_f64());
@@ -241,7 +252,11 @@ impl Queue {
     pub(super) fn failed(&self, why: Failure, said: String) {
         let mut state = self.lock();
         state.land(true);
-        state.trouble(Level::Warn, &said, "what waits is kept, and it is tried again");
+        let what = format!(
+            "{} does not receive alerts: {said}; they stay queued and are retried",
+            self.name
+        );
+        self.delivery.raise(Level::Warn, what);
         state.status.last_error = Some(said);
         self.own(|own| own.failures.at(why).inc());
         self.show_length(&state);
@@ -251,7 +266,7 @@ impl Queue {
     pub(super) fn refused(&self, why: Failure, said: String, apart: bool) {
         let mut state = self.lock();
         self.own(|own| own.failures.at(why).inc());
-        state.trouble(Level::Error, &said, "what it refuses is lost");
+
         state.status.last_error = Some(said);
         let flying = state.flying;
         let is_alone = flying.is_none_or(|last| state.entries.range(..=last).nth(1).is_none());
@@ -331,17 +346,18 @@ impl Queue {
     fn lost(&self, state: &mut Waiting, why: Loss, count: u64) {
         state.status.dropped += count;
         self.own(|own| own.dropped.at(why).add(count));
+        let why = match why {
+            _ if count == 0 => return,
+            Loss::Full => "its queue is full; restore the receiver or raise the queue's size",
+            Loss::Refused | Loss::Panic => state.status.last_error.as_deref().unwrap_or_default(),
+            Loss::Shutdown => "the notifier stopped before everything was delivered",
+        };
+        let what = format!("{}: notifications are dropped: {why}", self.name);
+        self.loss.occurred(Level::Error, what);
     }
 }
 
 impl Waiting {
-    /// An operator is told that alerts do not arrive.
-    fn trouble(&mut self, level: Level, said: &str, so: &str) {
-        let HandlerStatus { handler, endpoint, .. } = &self.status;
-        let what = format!("{endpoint} is not told of alerts: {said}; {so}");
-        self.trouble.began(level, format_args!("handler {handler:?}: {what}"));
-    }
-
     fn insert(&mut self, entry: Notification) {
         let key = entry.key();
         let before = key.as_ref().and_then(|key| self.by_key.get(key)).copied();

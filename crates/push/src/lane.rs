@@ -3,6 +3,7 @@
 //! The worker steps each lane. A lane never waits and is independent of the others. Time is an argument.
 
 mod answers;
+mod conditions;
 
 use super::attempt::{Attempt, Delivery, Outcome};
 use super::checked::CheckedTarget;
@@ -13,6 +14,7 @@ use super::protocol::{Part, Payload, Protocol};
 use super::resolve::{Found, Resolver};
 use super::spool::Spool;
 use super::status::TargetStatus;
+use conditions::Conditions;
 use mio::{Registry, Token};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -20,7 +22,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::{Gone, Level, Outgoing, Trouble, unix_now};
+use tachometer_engine::inside::{EngineHandle, Gone, Outgoing, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 use tachometer_net::retry::Backoff;
 
@@ -64,10 +66,9 @@ pub(super) struct Lane {
     looking_up: bool,
     /// Which address is tried first: another one after each attempt that took too long.
     preferred: usize,
-    /// The refusals that an operator was told of, without the server's words.
-    told: Vec<String>,
-    /// Whether it takes anything at all.
-    trouble: Trouble,
+    /// Whether it was logged that the target needs payloads in another form.
+    logged_fallback: bool,
+    conditions: Conditions,
     pub(super) status: TargetStatus,
 }
 
@@ -77,6 +78,7 @@ impl Lane {
         plan: CheckedTarget,
         (spool, own): (Spool, Option<own::Target>),
         (outgoing, prepared): (Outgoing, u64),
+        engine: &EngineHandle,
         now: Instant,
     ) -> Lane {
         let backoff = Backoff::new(plan.settings.retry.0, plan.settings.retry.1);
@@ -85,6 +87,7 @@ impl Lane {
         let status = TargetStatus { name: plan.name.clone(), ..TargetStatus::default() };
         let mut lane = Lane {
             number,
+            conditions: Conditions::new(engine, &plan.name),
             plan,
             spool,
             own,
@@ -104,8 +107,7 @@ impl Lane {
             addresses,
             looking_up: false,
             preferred: 0,
-            told: Vec::new(),
-            trouble: Trouble::default(),
+            logged_fallback: false,
             status,
         };
         lane.spool.shrink().into_iter().for_each(|(_, why)| lane.drop_counted(why));
@@ -216,6 +218,7 @@ impl Lane {
         let protocol = &mut *self.plan.protocol;
         let make = AssertUnwindSafe(|| make(protocol, &mut payloads));
         if catch_unwind(make).is_err() {
+            self.conditions.lost("its protocol panicked");
             return self.failed(Failure::Panic, "its protocol panicked".to_owned());
         }
         for mut payload in payloads {
@@ -326,12 +329,12 @@ impl Lane {
             }
             #[cfg(feature = "grpc")]
             Outcome::Later(why, asked) => {
-                self.refused(Level::Warn, Failure::Status, self.without_secrets(why));
+                self.will_retry(Failure::Status, self.without_secrets(why));
                 self.pause(asked, around.now);
             }
             #[cfg(feature = "grpc")]
             Outcome::Refused(why) => {
-                self.refused(Level::Error, Failure::Refused, self.without_secrets(why));
+                self.refused(self.without_secrets(why));
                 // It is there, and answers.
                 self.backoff.reset();
                 self.pop_lost(Loss::Refused);
@@ -350,10 +353,7 @@ impl Lane {
                     let literal = Resolver::literal(&self.plan.destination.authority);
                     self.addresses = literal.into_iter().collect();
                 }
-                let name = &self.plan.name;
-                let so = "what waits is kept, and it is tried again";
-                self.trouble.began(Level::Warn, format_args!("push target {name:?}: {why}; {so}"));
-                self.failed(failure, why);
+                self.will_retry(failure, why);
                 self.pause(None, around.now);
             }
         }
@@ -395,12 +395,24 @@ impl Lane {
 
     fn drop_counted(&mut self, why: Loss) {
         self.status.dropped += 1;
+        self.conditions.dropped(why);
         self.own.iter().for_each(|own| own.dropped.at(why).inc());
     }
 
     fn failed(&mut self, failure: Failure, why: String) {
         self.own.iter().for_each(|own| own.failures.at(failure).inc());
         self.status.last_error = Some(why);
+    }
+
+    fn will_retry(&mut self, failure: Failure, why: String) {
+        self.conditions.failed(&why);
+        self.failed(failure, why);
+    }
+
+    /// The target will never accept the payload.
+    fn refused(&mut self, why: String) {
+        self.conditions.lost(&why);
+        self.failed(Failure::Refused, why);
     }
 
     /// Brings the gauges up to date.

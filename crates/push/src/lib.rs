@@ -143,6 +143,7 @@ use worker::{Handover, Seen, Worker};
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]
+#[must_use = "pushing stops when the pusher is dropped"]
 pub struct Pusher(Arc<Running>);
 
 #[derive(Debug)]
@@ -204,7 +205,7 @@ impl Running {
             return Flush::default();
         }
         let ask = || {
-            // Made here, so that a gauge's callback that blocks holds up its caller and not the other targets.
+            // Made here, so that a slow snapshot delays the caller and not the targets.
             self.shared.see(self.engine.refresh());
             self.shared.ending.store(true, Ordering::Release);
             // Fails only if the other end, and so the thread, is gone.
@@ -303,16 +304,25 @@ impl PusherBuilder {
             let plan = target.plan(&name)?;
             let spool = match &plan.settings.file {
                 None => Spool::in_memory(plan.settings.spool),
-                Some(path) => Spool::in_file(plan.settings.spool, path).map_err(|reason| {
-                    let reason = format!("push target {name:?}: {}: {reason}", path.display());
-                    Error::InvalidSetting { setting: "spool_file", reason }
-                })?,
+                Some(path) => {
+                    Spool::in_file(plan.settings.spool, path, &self.engine).map_err(|reason| {
+                        let reason = format!("push target {name:?}: {}: {reason}", path.display());
+                        Error::InvalidSetting { setting: "spool_file", reason }
+                    })?
+                }
             };
             let own = self
                 .registry
                 .own_metrics(|own| own::Target::register(&own.scope([("target", &*name)])?))?;
             let outgoing = Outgoing::new(plan.labels(&labels));
-            lanes.push(Lane::new(number, plan, (spool, own), (outgoing, latest.generation()), now));
+            lanes.push(Lane::new(
+                number,
+                plan,
+                (spool, own),
+                (outgoing, latest.generation()),
+                &self.engine,
+                now,
+            ));
         }
         let failed = |error: io::Error| Error::Io {
             attempt: "start the pusher".to_owned(),

@@ -41,7 +41,7 @@ pub fn router(engine: &Engine) -> Result<Router, Error> {
 }
 
 impl ListenerBuilder {
-    /// Like [`router`], but uses this builder's prefix, formats and credentials.
+    /// Like [`router`], but uses this builder's prefix, formats, sums and credentials.
     ///
     /// Connection settings (limits, the allow list and TLS) do not apply. Configure them in the
     /// application's server.

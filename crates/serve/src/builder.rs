@@ -14,9 +14,11 @@ use super::settings::Limits;
 use super::site::NodeHealth;
 #[cfg(feature = "tls")]
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_engine::Kind;
+use tachometer_engine::inside::{SumOver, check_label_name, check_pattern};
 use tachometer_export::{Encoder, OpenMetricsEncoder};
 use tachometer_net::secret::{Secret, basic_pair};
 
@@ -49,6 +51,12 @@ pub struct ListenerBuilder {
     tls: Option<(PathBuf, PathBuf)>,
     /// The first invalid setting, reported by `bind`.
     wrong: Option<Error>,
+}
+
+/// What every listener that this process creates from now on sums, in addition to its own settings.
+pub(super) fn process_sums() -> MutexGuard<'static, SumOver> {
+    static SUMS: Mutex<SumOver> = Mutex::new(SumOver::new());
+    SUMS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ListenerBuilder {
@@ -92,6 +100,52 @@ impl ListenerBuilder {
     ) -> Self {
         if let Err(error) = self.rules.formats.add(media_type, encoder) {
             self.wrong.get_or_insert(error);
+        }
+        self
+    }
+
+    /// Sums the counters and histograms of `metrics` over `label` in `/metrics`, like PromQL's
+    /// `sum without (label)`. Each entry is a metric name, or a prefix followed by `*`. Can be
+    /// called multiple times.
+    ///
+    /// Gauges and up-down counters keep the label. A sum includes the final values of series that
+    /// have ended, so it does not fall when a scope is unregistered. Scrape filters apply to the
+    /// sums. The history, rules, queries and push targets still see the individual series.
+    ///
+    /// ```
+    /// use tachometer::{Engine, Listener, Registry};
+    /// let registry = Registry::new();
+    /// for group in ["a", "b"] {
+    ///     registry.scope([("group", group)])?.counter("raft_commits_total", "Commits.")?.add(2);
+    /// }
+    /// let engine = Engine::builder().registry(&registry).start()?;
+    /// let responder = Listener::builder().sum_over("group", ["raft_*"]).responder(&engine)?;
+    /// let answer = responder.respond("GET", "/metrics?name[]=raft_commits_total", []);
+    /// assert!(answer.body().ends_with(b"\nraft_commits_total 4\n"));
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn sum_over(
+        mut self,
+        label: &str,
+        metrics: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Self {
+        let mut wrong = check_label_name(label, Kind::Histogram).err().map(|why| why.to_string());
+        let mut is_empty = true;
+        for pattern in metrics {
+            let pattern = pattern.as_ref();
+            if check_pattern(pattern).is_err() {
+                wrong.get_or_insert(format!(
+                    "{pattern:?} is neither a metric name nor a prefix followed by '*', such as raft_*"
+                ));
+            }
+            self.rules.sum_over.add(label, pattern);
+            is_empty = false;
+        }
+        if is_empty {
+            wrong.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
+        }
+        if let Some(reason) = wrong {
+            self.wrong.get_or_insert(Error::InvalidSetting { setting: "sum_over", reason });
         }
         self
     }
@@ -180,6 +234,14 @@ impl ListenerBuilder {
     pub fn tls_pem_files(mut self, certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> Self {
         self.tls = Some((certificate.as_ref().to_owned(), key.as_ref().to_owned()));
         self
+    }
+
+    /// Applies this builder's [sums](ListenerBuilder::sum_over) to all listeners that this process creates afterwards.
+    #[doc(hidden)]
+    pub fn sum_in_all_listeners(self) -> Result<(), Error> {
+        self.check_settings()?;
+        *process_sums() = self.rules.sum_over;
+        Ok(())
     }
 
     #[doc(hidden)]

@@ -183,6 +183,7 @@ impl fmt::Display for Address {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]
+#[must_use = "the listener stops when it is dropped"]
 pub struct Listener {
     address: Address,
     /// Wakes the worker, which then looks whether it is to stop.

@@ -4,7 +4,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::{Counter, EnumFamily, Error, Histogram, Registry, Unit};
+use tachometer_engine::inside::{Condition, Level, Part};
+use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 
 tachometer_engine::labels! {
     /// The endpoint. A closed set: clients cannot add series.
@@ -65,6 +66,7 @@ tachometer_engine::labels! {
 pub(super) struct OwnMetrics {
     handles: Option<Handles>,
     pub(super) tally: Tally,
+    scrapes: Option<Condition>,
 }
 
 /// Counts since the listener began. All relaxed: they publish nothing else.
@@ -104,9 +106,17 @@ pub fn declarations() -> Vec<Bundle> {
 }
 
 impl OwnMetrics {
-    pub(super) fn register(registry: &Registry) -> Result<OwnMetrics, Error> {
-        let handles = registry.own_metrics(Handles::register)?;
-        Ok(OwnMetrics { handles, tally: Tally::default() })
+    pub(super) fn register(engine: &Engine) -> Result<OwnMetrics, Error> {
+        let handles = engine.registry().own_metrics(Handles::register)?;
+        let scrapes = engine.handle().condition(Part::Http, "scrapes no longer fail");
+        Ok(OwnMetrics { handles, tally: Tally::default(), scrapes: Some(scrapes) })
+    }
+
+    /// Reports that a limit keeps a scraper from getting its data.
+    pub(super) fn scrape_failed(&self, why: &str) {
+        if let Some(scrapes) = &self.scrapes {
+            scrapes.occurred(Level::Warn, format_args!("scrapes fail: {why}"));
+        }
     }
 
     pub(super) fn answered(&self, path: Path, code: Code) {
@@ -126,6 +136,7 @@ impl OwnMetrics {
     }
 
     pub(super) fn refused(&self) {
+        self.scrape_failed("the listener is at its limit of connections; raise `connections`");
         self.tally.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(own) = &self.handles {
             own.refused.inc();

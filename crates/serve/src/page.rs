@@ -3,11 +3,11 @@
 use super::coding::Coding;
 use super::formats::Formats;
 use super::query::Query;
-use std::sync::Arc;
+use super::site::Site;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::Room;
-use tachometer_engine::inside::{Gone, Outgoing};
+use tachometer_engine::inside::{Cache, Gone, LabelSums, Outgoing, Room, register_cache};
 use tachometer_export::Encoder;
 
 /// A snapshot, and when its cut was made.
@@ -54,15 +54,49 @@ pub(super) struct Pages {
     outgoing: Outgoing,
     /// By format; `None` until somebody asks for it.
     encoders: Vec<Option<Box<dyn Encoder>>>,
-    /// By format and coding.
-    kept: Vec<(usize, Page)>,
+    sums: Option<LabelSums>,
+    kept: Arc<Kept>,
     made: u64,
 }
 
+/// The last page of each format and coding. They are dropped when another request needs the memory.
+#[derive(Default)]
+struct Kept(Mutex<Vec<(usize, Page)>>);
+
+impl Kept {
+    fn lock(&self) -> MutexGuard<'_, Vec<(usize, Page)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn get(&self, format: usize, coding: Coding) -> Option<Page> {
+        let all = self.lock();
+        all.iter()
+            .find(|(f, page)| (*f, page.coding) == (format, coding))
+            .map(|kept| kept.1.clone())
+    }
+
+    fn remove(&self, format: usize, coding: Coding) -> Option<Page> {
+        let mut all = self.lock();
+        let at = all.iter().position(|(f, page)| (*f, page.coding) == (format, coding))?;
+        Some(all.swap_remove(at).1)
+    }
+}
+
+impl Cache for Kept {
+    fn release(&self) {
+        self.lock().clear();
+    }
+}
+
 impl Pages {
-    pub(super) fn new(formats: Formats) -> Pages {
+    pub(super) fn new(site: &Site) -> Pages {
+        let formats = site.rules.formats.clone();
         let encoders = (0..formats.len()).map(|_| None).collect();
-        Pages { formats, outgoing: Outgoing::default(), encoders, kept: Vec::new(), made: 0 }
+        let (sums, kept) =
+            (LabelSums::new(&site.engine, &site.rules.sum_over), Arc::<Kept>::default());
+        let cache = Arc::downgrade(&kept);
+        register_cache(cache);
+        Pages { formats, outgoing: Outgoing::default(), encoders, sums, kept, made: 0 }
     }
 
     #[cfg(test)]
@@ -71,7 +105,8 @@ impl Pages {
     }
 
     pub(super) fn page(&mut self, cut: &Cut, key: &Key) -> Page {
-        let filter = &key.query.filter;
+        let summed = self.sums.as_mut().map(|sums| (sums.of(&cut.0), cut.1));
+        let (cut, filter) = (summed.as_ref().unwrap_or(cut), &key.query.filter);
         if filter.is_empty() {
             return self.whole(cut, key.format, key.coding);
         }
@@ -83,9 +118,9 @@ impl Pages {
     }
 
     fn whole(&mut self, cut: &Cut, format: usize, coding: Coding) -> Page {
-        let kept = self.kept.iter().find(|(f, page)| (*f, page.coding) == (format, coding));
-        if let Some((_, page)) = kept.filter(|(_, page)| page.generation == cut.0.generation()) {
-            return Page { cut_at: cut.1, ..page.clone() };
+        let is_current = |page: &Page| page.generation == cut.0.generation();
+        if let Some(page) = self.kept.get(format, coding).filter(is_current) {
+            return Page { cut_at: cut.1, ..page };
         }
         let page = if coding == Coding::Identity {
             self.encoded(cut, format)
@@ -96,13 +131,13 @@ impl Pages {
                 None => return plain,
             }
         };
-        self.forget(format, coding);
-        self.kept.push((format, page.clone()));
+        self.kept.remove(format, coding);
+        self.kept.lock().push((format, page.clone()));
         page
     }
 
     fn encoded(&mut self, cut: &Cut, format: usize) -> Page {
-        let mut bytes = match self.forget(format, Coding::Identity) {
+        let mut bytes = match self.kept.remove(format, Coding::Identity) {
             Some(page) => match Arc::try_unwrap(page.bytes) {
                 Ok(bytes) => bytes,
                 // Somebody is still being sent it.
@@ -119,7 +154,8 @@ impl Pages {
     }
 
     fn packed(&mut self, plain: &Page, coding: Coding) -> Option<Page> {
-        if coding == plain.coding {
+        // A page without room has no bytes, and must not become an empty but successful response.
+        if coding == plain.coding || plain.room.is_none() {
             return None;
         }
         let (bytes, room) = kept(coding.pack(&plain.bytes)?);
@@ -141,15 +177,12 @@ impl Pages {
             room,
         }
     }
-
-    fn forget(&mut self, format: usize, coding: Coding) -> Option<Page> {
-        let at = self.kept.iter().position(|(f, page)| (*f, page.coding) == (format, coding))?;
-        Some(self.kept.swap_remove(at).1)
-    }
 }
 
 /// The bytes of a page, if there is room for them.
-fn kept(bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
+fn kept(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
+    // A buffer grows by doubling. The next page is rarely much longer.
+    bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut room = Room::default();
     match room.hold(bytes.capacity(), 4) {
         Ok(()) => (Arc::new(bytes), Some(Arc::new(room))),

@@ -15,7 +15,7 @@ use tachometer_engine::{Engine, Error};
 /// Requires the `http` feature.
 ///
 /// Clones share the same state. Listener settings that do not concern connections apply: the
-/// prefix, formats and credentials.
+/// prefix, formats, sums and credentials.
 ///
 /// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
@@ -109,7 +109,7 @@ impl Responder {
     }
 
     pub(super) fn of(site: Site) -> Responder {
-        let pages = Mutex::new(Pages::new(site.rules.formats.clone()));
+        let pages = Mutex::new(Pages::new(&site));
         Responder(Arc::new(Endpoints { site, pages }))
     }
 
@@ -194,8 +194,9 @@ impl Responder {
 }
 
 /// What a builder's listener, responder or router serves of `engine`.
-pub(super) fn site(engine: &Engine, builder: ListenerBuilder) -> Result<Site, Error> {
-    let own = OwnMetrics::register(engine.registry())?;
+pub(super) fn site(engine: &Engine, mut builder: ListenerBuilder) -> Result<Site, Error> {
+    builder.rules.sum_over.extend(&super::builder::process_sums());
+    let own = OwnMetrics::register(engine)?;
     #[cfg(feature = "promql")]
     let (api, events) = builder.queries.start(engine, builder.health.clone())?;
     #[cfg(not(feature = "promql"))]

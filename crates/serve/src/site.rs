@@ -132,10 +132,6 @@ impl Reply {
     }
 
     fn page(page: Page, now: Instant) -> Reply {
-        if page.room.is_none() {
-            let why = "queries, answers and pages have taken the memory that they may: see /stats, and raise the budget's memory";
-            return Reply::error(Code::Unavailable, why).with("Retry-After", "1");
-        }
         let age = now.saturating_duration_since(page.cut_at).as_secs_f64();
         let mut headers = vec![
             ("Content-Type", page.content_type.to_string()),
@@ -183,6 +179,11 @@ impl Site {
             Asks::Index => self.index(),
             Asks::Asset(wanted) => super::assets::reply(wanted),
             Asks::Page(_) => match page {
+                Some(page) if page.room.is_none() => {
+                    let why = "queries, answers and pages have taken the memory that they may: see /stats, and raise the budget's memory";
+                    self.own.scrape_failed(why);
+                    Reply::error(Code::Unavailable, why).with("Retry-After", "1")
+                }
                 Some(page) => Reply::page(page, now),
                 None => {
                     let why = "the metrics engine of this process was stopped";
@@ -294,13 +295,24 @@ impl Site {
         };
         let code = if well { Code::Ok } else { Code::Unavailable };
         let shown = latest.as_ref().filter(|_| !none_yet);
+        let degraded = if probe == Probe::Live { Vec::new() } else { self.engine.degradations() };
+        let status = match well {
+            true if degraded.is_empty() => "ok",
+            true => "degraded",
+            false => "failing",
+        };
         let report = object(|out| {
-            out.field("status", if well { "ok" } else { "failing" })
+            out.field("status", status)
                 .field("state", state)
                 .field("why", why.as_deref())
                 .field("generation", shown.map(|snapshot| snapshot.generation()))
                 .field("age_seconds", shown.map(|snapshot| self.engine.age(snapshot)))
-                .field("interval_seconds", interval)
+                .field("interval_seconds", interval);
+            // Only the full report needs credentials, and descriptions contain paths and addresses.
+            match degraded.is_empty() {
+                true => out,
+                false => out.field("degraded", stats::degraded(degraded, probe == Probe::Report)),
+            }
         });
         Reply::json(code, report)
     }

@@ -1,12 +1,12 @@
-//! `/stats`: what the engine costs and holds, for an operator to read. Nothing here is secret: no addresses of clients, no
-//! credentials, no label values.
+//! `/stats`: what the engine costs and holds, for an operator to read. Nothing here is secret: no addresses of clients and no
+//! credentials.
 //!
 //! What the engine records about itself is taken from the latest snapshot, and null where it records nothing.
 
 use super::json::{Value, list, object};
 use super::site::Site;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tachometer_engine::inside::{EngineHandle, Memory, Processor, ShardUse};
+use tachometer_engine::inside::{Degradation, EngineHandle, Memory, Processor, ShardUse};
 use tachometer_engine::{LabelEnum, Snapshot};
 
 pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
@@ -35,6 +35,7 @@ pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
             .field("limits", limits)
             .field("memory", memory())
             .field("processor", processor())
+            .field("degraded", degraded(site.engine.degradations(), true))
             .field("not_written", list(tachometer_log::troubles().into_iter().map(not_written)))
     })
 }
@@ -67,6 +68,19 @@ fn processor() -> impl Value {
             out.field(text(work), object(move |out| out.field("seconds", spent).field("now", load)))
         })
     })
+}
+
+/// The problems that degrade monitoring, optionally `with_text`.
+pub(super) fn degraded(all: Vec<Degradation>, with_text: bool) -> impl Value {
+    list(all.into_iter().map(move |one| {
+        object(move |out| {
+            out.field("part", one.part.as_str());
+            if with_text {
+                out.field("what", &*one.what);
+            }
+            out.field("since", one.since.unix.as_millis() as f64 / 1_000.0)
+        })
+    }))
 }
 
 /// A file that cannot be written now: what belongs there is in memory.

@@ -4,7 +4,6 @@ use super::coding::Coding;
 use super::connection::{Connection, Progress, Stream};
 use super::page::{Key, Page, Pages};
 use super::query::Query;
-use super::request::Rules;
 use super::settings::Limits;
 use super::site::Site;
 use std::cell::Cell;
@@ -186,7 +185,7 @@ fn a_page_is_made_once_for_each_format_coding_and_generation() {
     registry.counter("events_total", "Events.").unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    let mut pages = Pages::new(Rules::default().formats);
+    let mut pages = Pages::new(&Site::default());
     let key = |coding| Key { format: 0, coding, query: Query::default() };
     let now = Instant::now();
     for generation in 1..=3 {

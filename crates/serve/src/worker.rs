@@ -95,7 +95,7 @@ impl Worker {
             connections: HashMap::new(),
             next: FIRST_CONNECTION,
             again: Vec::new(),
-            pages: Pages::new(site.rules.formats.clone()),
+            pages: Pages::new(&site),
             site,
             stopping: stopping.clone(),
             pool,
@@ -328,6 +328,7 @@ impl Worker {
                 let keep = connection.sends_page() != Some(oldest);
                 if !keep {
                     self.site.own.closed(Limit::Pages);
+                    self.site.own.scrape_failed("clients read too slowly, so the connections with the oldest responses are closed");
                 }
                 keep
             });

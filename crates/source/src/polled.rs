@@ -12,6 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::Registry;
+use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
 use tachometer_limits::SOURCE_RETRY_LONGEST;
 use tachometer_net::retry::Backoff;
 
@@ -39,6 +40,8 @@ struct Standing {
     due: Duration,
     backoff: Backoff,
     shown: Option<Shown>,
+    /// `None` once it was removed, or if the caller reports problems.
+    condition: Option<Condition>,
 }
 
 #[derive(Debug, Default)]
@@ -57,7 +60,8 @@ impl PolledSource {
         settings: PollSettings,
         registry: &Registry,
         own: Option<&Sources>,
-        now: Moment,
+        engine: &EngineHandle,
+        reports: bool,
     ) -> PolledSource {
         let name = source.name().to_owned();
         let shown =
@@ -70,9 +74,12 @@ impl PolledSource {
             removed: false,
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
-            due: now.elapsed,
+            due: engine.now().elapsed,
             backoff: Backoff::new(interval / 2, longest),
             shown,
+            condition: reports.then(|| {
+                engine.condition(Part::Source, format!("source {name:?} is read completely again"))
+            }),
         };
         PolledSource {
             own: OwnSource::new(own, &name),
@@ -162,6 +169,7 @@ impl PolledSource {
         let problem = result.as_ref().map_or_else(Some, |samples| samples.malformed().next());
         standing.status.problem = problem.map(ToString::to_string);
         self.own.tell(standing.status.problem.as_deref());
+        standing.report();
         Some((asked, took, result))
     }
 
@@ -182,6 +190,7 @@ impl PolledSource {
                 self.own.polled(limit, Some(&error));
                 standing.status.problem = Some(error.to_string());
                 self.own.tell(standing.status.problem.as_deref());
+                standing.report();
                 found.hangs = Some((asked, limit, error));
             } else {
                 found.next = Some(end);
@@ -222,7 +231,7 @@ impl PolledSource {
     /// Ends its series, for good. Returns whether there were any to end.
     pub(super) fn remove(&self) -> bool {
         let mut standing = self.lock();
-        standing.removed = true;
+        (standing.removed, standing.condition) = (true, None);
         standing.shown.iter_mut().for_each(Shown::end);
         !std::mem::replace(&mut standing.status.stale, true)
     }
@@ -253,6 +262,22 @@ impl Standing {
         let some = left_out.counts.iter().filter_map(|(n, first)| Some((*n, first.clone()?)));
         self.status.left_out = some.collect();
         left_out
+    }
+
+    /// Reports monitoring as degraded if the last poll failed or series were left out.
+    fn report(&self) {
+        let Some(condition) = &self.condition else { return };
+        let SourceStatus { name, problem, left_out, .. } = &self.status;
+        match (problem, left_out.first()) {
+            (Some(problem), _) => {
+                condition.raise(Level::Warn, format_args!("source {name:?}: {problem}"));
+            }
+            (None, Some((count, why))) => {
+                let what = format!("source {name:?}: {count} series left out: {why}");
+                condition.raise(Level::Warn, what);
+            }
+            (None, None) => condition.clear(),
+        }
     }
 
     fn count(&mut self, took: Duration, error: Option<&SourceError>) {

@@ -19,6 +19,7 @@ use tachometer_net::caller::Caller;
 /// Clones share the same set. When the last clone is dropped, polling stops and the sources' series
 /// end.
 #[derive(Clone)]
+#[must_use = "polling stops when the last clone is dropped"]
 pub struct Sources {
     shared: Arc<SourceSet>,
     end: Arc<End>,
@@ -30,6 +31,7 @@ pub struct Sources {
 pub struct SourcesBuilder {
     sources: Vec<(Box<dyn Source>, PollSettings)>,
     receivers: Vec<Arc<dyn Receiver>>,
+    caller_reports: bool,
 }
 
 pub(super) struct SourceSet {
@@ -38,6 +40,7 @@ pub(super) struct SourceSet {
     registry: Registry,
     entries: Mutex<Vec<Arc<PolledSource>>>,
     receivers: Vec<Arc<dyn Receiver>>,
+    caller_reports: bool,
     /// `None` if the engine does not record its own metrics.
     own: Option<own::Sources>,
     /// Looks for polls and series whose time is over.
@@ -64,6 +67,13 @@ impl SourcesBuilder {
         self
     }
 
+    /// Does not report failing sources as degraded monitoring, for a caller that logs and alerts on them itself.
+    #[doc(hidden)]
+    pub fn caller_reports_failures(mut self) -> Self {
+        self.caller_reports = true;
+        self
+    }
+
     /// Starts polling. Each source is polled immediately, and then at its interval.
     ///
     /// The sources do not keep `engine` running. If `engine` records its own metrics, the
@@ -84,6 +94,7 @@ impl SourcesBuilder {
             registry: engine.registry().clone(),
             entries: Mutex::default(),
             receivers: self.receivers,
+            caller_reports: self.caller_reports,
             own: engine.registry().own_metrics(own::Sources::register)?,
             watch: OnceLock::new(),
         });
@@ -132,7 +143,6 @@ impl Sources {
             return invalid(format!("a name has 1 to {limit} bytes, this one {bytes}"));
         }
         settings.check(&name)?;
-        let now = shared.engine.now();
         let entry = {
             let mut entries = lock(&shared.entries);
             if entries.iter().any(|entry| entry.name == name) {
@@ -151,7 +161,8 @@ impl Sources {
                 settings,
                 &shared.registry,
                 shared.own.as_ref(),
-                now,
+                &shared.engine,
+                !shared.caller_reports,
             ));
             entries.push(entry.clone());
             entry

@@ -5,5 +5,6 @@ mod keys;
 mod listener;
 mod queries;
 mod rule_files;
+mod scrape;
 mod targets;
 mod written;

@@ -44,6 +44,7 @@ use tachometer_kernel::sync::{Ordering, fence};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Debug)]
+#[must_use = "the engine stops when it is dropped"]
 pub struct Engine {
     pub(super) core: Arc<Core>,
     /// None for an engine that is driven by hand.
@@ -275,7 +276,8 @@ impl EngineBuilder {
         let jumps = clock.jumps().0;
         let spent = Processor::now().work.map(|work| work.1);
         let pulse = (!manual).then(|| Arc::new(Pulse::new()));
-        let conditions = Conditions::new(clock.clone(), self.interval);
+        let conditions =
+            Arc::new(Conditions::new(clock.clone(), self.interval, Some(&self.registry)));
         let generations = Generations {
             callbacks: Callbacks::new(pulse.clone(), &conditions),
             registry: self.registry.clone(),

@@ -38,7 +38,7 @@ impl Default for EngineHandle {
         EngineHandle {
             core: Weak::new(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
-            conditions: Conditions::new(clock.clone(), DEFAULT_INTERVAL),
+            conditions: Arc::new(Conditions::new(clock.clone(), DEFAULT_INTERVAL, None)),
             clock,
             interval: DEFAULT_INTERVAL,
             by_hand: false,

@@ -70,7 +70,7 @@ impl Losses {
     /// Checks the limits after `snapshot`, for which `panics` callbacks panicked.
     pub(super) fn check(&mut self, snapshot: &Snapshot, interval: Duration, panics: u64) {
         match snapshot.held_up(interval) {
-            Some((what, _)) => self.stragglers.raise(Level::Warn, what),
+            Some(what) => self.stragglers.raise(Level::Warn, what),
             None => self.stragglers.clear(),
         }
         match snapshot.rejected_records() {

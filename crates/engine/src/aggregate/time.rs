@@ -129,7 +129,7 @@ pub(crate) enum EngineClock {
 }
 
 impl EngineClock {
-    pub(super) fn new(manual: Option<ManualClock>) -> EngineClock {
+    pub(crate) fn new(manual: Option<ManualClock>) -> EngineClock {
         match manual {
             None => EngineClock::System(SystemClock::new()),
             Some(clock) => {

@@ -1,10 +1,10 @@
 //! The memory that parts of the engine keep. What lasts (histories, queues) has a [`Claim`] with a bound of its own; requests
-//! share what is left, each with its [`Room`].
+//! share what is left, each with its [`Room`]. A [`Cache`] gives its part back when a request needs it.
 
 use super::open;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
@@ -42,14 +42,18 @@ struct Share {
 pub(super) struct Ledger {
     total: Option<usize>,
     shares: Vec<Arc<Share>>,
+    /// With the mark of the process that registered them.
+    caches: Vec<(u64, Weak<dyn Cache>)>,
 }
 
 pub(super) static LEDGER: ForkLock<Ledger> =
-    ForkLock::new(Ledger { total: None, shares: Vec::new() });
+    ForkLock::new(Ledger { total: None, shares: Vec::new(), caches: Vec::new() });
 
 /// How many steps requests hold, with the mark of their process ([`process`]); and how many bytes they may. All atomics here are
 /// numbers that publish nothing else: relaxed.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
+/// The part of [`REQUESTS`] that is not for scrapes.
+static QUERIES: AtomicU64 = AtomicU64::new(0);
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
 fn ledger() -> Held<'static, Ledger> {
@@ -73,6 +77,44 @@ pub(super) fn set(total: Option<usize>) {
     let mut ledger = ledger();
     ledger.total = total;
     ledger.divide();
+    drop(ledger);
+    release_caches();
+}
+
+/// Holds [`Room`] for something that can be made again.
+pub trait Cache: Send + Sync {
+    /// Drops the cached data. Any thread may call this from [`Room::hold`], so it must not wait for one that calls that method.
+    fn release(&self);
+}
+
+/// Has `cache` released whenever a request would otherwise be refused, until it is dropped.
+pub fn register_cache(cache: Weak<dyn Cache>) {
+    let mut ledger = ledger();
+    ledger.caches.retain(|(_, cache)| cache.strong_count() > 0);
+    ledger.caches.push((process(), cache));
+}
+
+fn release_caches() {
+    // The caches of a parent process may be locked, and do not count here.
+    let own = |(mark, cache): &(u64, Weak<dyn Cache>)| (*mark == process()).then(|| cache.clone());
+    let caches: Vec<_> = ledger().caches.iter().filter_map(own).collect();
+    caches.iter().filter_map(Weak::upgrade).for_each(|cache| cache.release());
+}
+
+/// Adds `steps` to `account` if it then has at most `limit` bytes.
+fn take(account: &AtomicU64, steps: u64, limit: usize) -> bool {
+    let process = process();
+    let take = |word| {
+        let steps = held(word, process) + steps;
+        (steps <= (limit / STEP) as u64).then_some(process + steps)
+    };
+    account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+}
+
+/// Returns `steps` that `process` took from `account`.
+fn give(account: &AtomicU64, steps: u64, process: u64) {
+    let give = |word| (word >> MARK == process >> MARK).then(|| word - steps);
+    let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, give);
 }
 
 impl Ledger {
@@ -132,36 +174,49 @@ impl Drop for Claim {
 #[derive(Debug, Default)]
 pub struct Room {
     steps: u64,
+    /// The part of `steps` that counts in [`QUERIES`].
+    query_steps: u64,
     process: u64,
 }
 
 impl Room {
-    /// Takes more, if `bytes` in all need it. If they do not fit, tells how many there are: of what all requests share, so many
-    /// quarters, so that something is left for what is more urgent.
+    /// Grows to `bytes` in all, releasing caches if necessary. If they do not fit, returns the limit in bytes.
+    ///
+    /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. Queries may together use that
+    /// many quarters of the memory for requests. Scrapes that are being sent count against one quarter more, so that they neither
+    /// starve rules nor let other queries take the rest.
     pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let process = process();
         if self.process != process {
-            *self = Room { steps: 0, process };
+            *self = Room { steps: 0, query_steps: 0, process };
         }
         let more = (bytes.div_ceil(STEP) as u64).saturating_sub(self.steps);
-        if more > 0 {
-            let limit = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4 * quarters;
-            let take = |word| {
-                let steps = held(word, process) + more;
-                (steps <= (limit / STEP) as u64).then_some(process + steps)
-            };
-            let taken = REQUESTS.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
-            taken.map_err(|_| limit)?;
-            self.steps += more;
+        if more == 0 {
+            return Ok(());
         }
+        let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
+        let (limit, total) = (quarter * quarters, quarter * (quarters + 1).min(4));
+        let query_steps = if quarters < 4 { more } else { 0 };
+        if !take(&QUERIES, query_steps, limit) {
+            return Err(limit);
+        }
+        if !take(&REQUESTS, more, total) {
+            release_caches();
+            if !take(&REQUESTS, more, total) {
+                give(&QUERIES, query_steps, process);
+                return Err(limit);
+            }
+        }
+        self.steps += more;
+        self.query_steps += query_steps;
         Ok(())
     }
 }
 
 impl Drop for Room {
     fn drop(&mut self) {
-        let give = |word| (word >> MARK == self.process >> MARK).then(|| word - self.steps);
-        let _ = REQUESTS.fetch_update(Ordering::Relaxed, Ordering::Relaxed, give);
+        give(&REQUESTS, self.steps, self.process);
+        give(&QUERIES, self.query_steps, self.process);
     }
 }
 

@@ -47,7 +47,8 @@ impl Budget {
     ///
     /// Histories get their configured size, up to half of the budget in total. Queues get their
     /// configured size, up to a quarter. Requests get the rest. At its limit, a history drops its
-    /// oldest rows, a queue drops its oldest entries, and a request fails.
+    /// oldest rows, a queue drops its oldest entries, and a request fails. Cached scrape
+    /// responses are dropped before any request fails.
     ///
     /// The budget does not cover the series themselves, whose memory depends on what the
     /// application registers.

@@ -9,6 +9,11 @@ use tachometer_kernel::locks;
 pub(super) type Attached = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
 impl Registry {
+    /// Returns the whole registry of which this is a view.
+    pub(crate) fn without_scope(&self) -> Registry {
+        Registry { inner: self.inner.clone(), scope: Default::default() }
+    }
+
     /// Returns the value of type `T` that this scope of the registry has under `key`, and attaches `make()` if there is none.
     ///
     /// The value lives until everything in the scope is unregistered, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs

@@ -16,6 +16,7 @@ pub(crate) mod histogram;
 pub mod outgoing;
 pub(crate) mod series;
 mod straggler;
+pub(crate) mod sums;
 
 pub use columns::Columns;
 pub use delta::Delta;

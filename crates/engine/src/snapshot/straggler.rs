@@ -57,17 +57,12 @@ impl Snapshot {
         &self.stragglers
     }
 
-    #[doc(hidden)]
-    /// What to tell of threads that hold snapshots up for `longer` than a busy machine explains, and for how long they do.
-    pub fn held_up(&self, longer: Duration) -> Option<(String, Duration)> {
+    /// Names the threads that have delayed snapshots for at least `longer`, which a busy machine does not explain.
+    pub(crate) fn held_up(&self, longer: Duration) -> Option<String> {
         let held = |one: &Straggler| self.moment.elapsed.saturating_sub(one.since);
         let all: Vec<_> = self.stragglers.iter().filter(|one| held(one) >= longer).collect();
-        let first = all.first()?;
         let names: Vec<_> = all.iter().map(|one| one.to_string()).collect();
-        let what = format!(
-            "snapshots are incomplete, as threads stay inside a record or a group: {}",
-            names.join(", ")
-        );
-        Some((what, held(first)))
+        let why = "snapshots are incomplete, as threads stay inside a record or a group";
+        (!names.is_empty()).then(|| format!("{why}: {}", names.join(", ")))
     }
 }

@@ -3,9 +3,10 @@
 use super::sketch::{Sketch, Window};
 use super::{Summary, SummarySettings};
 use crate::collected::{Collected, CollectedFamily, CollectedValue, LabelPairs};
+use crate::degraded::{Condition, Part};
 use crate::registry::checked_labels;
 use crate::registry::expiry::{Generation, Sweep};
-use crate::tell::{Level, Trouble};
+use crate::tell::Level;
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
@@ -48,7 +49,7 @@ struct State {
     collected: Collected,
     /// Whether `collected` lacks a change.
     is_stale: bool,
-    conflict: Trouble,
+    conflict: Condition,
 }
 
 #[derive(Debug)]
@@ -120,7 +121,7 @@ impl Distributions {
                 series: BTreeMap::new(),
                 collected: Collected::new(registry),
                 is_stale: false,
-                conflict: Trouble::default(),
+                conflict: registry.condition(Part::Engine, format!("{name} is exported again")),
             }),
         });
         if (&family.exported, family.expire_after) != (&exported, expire_after) {
@@ -197,8 +198,8 @@ impl Distributions {
         });
         if state.is_stale {
             match self.publish(state) {
-                Some(error) => state.conflict.began(Level::Error, error),
-                None => state.conflict.ended(format_args!("{} is exported again", self.name)),
+                Some(error) => state.conflict.raise(Level::Error, error),
+                None => state.conflict.clear(),
             }
         }
     }

@@ -28,8 +28,8 @@ fn a_registry_has_one_engine_at_a_time() {
     assert!(first.is_running());
     first.stop();
     assert!(!first.is_running());
-    Engine::builder().registry(&registry).start().expect("the first one was stopped");
-    Engine::builder().registry(&registry).start().expect("the second one was dropped");
+    drop(Engine::builder().registry(&registry).start().expect("the first one was stopped"));
+    drop(Engine::builder().registry(&registry).start().expect("the second one was dropped"));
 }
 
 #[test]

@@ -3,8 +3,10 @@
 mod allocations;
 mod bad_input;
 mod barrier;
+mod callbacks;
 mod clock;
 mod declare;
+mod degraded;
 mod durations;
 mod empty_labels;
 mod exemplars;

@@ -82,6 +82,7 @@ pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
 /// The instrumentation hooks for one node. See the [module documentation](self).
 ///
 /// Clones refer to the same probe. A probe can be reused after its node restarts.
+#[must_use = "the probe's metrics stop when its last clone is dropped"]
 pub struct Probe<C: RaftTypeConfig, K = Plain> {
     shared: Option<Arc<ProbeState<C, K>>>,
 }

@@ -3,14 +3,12 @@
 use crate::stand::Stand;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
-use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::health::{CheckOutcome, HealthBuilder, HealthState};
 use tachometer::{Engine, Health, Listener, ManualClock, Registry};
 use test_support::by_hand_with;
 use test_support::http::client::{Answer, Client, get};
-use test_support::loopback::{wait, wait_until};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -202,32 +200,6 @@ fn stale_data_are_503_whatever_the_checks_say() {
     assert_eq!((answer.status, read(&answer)["state"].as_str()), (503, Some("late")));
     host.engine.refresh();
     assert_eq!(codes(listener.local_addr()), [200; 3]);
-}
-
-#[test]
-fn an_aggregator_that_is_held_up_fails_the_node_until_it_is_back() {
-    let registry = Registry::new();
-    let interval = Duration::from_millis(200);
-    let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
-    let health = Health::builder().start(&engine).unwrap();
-    let listener = Listener::builder().health(&health).bind(&engine, "127.0.0.1:0").unwrap();
-    let address = listener.local_addr();
-    wait_until("the node is ready", || get(address, "/health/ready").status == 200);
-    let (go_on, may_go_on) = channel::<()>();
-    let end = Mutex::new(may_go_on);
-    let block = move || (end.lock().unwrap().recv().is_ok(), 1.0).1;
-    registry.metric("gate", "A gate.").gauge_from(block).unwrap();
-    let report = wait(|| {
-        let answer = get(address, "/health");
-        let report = read(&answer);
-        let is_late = answer.status == 503 && report["state"] == "late";
-        if is_late { Ok(report) } else { Err(answer.body) }
-    });
-    assert_eq!(report["status"], "failing");
-    let metrics = &report["components"][0];
-    assert_eq!((&metrics["name"], &metrics["state"]), (&"metrics".into(), &"failing".into()));
-    drop(go_on);
-    wait_until("it is back", || get(address, "/health").status == 200);
 }
 
 #[test]

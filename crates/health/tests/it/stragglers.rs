@@ -36,7 +36,7 @@ fn a_thread_that_holds_snapshots_up_is_a_warning_with_its_name() {
         let why =
             "snapshots are incomplete, as threads stay inside a record or a group: \"applier\" (";
         assert!(what.starts_with(why), "{what}");
-        assert_eq!(of(&report, "metrics").issues[0].since_ms, (BEGIN + 1) * 1_000);
+        assert_eq!(of(&report, "metrics").issues[0].since_ms, (BEGIN + 2) * 1_000);
         assert_eq!(state_of(&after_a_second(), "metrics"), (Warning, 2));
         drop(end);
         applier.unwrap().join().unwrap();

@@ -148,3 +148,20 @@ fn an_alertmanager_gets_batches_in_the_order_of_events() {
     assert_eq!(of("first"), [false]);
     assert!(groups.iter().all(|group| of(group) == [false, true]), "firing, then resolved");
 }
+
+#[test]
+fn a_receiver_that_is_down_and_its_full_queue_degrade_monitoring() {
+    let (address, mut node) = (free_address(), node());
+    let engine = node.engine.handle();
+    let has = |text| engine.degradations().iter().any(|one| one.what.contains(text));
+    let soon = Duration::from_millis(10);
+    let oncall = Alertmanager::new([format!("http://{address}")]).queue(2).retry(soon, soon);
+    let notifier = node.notifier().handler("am", oncall).start().unwrap();
+    node.step(&notifier, &["a"]);
+    wait_until("the failure", || has("does not receive alerts"));
+    assert!(!has("are dropped"));
+    node.step(&notifier, &["a", "b", "c", "d"]);
+    assert!(has("notifications are dropped: its queue is full"));
+    let _server = Fake::good(&address.to_string());
+    wait_until("the recovery", || !has("does not receive alerts"));
+}

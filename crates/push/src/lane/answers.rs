@@ -23,7 +23,7 @@ impl Lane {
         let verdict = match catch_unwind(ask) {
             Ok(Some(verdict)) => Ok(verdict),
             Ok(None) => {
-                self.refused(Level::Warn, Failure::Status, self.refusal(response, ""));
+                self.will_retry(Failure::Status, self.refusal(response, ""));
                 return false;
             }
             Err(panic) => Err(panic),
@@ -33,13 +33,12 @@ impl Lane {
         // It is there, and answers.
         self.backoff.reset();
         if !answer.is_success() || matches!(verdict, Ok(Verdict::Refused | Verdict::Instead(_))) {
-            let (level, advice) = match verdict {
-                Ok(Verdict::Instead(_)) => {
-                    (Level::Warn, "it is sent again in a form that it takes")
+            match verdict {
+                Ok(Verdict::Instead(_)) if replaced < replacements || answer.is_success() => {
+                    self.falls_back(response);
                 }
-                _ => (Level::Error, advice(response.status)),
-            };
-            self.refused(level, Failure::Refused, self.refusal(response, advice));
+                _ => self.refused(self.refusal(response, advice(response.status))),
+            }
         }
         match verdict {
             Ok(Verdict::Instead(mut payload)) if replaced < replacements => {
@@ -54,7 +53,11 @@ impl Lane {
                 self.delivered();
                 self.status.rejected = self.status.rejected.saturating_add(rejected);
                 self.own.iter().for_each(|own| own.rejected_points.add(rejected));
-                self.status.last_rejection = Some(shown(&self.without_secrets(message)));
+                let message = shown(&self.without_secrets(message));
+                if rejected > 0 {
+                    self.conditions.lost(format_args!("it rejected {rejected} points: {message}"));
+                }
+                self.status.last_rejection = Some(message);
             }
             Ok(Verdict::Instead(_)) | Err(_) => {
                 match answer.is_success() {
@@ -69,14 +72,13 @@ impl Lane {
         true
     }
 
-    /// As [`Lane::failed`], and tells an operator: once for each kind of refusal, which is what stands before a colon.
-    pub(super) fn refused(&mut self, level: Level, failure: Failure, why: String) {
-        let kind = why.split(':').next().unwrap_or_default();
-        if !self.told.iter().any(|told| told == kind) {
-            self.told.push(kind.to_owned());
-            tell(level, format_args!("push target {:?}: {why}", self.plan.name));
+    /// The target needs the payload in another form. Nothing is lost, so this is only logged, once.
+    fn falls_back(&mut self, response: &Response) {
+        let why = self.refusal(response, "it is sent again in a form that it takes");
+        if !std::mem::replace(&mut self.logged_fallback, true) {
+            tell(Level::Warn, format_args!("push target {:?}: {why}", self.plan.name));
         }
-        self.failed(failure, why);
+        self.failed(Failure::Refused, why);
     }
 
     /// What to tell about a status: the server's own words, and what to do.
@@ -89,7 +91,7 @@ impl Lane {
     }
 
     fn delivered(&mut self) {
-        self.trouble.ended(format_args!("push target {:?} takes metrics again", self.plan.name));
+        self.conditions.delivered();
         self.status.sent += 1;
         let now = unix_now();
         self.status.last_success = Some(now);

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tachometer_engine::inside::{Claim, Kept};
+use tachometer_engine::inside::{self, Claim, EngineHandle, Kept};
 use tachometer_log::Keeping;
 
 #[derive(Clone, Debug)]
@@ -77,9 +77,9 @@ impl Spool {
     ///
     /// # Errors
     /// The file is none of ours.
-    pub(super) fn in_file(bounds: Bounds, path: &Path) -> io::Result<Spool> {
+    pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
         let mut spool = Spool::in_memory(bounds);
-        let keeping = Keeping::new("what waits to be pushed", path);
+        let keeping = Keeping::new("what waits to be pushed", path, engine, inside::Part::Push);
         spool.place = Some((path.to_owned(), keeping));
         match spool.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),

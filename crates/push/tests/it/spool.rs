@@ -225,3 +225,32 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
     values.sort_unstable();
     assert_eq!(values, [1, 2, 3, 4, 77]);
 }
+
+#[test]
+fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
+    let (node, address) = (Node::new(), free_address());
+    let problems = || node.engine.handle().degradations().into_iter().map(|one| one.what);
+    let has = |text| {
+        problems().any(|what| what.starts_with("push target \"t\": ") && what.contains(text))
+    };
+    let pusher = start(&node, eager(format!("http://{address}/push")).spool(2, 1 << 20));
+    node.step(&pusher);
+    wait_until("the failure", || has("is retried"));
+    assert!(!has("is dropped"));
+    (0..4).for_each(|_| node.step(&pusher));
+    assert!(has("data is dropped: its spool is full"));
+    let _server = Fake::good(&address.to_string());
+    wait_until("the recovery", || !has("is retried"));
+    assert!(has("is dropped"), "a loss stays visible for a while");
+    drop(pusher);
+    assert_eq!(problems().count(), 0);
+}
+
+#[test]
+fn a_spool_file_that_cannot_be_written_degrades_monitoring() {
+    let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
+    let _pusher = start(&node, eager(server.url()).spool_file("/no/such/folder/spool"));
+    let [problem] = &node.engine.handle().degradations()[..] else { panic!("one problem") };
+    assert_eq!(problem.part.as_str(), "push");
+    assert!(problem.what.contains("(/no/such/folder/spool) stays in memory"), "{problem:?}");
+}

@@ -150,7 +150,7 @@ impl RuleManagerBuilder {
         let state = match self.state_file {
             None => None,
             Some(path) => {
-                let mut file = StateFile::new(path);
+                let mut file = StateFile::new(path, &handle);
                 let (state, damaged) = file.take()?;
                 let restored = state.map(|state| rules.restore(state, now_ms)).unwrap_or_default();
                 // Now, so that it is known at once whether it can be.

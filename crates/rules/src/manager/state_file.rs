@@ -15,6 +15,7 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::Error;
+use tachometer_engine::inside::{EngineHandle, Part};
 use tachometer_input::text::utf8;
 use tachometer_limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
 use tachometer_log::{Keeping, Owner, StagedFile, beside};
@@ -109,8 +110,8 @@ fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
 }
 
 impl StateFile {
-    pub(super) fn new(path: PathBuf) -> StateFile {
-        let keeping = Keeping::new("the state of rules", &path);
+    pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
+        let keeping = Keeping::new("the state of rules", &path, engine, Part::Rules);
         let (found, hold, pace) = Default::default();
         StateFile { path, found, keeping, hold, pace }
     }
@@ -244,7 +245,7 @@ mod tests {
 
     #[test]
     fn it_is_written_once_a_second_while_it_changes() {
-        let file = StateFile::new(PathBuf::from("/nowhere/at/all"));
+        let file = StateFile::new(PathBuf::from("/nowhere/at/all"), &EngineHandle::default());
         let state = Rules::new([], RuleSettings::default()).state(0);
         assert!(file.is_due(0, false));
         assert!(!file.write(&state, 10_000));

@@ -1,12 +1,37 @@
 //! What probes and operators ask: `/health`, `/stats`, `/`. Against the real listener.
 
 use std::net::SocketAddr;
-use std::sync::Mutex;
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tachometer::{Engine, Listener, ManualClock, Registry};
+use tachometer::{Engine, Health, Listener, ManualClock, Registry, Snapshot};
+use tachometer_engine::inside::Subscriber;
 use test_support::http::client::{Answer, get};
-use test_support::loopback::wait;
+use test_support::loopback::{wait, wait_until};
+
+/// Blocks the engine's next snapshot until it is dropped.
+struct Stall {
+    _release: Sender<()>,
+    _subscriber: Arc<Blocking>,
+}
+
+struct Blocking(Mutex<Receiver<()>>);
+
+impl Subscriber for Blocking {
+    fn published(&self, _: &Snapshot) {
+        let _ = self.0.lock().unwrap().recv();
+    }
+}
+
+impl Stall {
+    fn of(engine: &Engine) -> Stall {
+        let (release, released) = channel();
+        let subscriber = Arc::new(Blocking(Mutex::new(released)));
+        let weak = Arc::downgrade(&subscriber);
+        engine.handle().subscribe(weak, |_, _| {});
+        Stall { _release: release, _subscriber: subscriber }
+    }
+}
 
 fn probe(address: SocketAddr, path: &str, state: &str) -> u16 {
     let answer = get(address, path);
@@ -53,11 +78,7 @@ fn an_aggregator_that_is_late_is_not_healthy_until_it_is_back() {
     };
     wait_for(&|answer| answer.status == 200);
     assert_eq!(probe(address, "/health/live", "running"), 200);
-    // A callback that does not return holds the aggregator up.
-    let (go_on, may_go_on) = channel::<()>();
-    let end = Mutex::new(may_go_on);
-    let block = move || (end.lock().unwrap().recv().is_ok(), 1.0).1;
-    registry.metric("gate", "A gate.").gauge_from(block).unwrap();
+    let stall = Stall::of(&engine);
     let answer = wait_for(&|answer| answer.status == 503);
     let (_, why) = answer.body.split_once("\"why\":\"the aggregator is ").expect("a reason");
     let seconds: f64 = why.split(' ').next().unwrap().parse().expect(why);
@@ -66,8 +87,31 @@ fn an_aggregator_that_is_late_is_not_healthy_until_it_is_back() {
     assert_eq!(probe(address, "/health/live", "late"), 503);
     // It answers without waiting for the engine, and so does this.
     assert!(get(address, "/stats").body.contains("\"state\":\"late\""));
-    drop(go_on);
+    drop(stall);
     wait_for(&|answer| answer.status == 200);
+}
+
+#[test]
+fn an_aggregator_that_is_held_up_fails_the_node_until_it_is_back() {
+    let registry = Registry::new();
+    let interval = Duration::from_millis(200);
+    let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
+    let health = Health::builder().start(&engine).unwrap();
+    let listener = Listener::builder().health(&health).bind(&engine, "127.0.0.1:0").unwrap();
+    let address = listener.local_addr();
+    wait_until("the node is ready", || get(address, "/health/ready").status == 200);
+    let stall = Stall::of(&engine);
+    let report = wait(|| {
+        let answer = get(address, "/health");
+        let report = serde_json::from_str::<serde_json::Value>(&answer.body).unwrap();
+        let is_late = answer.status == 503 && report["state"] == "late";
+        if is_late { Ok(report) } else { Err(answer.body) }
+    });
+    assert_eq!(report["status"], "failing");
+    let metrics = &report["components"][0];
+    assert_eq!((&metrics["name"], &metrics["state"]), (&"metrics".into(), &"failing".into()));
+    drop(stall);
+    wait_until("it is back", || get(address, "/health").status == 200);
 }
 
 #[test]

@@ -402,3 +402,32 @@ fn settings_that_make_no_sense_are_refused() {
     stand.add(from_fn("a", |_| Ok(Samples::new())));
     assert!(refused("a", new()).contains("two of the name"));
 }
+
+#[test]
+fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
+    let stand = Stand::new(false);
+    let problems = || -> Vec<_> {
+        stand.engine.handle().degradations().into_iter().map(|one| one.what).collect()
+    };
+    let (next, source) = fed("tank");
+    stand.add(source);
+    stand.sources.poll_all();
+    let [failed] = &problems()[..] else { panic!("one problem") };
+    assert!(
+        failed.starts_with("source \"tank\": ") && failed.contains("it has nothing"),
+        "{failed}"
+    );
+    *next.lock().unwrap() = Some(level(1.0));
+    stand.sources.poll_all();
+    assert_eq!(problems(), [""; 0]);
+    let (mut samples, long) = (Samples::new(), "x".repeat(MAX_LABEL_VALUE_BYTES + 1));
+    samples
+        .family("level", SampleKind::Gauge, "")
+        .series
+        .push(Sample::number([("a", &*long)], 1.0));
+    *next.lock().unwrap() = Some(samples);
+    stand.sources.poll_all();
+    assert!(problems()[0].starts_with("source \"tank\": 1 series left out: "), "{:?}", problems());
+    stand.sources.remove("tank");
+    assert_eq!(problems(), [""; 0]);
+}

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
+use tachometer_engine::inside::{EngineHandle, Part};
 use tachometer_engine::inside::{OwnThread, SystemClock};
 use tachometer_engine::{Clock, Error, Snapshot};
 use tachometer_limits::ARTIFACT_PERIOD;
@@ -29,6 +30,7 @@ use tachometer_log::{Keeping, may_pass};
 /// immediately with the panic message, even if the panic is caught. For panics on other threads,
 /// see [`ArtifactBuilder::watch_process`].
 #[derive(Debug)]
+#[must_use = "the run ends when the artifact is dropped"]
 pub struct Artifact {
     shared: Arc<LiveRun>,
     writer: OwnThread,
@@ -121,7 +123,8 @@ impl ArtifactBuilder {
         let run_id = self.run_id.unwrap_or_else(random_id);
         let mut state = Contents::new(self.name, run_id, self.seed, clock.now());
         self.facts.into_iter().for_each(|(name, fact)| state.fact(name, fact));
-        let keeping = Keeping::new("the artifact", &path);
+        // A run belongs to no engine, so failures are only logged.
+        let keeping = Keeping::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
         let shared = Arc::new(LiveRun {
             path,
             clock,

@@ -1,0 +1,99 @@
+//! A callback that blocks stops neither snapshots nor shutdown.
+
+use crate::degraded::problems;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, RwLock};
+use std::time::Duration;
+use tachometer::limits::MAX_BLOCKED_CALLBACKS;
+use tachometer::{Engine, Registry};
+use test_support::loopback::wait_until;
+
+/// An engine with threads that takes snapshots only on request.
+fn engine(registry: &Registry) -> Engine {
+    Engine::builder().registry(registry).interval(Duration::from_secs(3_600)).start().unwrap()
+}
+
+/// Blocks callbacks while it is locked for writing, and counts their calls.
+#[derive(Default)]
+struct Gate {
+    lock: RwLock<()>,
+    calls: AtomicUsize,
+}
+
+impl Gate {
+    fn callback(self: &Arc<Self>) -> impl Fn() -> f64 + Send + Sync + 'static {
+        let gate = self.clone();
+        move || {
+            gate.calls.fetch_add(1, SeqCst);
+            drop(gate.lock.read());
+            7.0
+        }
+    }
+}
+
+#[test]
+fn other_metrics_are_updated_while_a_gauge_is_blocked() {
+    let (registry, gate) = (Registry::new(), Arc::<Gate>::default());
+    registry.metric("a", "Before.").gauge_from(|| 1.0).unwrap();
+    registry.metric("log_entries", "Blocked.").gauge_from(gate.callback()).unwrap();
+    registry.metric("z", "After.").gauge_from(|| 2.0).unwrap();
+    let events = registry.counter("events_total", "Events.").unwrap();
+    let engine = engine(&registry);
+    let closed = gate.lock.write().unwrap();
+    for count in 1..=3 {
+        events.inc();
+        let now = engine.refresh();
+        assert!(now.gauge("log_entries").unwrap().is_nan());
+        assert_eq!((now.gauge("a"), now.gauge("z")), (Ok(1.0), Ok(2.0)));
+        assert_eq!(now.counter("events_total"), Ok(count));
+    }
+    assert_eq!(gate.calls.load(SeqCst), 1, "it is not called again while it is blocked");
+    let [problem] = &problems(&engine)[..] else { panic!("one problem") };
+    assert!(problem.ends_with(": log_entries"), "{problem}");
+    drop(closed);
+    wait_until("the gauge is back", || engine.refresh().gauge("log_entries") == Ok(7.0));
+    assert_eq!(problems(&engine), [""; 0]);
+}
+
+#[test]
+fn shutdown_does_not_wait_for_a_blocked_collector() {
+    let (registry, gate) = (Registry::new(), Arc::<Gate>::default());
+    let callback = gate.callback();
+    registry.before_snapshots(move || _ = callback());
+    let events = registry.counter("events_total", "Events.").unwrap();
+    registry.before_snapshots(move || events.inc());
+    let engine = engine(&registry);
+    let _closed = gate.lock.write().unwrap();
+    assert!(engine.shutdown(Duration::from_secs(60)));
+    assert_eq!(engine.snapshot().counter("events_total"), Ok(1));
+    assert!(problems(&engine)[0].ends_with("a `before_snapshots` callback"));
+}
+
+#[test]
+fn many_blocked_callbacks_of_one_metric_leave_threads_for_others() {
+    let (registry, gate) = (Registry::new(), Arc::<Gate>::default());
+    for group in 0..100 {
+        let metric = registry.metric("entries", "Blocked.").label("group", group.to_string());
+        metric.gauge_from(gate.callback()).unwrap();
+    }
+    registry.metric("z", "After.").gauge_from(|| 2.0).unwrap();
+    let engine = engine(&registry);
+    let _closed = gate.lock.write().unwrap();
+    wait_until("the other gauge", || engine.refresh().gauge("z") == Ok(2.0));
+    wait_until("the calls", || gate.calls.load(SeqCst) >= MAX_BLOCKED_CALLBACKS / 4);
+    engine.refresh();
+    assert_eq!(gate.calls.load(SeqCst), MAX_BLOCKED_CALLBACKS / 4);
+}
+
+#[test]
+fn a_callback_that_is_always_too_slow_shows_its_previous_value() {
+    let registry = Registry::new();
+    let (permit, permits) = std::sync::mpsc::channel();
+    let permits = std::sync::Mutex::new(permits);
+    let read = move || permits.lock().unwrap().recv().unwrap_or(0.0);
+    registry.metric("slow", "Slow.").gauge_from(read).unwrap();
+    let engine = engine(&registry);
+    assert!(engine.refresh().gauge("slow").unwrap().is_nan());
+    permit.send(3.0).unwrap();
+    wait_until("the late value", || engine.refresh().gauge("slow") == Ok(3.0));
+}

@@ -1,0 +1,150 @@
+//! Degraded monitoring: one log line at the start and one at the end, and a list in between.
+
+use std::time::Duration;
+use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
+use tachometer::{Counter, Engine, Family, ManualClock, Registry};
+use tachometer_engine::inside::{Level, Part};
+use test_support::process::stderr_of;
+use test_support::{by_hand_with, own_process};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn engine() -> (Engine, ManualClock) {
+    let clock = ManualClock::at(Duration::from_secs(1_000));
+    (by_hand_with(&Registry::new(), &clock), clock)
+}
+
+pub fn problems(engine: &Engine) -> Vec<String> {
+    engine.handle().degradations().into_iter().map(|one| one.what).collect()
+}
+
+fn logged(body: impl FnOnce()) -> Option<Vec<String>> {
+    let text = stderr_of(body)?;
+    Some(
+        text.lines().filter_map(|line| line.strip_prefix("tachometer: ")).map(Into::into).collect(),
+    )
+}
+
+#[test]
+fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
+    let lines = logged(|| {
+        let ((engine, clock), (other, _)) = (engine(), engine());
+        let disk = engine.handle().condition(Part::History, "written again");
+        disk.clear();
+        for attempt in 1..=100 {
+            disk.raise(Level::Warn, format_args!("attempt {attempt} failed"));
+            clock.advance(SECOND);
+        }
+        let [problem] = &engine.handle().degradations()[..] else { panic!("one problem") };
+        assert_eq!((problem.part, &*problem.what), (Part::History, "attempt 100 failed"));
+        assert_eq!(problem.since.unix, Duration::from_secs(1_000));
+        assert_eq!(problems(&other), [""; 0]);
+        (0..2).for_each(|_| disk.clear());
+        assert_eq!(problems(&engine), [""; 0]);
+    });
+    let Some(lines) = lines else { return };
+    assert_eq!(lines, ["attempt 1 failed", "written again"]);
+}
+
+#[test]
+fn a_flapping_problem_stays_until_it_is_really_over() {
+    let lines = logged(|| {
+        let (engine, clock) = engine();
+        let target = engine.handle().condition(Part::Push, "up");
+        for round in 0..1_000 {
+            target.raise(Level::Warn, "down");
+            clock.advance(SECOND);
+            target.clear();
+            assert_eq!(problems(&engine).len(), usize::from(round > 0));
+            clock.advance(SECOND);
+        }
+        clock.advance(2 * DEGRADATION_QUIET - 2 * SECOND);
+        assert_eq!(problems(&engine), ["down"]);
+        clock.advance(SECOND);
+        assert_eq!(problems(&engine), [""; 0]);
+        // Much later it is a new problem, which ends at once.
+        clock.advance(DEGRADATION_RELAPSE);
+        target.raise(Level::Warn, "down");
+        target.clear();
+        assert_eq!(problems(&engine), [""; 0]);
+    });
+    let Some(lines) = lines else { return };
+    assert_eq!(lines, ["down", "up"].repeat(3));
+}
+
+#[test]
+fn events_that_recur_slowly_become_one_problem() {
+    let lines = logged(|| {
+        let (engine, clock) = engine();
+        let rows = engine.handle().condition(Part::History, "kept");
+        for _ in 0..100 {
+            rows.occurred(Level::Error, "dropped");
+            clock.advance(Duration::from_secs(100));
+            engine.refresh();
+        }
+    });
+    let Some(lines) = lines else { return };
+    assert_eq!(lines, ["dropped", "kept", "dropped", "kept", "dropped"]);
+}
+
+#[test]
+fn a_problem_ends_with_its_condition_unless_it_persists() {
+    let (engine, _) = engine();
+    let condition = || engine.handle().condition(Part::Rules, "evaluated again");
+    condition().raise(Level::Warn, "slow");
+    assert_eq!(problems(&engine), [""; 0]);
+    let manager = condition();
+    manager.raise(Level::Warn, "stopped");
+    manager.persist();
+    drop(manager);
+    assert_eq!(problems(&engine), ["stopped"]);
+    let _next = condition();
+    assert_eq!(problems(&engine), [""; 0]);
+}
+
+#[test]
+fn a_problem_of_a_registry_is_one_of_its_engine() {
+    let registry = Registry::new();
+    let condition = registry.scope([("a", "b")]).unwrap().condition(Part::Engine, "exported again");
+    condition.raise(Level::Error, "not exported");
+    assert_eq!(problems(&test_support::by_hand(&registry)), ["not exported"]);
+    assert_eq!(problems(&engine().0), [""; 0]);
+}
+
+#[test]
+fn a_full_family_degrades_only_its_own_engine() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
+    let (full, (other, _)) = (builder.start().unwrap(), engine());
+    let users: Family<Counter, 1> =
+        registry.metric("logins_total", "Logins.").limit(2).family(["user"]).unwrap();
+    ["a", "b"].iter().for_each(|user| users.at([user]).inc());
+    full.refresh();
+    assert_eq!(problems(&full), [""; 0]);
+    users.at(["c"]).inc();
+    full.refresh();
+    other.refresh();
+    let [problem] = &problems(&full)[..] else { panic!("one problem") };
+    assert!(problem.contains("overflow=\"true\" of logins_total:"), "{problem}");
+    assert_eq!(problems(&other), [""; 0]);
+    let count = || full.refresh().gauge_with("tachometer_degradations", &[("part", "engine")]);
+    assert_eq!(count(), Ok(1.0));
+    clock.advance(DEGRADATION_QUIET);
+    full.refresh();
+    assert_eq!((problems(&full).len(), count()), (0, Ok(0.0)));
+}
+
+#[test]
+fn a_refused_static_and_a_panicking_callback_degrade_monitoring() {
+    own_process(|| {
+        static REFUSED: Counter = Counter::new("has a space", "Refused.");
+        let engine = test_support::by_hand(Registry::global());
+        REFUSED.inc();
+        engine.refresh();
+        let [refused] = &problems(&engine)[..] else { panic!("one problem") };
+        assert!(refused.ends_with(": has a space"), "{refused}");
+        Registry::global().before_snapshots(|| panic!("on purpose"));
+        engine.refresh();
+        assert!(problems(&engine)[1].contains("callback panicked"));
+    });
+}

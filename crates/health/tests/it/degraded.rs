@@ -1,0 +1,116 @@
+//! Degraded monitoring is a warning that never makes the node unready.
+
+use crate::stand::{BEGIN, Stand, whats};
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer::health::HealthState::{Failing, Healthy, Warning};
+use tachometer::limits::MIN_BUDGET_PROCESSOR;
+use tachometer::rules::{RuleFile, RuleManager};
+use tachometer::{Budget, Engine, Health, History, Listener, Registry};
+use tachometer_engine::inside::{Level, Part, Processor};
+use test_support::http::client::get;
+use test_support::loopback::{wait_for, wait_until};
+use test_support::own_process;
+
+const QUIET: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
+
+#[test]
+fn it_is_a_warning_and_the_node_stays_ready_at_any_threshold() {
+    let mut stand = Stand::with(QUIET, Health::builder().unready_from(Warning));
+    assert_eq!(stand.step().status, Healthy);
+    assert!(!stand.health.to_json().contains("degraded"));
+    let disk = stand.engine.handle().condition(Part::History, "written again");
+    disk.raise(Level::Warn, "/data is full");
+    let report = stand.health.report();
+    assert_eq!((report.status, report.ready), (Warning, true));
+    assert_eq!(whats(&report, "metrics"), ["/data is full"]);
+
+    let builder = Listener::builder().health(&stand.health).bearer_token("secret");
+    let responder = builder.responder(&stand.engine).unwrap();
+    let degraded = |path, token: &'static [u8]| {
+        let answer = responder.respond("GET", path, [("Authorization", token)]);
+        assert_eq!(answer.status(), 200);
+        serde_json::from_slice::<Value>(answer.body()).unwrap()["degraded"].take()
+    };
+    let since = BEGIN as f64;
+    let full = json!([{"part": "history", "what": "/data is full", "since": since}]);
+    assert_eq!(degraded("/health", b"Bearer secret"), full);
+    for path in ["/health", "/health/ready"] {
+        assert_eq!(degraded(path, b""), json!([{"part": "history", "since": since}]));
+    }
+    disk.clear();
+    assert_eq!(stand.health.status(), Healthy);
+}
+
+#[test]
+fn rules_that_stop_fail_health_but_not_readiness() {
+    let mut stand = Stand::new(QUIET);
+    stand.step();
+    stand.clock.advance(Duration::from_secs(60));
+    stand.engine.refresh();
+    let report = stand.health.report();
+    assert_eq!((report.status, report.ok, report.ready), (Failing, false, true));
+}
+
+#[test]
+fn an_alert_still_makes_the_node_unready() {
+    let builder = Health::builder().unready_from(Warning);
+    let mut stand = Stand::with(QUIET, builder).series("up", &[0.0]);
+    assert!(!stand.step().ready);
+}
+
+#[test]
+fn rules_that_the_cpu_budget_slows_are_a_warning() {
+    own_process(|| {
+        let registry = Registry::new();
+        let interval = Duration::from_millis(20);
+        let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
+        let history = History::builder().start(&engine).unwrap();
+        let health = Health::builder().start(&engine).unwrap();
+        let rules = RuleManager::builder().file(RuleFile::parse("r.yml", QUIET).unwrap());
+        let _rules = rules.observer(Arc::new(health.clone())).start(&engine, &history).unwrap();
+        Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
+        wait_until("throttling", || Processor::now().rules_step > 50 * interval);
+        // An overloaded machine can make the engine itself late, which is not the subject here.
+        let report = wait_for("rules that are far behind the snapshots", || {
+            let report = health.report();
+            let is_behind = report.rules.is_some_and(|rules| rules.age > 10 * interval);
+            (report.engine == "running" && is_behind && !report.degraded.is_empty())
+                .then_some(report)
+        });
+        assert_eq!((report.status, report.ok, report.ready), (Warning, true, true));
+        assert!(whats(&report, "metrics").iter().any(|what| what.contains("CPU budget of 0.001")));
+    });
+}
+
+#[test]
+fn a_blocked_gauge_is_named_while_routes_and_rules_go_on() {
+    static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
+    let registry = Registry::new();
+    let entries = registry.metric("log_entries", "Entries.");
+    entries.gauge_from(|| LOG.lock().unwrap().len() as f64).unwrap();
+    let errors = registry.counter("errors_total", "Errors.").unwrap();
+    // Only scrapes take snapshots.
+    let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3_600));
+    let engine = engine.start().unwrap();
+    let history = History::builder().start(&engine).unwrap();
+    let health = Health::builder().start(&engine).unwrap();
+    let file = "groups: [{name: g, rules: [{alert: A, expr: errors_total > 0}]}]";
+    let rules = RuleManager::builder().file(RuleFile::parse("r.yml", file).unwrap());
+    let _rules = rules.observer(Arc::new(health.clone())).start(&engine, &history).unwrap();
+    let listener = Listener::builder().health(&health).bind(&engine, "127.0.0.1:0").unwrap();
+    let address = listener.local_addr();
+
+    let _slow_disk = LOG.lock().unwrap();
+    errors.inc();
+    let page = get(address, "/metrics");
+    assert_eq!((page.value("log_entries"), page.value("errors_total")), (Some("NaN"), Some("1")));
+    for path in ["/metrics?refresh=0", "/health", "/health/live", "/health/ready", "/stats"] {
+        assert_eq!(get(address, path).status, 200, "{path}");
+    }
+    assert!(health.report().degraded.iter().any(|one| one.what.ends_with(": log_entries")));
+    wait_until("the alert", || health.report().rules.is_some_and(|rules| rules.firing == 1));
+    listener.stop();
+    assert!(engine.shutdown(Duration::from_secs(60)));
+}

@@ -1,0 +1,105 @@
+//! The endpoints under a memory budget, and how they report degraded monitoring without a `Health`.
+
+use serde_json::{Value, json};
+use std::time::Duration;
+use tachometer::rules::{AlertState, RuleFile, RuleManager};
+use tachometer::serve::Responder;
+use tachometer::{Budget, History, Listener, ManualClock, Registry};
+use tachometer_engine::inside::{Level, Part, Room};
+use test_support::{by_hand, by_hand_with, own_process};
+
+fn json(responder: &Responder, path: &str) -> Value {
+    let answer = responder.respond("GET", path, []);
+    assert_eq!(answer.status(), 200, "{path}: {}", String::from_utf8_lossy(answer.body()));
+    serde_json::from_slice(answer.body()).unwrap()
+}
+
+/// A registry whose scrape response has about `kib` KiB.
+fn registry(kib: usize) -> Registry {
+    let registry = Registry::new();
+    for number in 0..kib {
+        let label = format!("{number:01000}");
+        registry.metric("depth", "Depth.").label("queue", &label).gauge().unwrap();
+    }
+    registry
+}
+
+#[test]
+fn health_lists_problems_and_stays_ready() {
+    let engine = by_hand(&Registry::new());
+    let responder = Responder::new(&engine).unwrap();
+    let target = engine.handle().condition(Part::Push, "up");
+    target.raise(Level::Warn, "down");
+    let full = json!([{"part": "push", "what": "down", "since": 1_700_000_000}]);
+    let (health, ready) = (json(&responder, "/health"), json(&responder, "/health/ready"));
+    assert_eq!((&health["status"], &health["degraded"]), (&json!("degraded"), &full));
+    assert_eq!(ready["degraded"], json!([{"part": "push", "since": 1_700_000_000}]));
+    assert_eq!(json(&responder, "/stats")["degraded"], full);
+    assert_eq!(json(&responder, "/health/live")["status"], "ok");
+    target.clear();
+    assert_eq!(json(&responder, "/health")["status"], "ok");
+}
+
+#[test]
+fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
+    own_process(|| {
+        // Requests get 4 MiB, which two cached responses fill.
+        Budget::new().memory(8 << 20).apply().unwrap();
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let engine = by_hand_with(&registry(1_850), &clock);
+        let history = History::builder().start(&engine).unwrap();
+        let file = "groups: [{name: g, rules: [{alert: Always, expr: 'vector(1)'}]}]";
+        let rules = RuleManager::builder().file(RuleFile::parse("r.yml", file).unwrap());
+        let rules = rules.start(&engine, &history).unwrap();
+        let builder = Listener::builder().query(rules.source(), Default::default()).rules(&rules);
+        let responder = builder.responder(&engine).unwrap();
+        let scrape = |format: &str| {
+            let answer = responder.respond("GET", "/metrics", [("Accept", format.as_bytes())]);
+            assert_eq!(answer.status(), 200, "{format}");
+        };
+        let fill = || {
+            ["text/plain", "application/openmetrics-text"].into_iter().for_each(scrape);
+            assert_eq!(json(&responder, "/stats")["memory"]["requests"]["bytes"], 4 << 20);
+        };
+        fill();
+        assert_eq!(json(&responder, "/api/v1/query?query=1%2B1")["data"]["result"][1], "2");
+        fill();
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+        let rule = &json(&responder, "/api/v1/rules")["data"]["groups"][0]["rules"][0];
+        assert_eq!(rule["health"], "ok");
+        assert_eq!(rules.read(|rules| rules.count(AlertState::Firing)), 1);
+        fill();
+        scrape("application/json");
+    });
+}
+
+#[test]
+fn scrapes_that_are_being_sent_leave_the_rest_to_rules() {
+    own_process(|| {
+        Budget::new().memory(4 << 20).apply().unwrap();
+        let mut scrape = Room::default();
+        scrape.hold(3 << 20, 4).unwrap();
+        assert_eq!(Room::default().hold(1, 2), Err(2 << 20), "the last quarter is for rules");
+        assert_eq!(Room::default().hold(1 << 20, 3), Ok(()));
+        assert_eq!(Room::default().hold((1 << 20) + 1, 3), Err(3 << 20));
+        drop(scrape);
+        assert_eq!(Room::default().hold(2 << 20, 2), Ok(()), "refusals keep nothing");
+    });
+}
+
+#[test]
+fn a_scrape_that_does_not_fit_fails_in_any_coding_and_is_reported() {
+    own_process(|| {
+        Budget::new().memory(1 << 20).apply().unwrap();
+        let engine = by_hand(&registry(1_100));
+        let responder = Responder::new(&engine).unwrap();
+        for coding in ["identity", "gzip"] {
+            let headers = [("Accept-Encoding", coding.as_bytes())];
+            assert_eq!(responder.respond("GET", "/metrics", headers).status(), 503, "{coding}");
+        }
+        let problem = &json(&responder, "/health")["degraded"][0];
+        assert_eq!(problem["part"], "http");
+        assert!(problem["what"].as_str().unwrap().contains("the budget's memory"), "{problem}");
+    });
+}

@@ -1,0 +1,175 @@
+//! `/metrics` with chosen metrics summed over a label.
+
+use std::time::Duration;
+use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::limits::MAX_ENDED_SUMS;
+use tachometer::serve::Responder;
+use tachometer::{Counter, Engine, Family, Histogram, Listener, ManualClock, Registry, Unit};
+use test_support::http::client::get;
+use test_support::{by_hand, by_hand_with};
+
+fn summing(engine: &Engine) -> Responder {
+    Listener::builder().sum_over("group", ["raft_*"]).responder(engine).unwrap()
+}
+
+/// The samples whose names start with `prefix`.
+fn samples(responder: &Responder, prefix: &str) -> Vec<String> {
+    let answer = responder.respond("GET", "/metrics", []);
+    let page = std::str::from_utf8(answer.body()).unwrap();
+    page.lines().filter(|line| line.starts_with(prefix)).map(Into::into).collect()
+}
+
+#[test]
+fn counters_and_histograms_are_summed_and_gauges_keep_the_label() {
+    let registry = Registry::new();
+    for (node, group, value) in [("1", "a", 1), ("1", "b", 20), ("2", "a", 300)] {
+        let scope = registry.scope([("node", node), ("group", group)]).unwrap();
+        scope.counter("raft_commits_total", "Commits.").unwrap().add(value);
+        scope.histogram("raft_batch", "Batches.").unwrap().record(value);
+        scope.gauge("raft_term", "Term.").unwrap().set(-(value as f64));
+        scope.counter("other_total", "Not chosen.").unwrap().add(value);
+    }
+    let engine = by_hand(&registry);
+    let responder = summing(&engine);
+    let of = |prefix| samples(&responder, prefix);
+    assert_eq!(
+        of("raft_commits"),
+        [r#"raft_commits_total{node="1"} 21"#, r#"raft_commits_total{node="2"} 300"#]
+    );
+    assert_eq!(
+        of("raft_batch_sum"),
+        [r#"raft_batch_sum{node="1"} 21"#, r#"raft_batch_sum{node="2"} 300"#]
+    );
+    assert_eq!(of(r#"raft_batch_bucket{node="1",le="+Inf"}"#)[0].rsplit(' ').next(), Some("2"));
+    assert_eq!(of("raft_term")[2], r#"raft_term{group="b",node="1"} -20"#);
+    assert_eq!((of("raft_term").len(), of("other_total").len()), (3, 3));
+    assert_eq!(engine.snapshot().select("raft_commits_total", &[]).count(), 3);
+
+    let builder = Listener::builder().sum_over("group", ["*"]).sum_over("node", ["other_total"]);
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let page = get(listener.local_addr(), "/metrics?name[]=other_total");
+    assert_eq!(page.value("other_total"), Some("321"));
+}
+
+#[test]
+fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let idle = Duration::from_secs(10);
+    let metric = |name| registry.metric(name, "Help.").expire_after(idle);
+    let commits: Family<Counter, 1> = metric("raft_commits_total").family(["group"]).unwrap();
+    let waits: Family<Histogram, 1> =
+        metric("raft_wait_seconds").unit(Unit::Nanoseconds).family(["group"]).unwrap();
+    let engine = by_hand_with(&registry, &clock);
+    let responder = summing(&engine);
+    let record = |group: &str, value| {
+        commits.at([group]).add(value);
+        waits.at([group]).record(value * 1_000_000_000);
+    };
+    let check = |sum: u64, count: u64| {
+        assert_eq!(samples(&responder, "raft_commits"), [format!("raft_commits_total {sum}")]);
+        for (part, value) in [("sum", sum), ("count", count)] {
+            let name = format!("raft_wait_seconds_{part}");
+            assert_eq!(samples(&responder, &name), [format!("{name} {value}")]);
+        }
+    };
+    let expire_all = || {
+        for _ in 0..6 {
+            clock.advance(2 * idle);
+            engine.refresh();
+        }
+        assert_eq!(engine.snapshot().select("raft_commits_total", &[]).count(), 0);
+    };
+    record("a", 1);
+    check(1, 1);
+    // No scrape sees this update of "a", or "b" at all.
+    record("a", 2);
+    record("b", 4);
+    expire_all();
+    check(7, 3);
+    record("a", 8);
+    check(15, 4);
+    expire_all();
+    check(15, 4);
+}
+
+#[test]
+fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let responder = summing(&engine);
+    let mut total = 0;
+    for round in 1..=60_u64 {
+        let scope = registry.scope([("group", (round % 3).to_string())]).unwrap();
+        scope.counter("raft_commits_total", "Commits.").unwrap().add(round);
+        scope.histogram("raft_batch", "Batches.").unwrap().record(round);
+        total += round;
+        if round % 4 != 0 {
+            scope.unregister();
+        }
+        // Some groups come and go between two snapshots, and some between two scrapes.
+        if round % 7 == 0 {
+            engine.refresh();
+        }
+        if round % 10 == 0 {
+            // A series that is registered again appears one snapshot after its predecessor.
+            let early = samples(&responder, "raft_commits_total").remove(0);
+            let early: u64 = early.rsplit(' ').next().unwrap().parse().unwrap();
+            let at_last_check = (round - 10) * (round - 9) / 2;
+            assert!((at_last_check..=total).contains(&early), "{early} in round {round}");
+            (0..2).for_each(|_| drop(engine.refresh()));
+            assert_eq!(
+                samples(&responder, "raft_commits"),
+                [format!("raft_commits_total {total}")]
+            );
+            assert_eq!(samples(&responder, "raft_batch_sum"), [format!("raft_batch_sum {total}")]);
+        }
+    }
+}
+
+#[test]
+fn sums_without_a_live_series_are_forgotten_at_the_limit() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let metric = registry.metric("raft_calls_total", "Calls.").limit(2 * MAX_ENDED_SUMS);
+    let calls: Family<Counter, 2> =
+        metric.expire_after(Duration::from_secs(1)).family(["group", "peer"]).unwrap();
+    let engine = by_hand_with(&registry, &clock);
+    let responder = summing(&engine);
+    let live = calls.handle(["b", "0"]);
+    live.add(10);
+    (0..=MAX_ENDED_SUMS).for_each(|peer| calls.at(["a", &peer.to_string()]).inc());
+    while engine.refresh().len() > 1 {
+        clock.advance(Duration::from_secs(2));
+    }
+    assert_eq!(samples(&responder, "raft_"), [r#"raft_calls_total{peer="0"} 11"#]);
+    assert!(engine.handle().degradations()[0].what.contains("no longer exported"));
+}
+
+#[test]
+fn invalid_settings_are_refused() {
+    let engine = by_hand(&Registry::new());
+    let error = |label, metrics: &[&str]| {
+        Listener::builder().sum_over(label, metrics).responder(&engine).unwrap_err().to_string()
+    };
+    assert!(error("le", &["*"]).contains("\"le\""));
+    assert!(error("a b", &["*"]).contains("\"a b\""));
+    assert!(error("group", &["raft_*_total"]).contains("\"raft_*_total\" is neither"));
+    assert!(error("group", &[]).contains("no metrics are given"));
+}
+
+#[test]
+fn a_thousand_raft_groups_take_less_than_five_megabytes() {
+    let registry = Registry::new();
+    let group = |number: u32| {
+        let scope = registry.scope([("group", format!("orders/{number}"))]).unwrap();
+        let raft = RaftMetrics::register(&scope).unwrap();
+        (raft.peer("2"), raft.peer("3"), raft)
+    };
+    let _groups: Vec<_> = (0..1_000).map(group).collect();
+    let engine =
+        Engine::builder().registry(&registry).label("service", "broker").label("node", "1");
+    let engine = engine.manual(&ManualClock::at(Duration::ZERO)).start().unwrap();
+    let answer = summing(&engine).respond("GET", "/metrics", []);
+    let page = std::str::from_utf8(answer.body()).unwrap();
+    assert_eq!(page.lines().filter(|line| line.starts_with("raft_running{")).count(), 1_000);
+    assert!(page.len() < 5_000_000, "{} bytes", page.len());
+}
