@@ -1,13 +1,16 @@
 //! Runs four published crates, unchanged, on the `prometheus` packages. `.ci/prometheus` builds it outside the workspace.
 
 use prometheus_metric_storage::MetricStorage;
+#[cfg(feature = "substrate")]
 use substrate_prometheus_endpoint as substrate;
-use tachometer::{Engine, Registry};
+use tachometer::Engine;
 
 type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 
+#[cfg(feature = "raft")]
 const WRITES: u64 = 100;
 
+#[cfg(feature = "raft")]
 fn raft_engine(engine: &Engine, dir: String) -> Result {
     let log = raft_engine::Engine::open(raft_engine::Config { dir, ..Default::default() })?;
     for index in 0..WRITES {
@@ -24,9 +27,11 @@ fn raft_engine(engine: &Engine, dir: String) -> Result {
     Ok(())
 }
 
+#[cfg(feature = "substrate")]
 #[derive(Clone)]
 struct Peers;
 
+#[cfg(feature = "substrate")]
 impl substrate::MetricSource for Peers {
     type N = u64;
 
@@ -35,9 +40,10 @@ impl substrate::MetricSource for Peers {
     }
 }
 
+#[cfg(feature = "substrate")]
 fn substrate(engine: &Engine) -> Result {
     let registry = substrate::Registry::new_custom(Some("substrate".to_owned()), None)?;
-    registry.include_in(Registry::global());
+    registry.include_in(tachometer::Registry::global());
     let blocks = substrate::Counter::<substrate::U64>::new("blocks_total", "Blocks.")?;
     substrate::register(blocks, &registry)?.inc_by(3);
     let opts = substrate::Opts::new("peers", "Peers.").variable_label("role");
@@ -85,10 +91,12 @@ fn metric_storage(engine: &Engine) -> Result {
 
 fn main() -> Result {
     let engine = Engine::builder().start()?;
+    #[cfg(feature = "raft")]
     raft_engine(&engine, std::env::args().nth(1).ok_or("give a directory for the log")?)?;
+    #[cfg(feature = "substrate")]
     substrate(&engine)?;
     tokio_metrics(&engine)?;
     metric_storage(&engine)?;
-    println!("four crates recorded {} series", engine.refresh().series().count());
+    println!("the crates recorded {} series", engine.refresh().series().count());
     Ok(())
 }
