@@ -55,7 +55,10 @@ struct Declared {
 
 /// A doc comment's text: lines joined, without the space that each begins with.
 pub(super) fn text(help: &str) -> String {
-    help.split_whitespace().collect::<Vec<_>>().join(" ")
+    let help = help.trim();
+    // Every registration of a bundle comes here, and most texts need no change.
+    let is_plain = help.bytes().all(|byte| matches!(byte, b' '..=b'~')) && !help.contains("  ");
+    if is_plain { help.to_owned() } else { help.split_whitespace().collect::<Vec<_>>().join(" ") }
 }
 
 impl Series {

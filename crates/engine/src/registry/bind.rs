@@ -36,7 +36,10 @@ impl Registry {
         definition.check()?;
         let labels = combinations
             .iter()
-            .map(|own| series_labels([&self.scope[..], &own[..]].concat(), definition))
+            .map(|own| match own.is_empty() {
+                true => Ok(self.scope.clone()),
+                false => series_labels([&self.scope[..], &own[..]].concat(), definition),
+            })
             .collect::<Result<Vec<_>, _>>()?;
         if labels.is_empty() {
             let reason = "it has no series: its label enum has no values".to_owned();
@@ -45,6 +48,7 @@ impl Registry {
         check_different(definition, &labels)?;
         let mut slots = locks::setup();
         let mut state = self.inner.lock();
+        let labels: Vec<_> = labels.into_iter().map(|set| state.labels.intern(set)).collect();
         state.make_room(definition);
         labels.iter().for_each(|labels| state.evict(&definition.name, labels));
         state.check(definition)?;
@@ -57,7 +61,6 @@ impl Registry {
         let range = slots.allot(class, len)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
         let registered = state.family(definition)?.definition.clone();
-        let labels: Vec<_> = labels.into_iter().map(|set| state.labels.intern(set)).collect();
         let contents = state.scopes.enter(self);
         let held = HeldSlot::owning(registered, range, &contents.scope, &labels);
         contents.add(held.life());
@@ -107,13 +110,14 @@ impl Registry {
         let labels = checked_labels([&self.scope[..], &own[..]].concat(), definition.kind)?;
         let _setup = locks::setup();
         let mut state = self.inner.lock();
+        let labels = state.labels.intern(labels);
         state.make_room(definition);
         state.evict(&definition.name, &labels);
         let family = state.family(definition)?;
         if let Some(series) = family.live(&labels) {
             return found(&series.source(), &labels);
         }
-        let (registered, labels) = (family.definition.clone(), state.labels.intern(labels));
+        let registered = family.definition.clone();
         let contents = state.scopes.enter(self);
         let life = Life::without_slot(registered, source, Some(contents.scope.clone()), labels);
         contents.add(&life);
@@ -229,8 +233,9 @@ pub fn checked_labels(labels: Vec<(String, String)>, kind: Kind) -> Result<Label
 /// Like [`checked_labels`], but keeps the state label of a state set, which OpenMetrics requires even if it is empty.
 fn series_labels(labels: Vec<(String, String)>, of: &Definition) -> Result<Labels, Error> {
     let is_state = |name: &str| of.kind == Kind::StateSet && name == of.name;
-    let labels = sorted(labels, of.kind)?.into_iter();
-    Ok(labels.filter(|(name, value)| !value.is_empty() || is_state(name)).collect())
+    let mut labels = sorted(labels, of.kind)?;
+    labels.retain(|(name, value)| !value.is_empty() || is_state(name));
+    Ok(labels.into())
 }
 
 /// Validates labels and sorts them by name.

@@ -8,6 +8,7 @@
 
 use super::durations::DurationScale;
 use super::held::Flag;
+use super::interner::Key;
 use super::layout::ValueSource;
 use super::scan::CHUNK;
 use super::scope::Contents;
@@ -94,6 +95,7 @@ impl Registry {
         let all = self.scope.iter().cloned().chain(own).collect();
         let Ok(labels) = checked_labels(all, Kind::Gauge) else { return false };
         self.inner.unregister(|tables, removed| {
+            let labels = tables.labels.intern(labels);
             let series = tables.families.get(name).and_then(|family| family.live(&labels));
             series.map(|series| series.life.clone()).is_some_and(|life| tables.end(&life, removed))
         })
@@ -143,7 +145,10 @@ impl Inner {
                 let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
                 let width = DurationScale::of(&life.definition).width();
                 for (index, labels) in life.labels().enumerate() {
-                    let shown = family.series.get(labels).filter(|it| !Arc::ptr_eq(&it.life, life));
+                    let shown = family
+                        .series
+                        .get(&Key::of(labels))
+                        .filter(|it| !Arc::ptr_eq(&it.life, life));
                     merges.extend(shown.map(|it| (life.source(index * width), it.source(), width)));
                 }
             }

@@ -6,6 +6,7 @@
 //! ends: *gone*. An update or a lookup meanwhile keeps the series. [`tachometer_kernel::lease`] explains why nothing is lost.
 
 use super::held::Flag;
+use super::interner::Key;
 use super::scan::CHUNK;
 use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
 use std::fmt;
@@ -140,11 +141,14 @@ impl Registry {
         let Ok(labels) = checked_labels(all, kind) else { return false };
         let _setup = locks::setup();
         let mut state = self.inner.lock();
+        let labels = state.labels.intern(labels);
         let family = state.families.get(name);
         if bound.life().is(Flag::Ended) {
             return true;
         }
-        let Some(series) = family.and_then(|it| it.series.get(&labels)) else { return false };
+        let Some(series) = family.and_then(|it| it.series.get(&Key::of(&labels))) else {
+            return false;
+        };
         // Under the lock, nobody can be given another hold.
         if !Arc::ptr_eq(&series.life, bound.life()) || bound.has_other_holders() {
             return false;

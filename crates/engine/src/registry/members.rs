@@ -42,6 +42,7 @@ pub(crate) struct Members {
     definition: Arc<Definition>,
     /// Shared between the scopes of a metric.
     keys: Arc<[String]>,
+    /// Its constant labels, interned.
     scope: Labels,
     pub(crate) scale: DurationScale,
     limit: usize,
@@ -262,6 +263,7 @@ impl Members {
             return Some(tenant.bound.clone());
         }
         let labels = member_labels(&self.scope, self.keys.iter().map(String::as_str), values);
+        let labels = state.labels.intern(labels);
         state.evict(&self.definition.name, &labels);
         let registered = state.families[&self.definition.name].live(&labels);
         let is_adopted = registered.is_some();
@@ -269,7 +271,7 @@ impl Members {
             _ if tenants.all.len() >= self.limit => None,
             // A series that cannot be adopted does not make the family full.
             Some(series) => Some(series.hold()?),
-            None => self.allot(&mut slots, state.labels.intern(labels)),
+            None => self.allot(&mut slots, labels),
         };
         let Some(bound) = bound else {
             self.show_overflow_in(&mut state);

@@ -7,6 +7,7 @@
 //! What the program registers itself comes first. A name or a series that it wants and that came from outside is evicted, and
 //! its [`Placed`] says so ([`Placed::is_evicted`]).
 
+use super::interner::Key;
 use super::{Definition, Family, Kind, Life, Registry, Tables, checked_labels};
 use crate::Error;
 use crate::registry::layout::{Labels, ValueSource};
@@ -104,6 +105,8 @@ impl Tables {
         let conflict = |existing: String| {
             Err(Error::Conflict { existing, refused: format!("{definition}, from a source") })
         };
+        let labels = self.labels.intern(labels);
+        self.had_outside = true;
         match self.families.get_mut(&definition.name) {
             Some(Family { definition: known, series, outside, .. }) => {
                 let kinds = (known.kind, definition.kind);
@@ -118,7 +121,7 @@ impl Tables {
                 if !alike {
                     return conflict(known.to_string());
                 }
-                if series.contains_key(&labels) {
+                if series.contains_key(&Key::of(&labels)) {
                     return conflict(format!("{known} with the same labels"));
                 }
             }
@@ -126,11 +129,8 @@ impl Tables {
                 self.family(&definition)?.outside = true;
             }
         }
-        let family = self.families.get_mut(&definition.name).expect("found or made above");
-        family.had_outside = true;
-        let registered = family.definition.clone();
-        let (source, labels) =
-            (ValueSource::Outside(Arc::new(foreign)), self.labels.intern(labels));
+        let registered = self.families[&definition.name].definition.clone();
+        let source = ValueSource::Outside(Arc::new(foreign));
         let life = Life::without_slot(registered, source, None, labels.clone());
         self.insert(&life);
         Ok(Placed { name: definition.name, labels, life })
@@ -144,8 +144,8 @@ impl Tables {
     /// Makes room for a definition of the program's own: drops what came from outside and has its name, or one of the names of
     /// its series, and differs from it.
     pub(crate) fn make_room(&mut self, definition: &Definition) {
-        if self.families.get(&definition.name).is_some_and(|family| !family.outside) {
-            // It has all its names already.
+        // A family of the program's own has all its names already.
+        if !self.had_outside || self.families.get(&definition.name).is_some_and(|it| !it.outside) {
             return;
         }
         let claimed = definition.claims().filter_map(|claim| self.claims.get(&claim).cloned());
@@ -162,10 +162,10 @@ impl Tables {
         }
     }
 
-    /// Drops the series of these labels, if it came from outside.
+    /// Drops the series of these interned labels, if it came from outside.
     pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
-        let family = self.families.get(name).filter(|family| family.had_outside);
-        if let Some(series) = family.and_then(|family| family.series.get(labels))
+        let family = self.had_outside.then(|| self.families.get(name)).flatten();
+        if let Some(series) = family.and_then(|family| family.series.get(&Key::of(labels)))
             && matches!(series.source(), ValueSource::Outside(..))
         {
             self.remove(&series.life.clone(), labels);

@@ -2,6 +2,7 @@
 //!
 //! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which keeps `fork` out while the registry is locked.
 
+use super::interner::Key;
 use super::layout::Labels;
 use super::{Definition, Inner, Series, Tables};
 use std::collections::BTreeMap;
@@ -19,11 +20,11 @@ pub(super) fn after<'a, V>(
     map.range::<str, _>((name.map_or(Unbounded, Excluded), Unbounded))
 }
 
-/// A position among the series of one family.
+/// A position among the series of one family, which are not in the order of their labels.
 #[derive(Debug)]
 pub(super) struct Cursor {
     definition: Arc<Definition>,
-    last: Option<Labels>,
+    last: Option<Key>,
 }
 
 /// The result of [`Cursor::advance`].
@@ -54,10 +55,10 @@ impl Cursor {
             return Progress::Gone;
         };
         let start = self.last.take().map_or(Unbounded, Excluded);
-        for (index, (labels, series)) in family.series.range_mut((start, Unbounded)).enumerate() {
-            visit(labels, series);
+        for (index, (key, series)) in family.series.range_mut((start, Unbounded)).enumerate() {
+            visit(&key.0, series);
             if index + 1 == CHUNK {
-                self.last = Some(labels.clone());
+                self.last = Some(key.clone());
                 return Progress::More;
             }
         }

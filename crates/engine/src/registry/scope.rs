@@ -7,7 +7,7 @@ use super::scan::CHUNK;
 use super::{Inner, Life, Registry};
 use foldhash::fast::FixedState;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, Hash};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -79,19 +79,24 @@ impl Contents {
 /// The scopes of a registry that have any contents.
 #[derive(Debug, Default)]
 pub(super) struct Scopes {
-    by_labels: BTreeMap<Labels, Contents>,
+    /// The hash comes first, so that a search compares no strings on its way.
+    by_labels: BTreeMap<(u64, Labels), Contents>,
     /// Each scope under the hash of each of its labels.
     by_label: BTreeSet<(u64, Labels)>,
 }
 
-fn hash_of(label: &(String, String)) -> u64 {
-    FixedState::default().hash_one(label)
+fn hash_of(value: impl Hash) -> u64 {
+    FixedState::default().hash_one(value)
+}
+
+fn key_of(labels: &Labels) -> (u64, Labels) {
+    (hash_of(labels), labels.clone())
 }
 
 impl Scopes {
     /// The contents of `view`, which are created if necessary.
     pub(super) fn enter(&mut self, view: &Registry) -> &mut Contents {
-        self.by_labels.entry(view.scope.clone()).or_insert_with(|| {
+        self.by_labels.entry(key_of(&view.scope)).or_insert_with(|| {
             let labels = &view.scope;
             self.by_label.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
             let (lives, families, collectors, attached) = Default::default();
@@ -108,7 +113,7 @@ impl Scopes {
         labels: &Labels,
         remove: impl FnOnce(&mut Contents),
     ) -> Option<Contents> {
-        let contents = self.by_labels.get_mut(labels)?;
+        let contents = self.by_labels.get_mut(&key_of(labels))?;
         remove(contents);
         let Contents { lives, families, collectors, .. } = contents;
         let is_empty = lives.is_empty() && families.is_empty() && collectors.is_empty();
@@ -118,7 +123,7 @@ impl Scopes {
     /// Takes a series that has expired out of its scope, which stays.
     pub(super) fn forget(&mut self, life: &Life) {
         if let Some(contents) =
-            life.scope.as_ref().and_then(|it| self.by_labels.get_mut(&it.labels))
+            life.scope.as_ref().and_then(|it| self.by_labels.get_mut(&key_of(&it.labels)))
         {
             contents.lives.remove(&life.id);
         }
@@ -128,12 +133,12 @@ impl Scopes {
         for label in labels.iter() {
             self.by_label.remove(&(hash_of(label), labels.clone()));
         }
-        self.by_labels.remove(labels)
+        self.by_labels.remove(&key_of(labels))
     }
 
     /// Removes and returns the scopes that have all of `labels`, which is not empty.
     pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<Contents> {
-        let with = |label| {
+        let with = |label: &(String, String)| {
             let hash = hash_of(label);
             let from = self.by_label.range((hash, Labels::default())..);
             from.take_while(move |entry| entry.0 == hash).map(|entry| &entry.1)
@@ -154,12 +159,13 @@ impl Inner {
         let (mut start, mut due) = (Unbounded, Vec::new());
         loop {
             let tables = self.lock();
-            let chunk = tables.scopes.by_labels.range::<Labels, _>((start, Unbounded)).take(CHUNK);
-            let last = chunk.fold(None, |_, (labels, contents)| {
+            let chunk =
+                tables.scopes.by_labels.range::<(u64, Labels), _>((start, Unbounded)).take(CHUNK);
+            let last = chunk.fold(None, |_, (key, contents)| {
                 if contents.scope.take_request() {
                     due.extend_from_slice(&contents.families);
                 }
-                Some(labels)
+                Some(key)
             });
             let Some(last) = last else { return };
             start = Excluded(last.clone());

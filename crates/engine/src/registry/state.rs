@@ -3,7 +3,7 @@
 use super::collectors::Hook;
 use super::durations::DurationScale;
 use super::held::{Flag, HeldSlot, Life};
-use super::interner::Interner;
+use super::interner::{Interner, Key};
 use super::layout::{Edit, EditLog, Labels, ValueSource};
 use super::members::Members;
 use super::scan::List;
@@ -43,6 +43,8 @@ pub(crate) struct Tables {
     /// What has changed since the latest layout.
     pub(super) edits: EditLog,
     pub(super) labels: Interner,
+    /// Whether any series has ever come from [`outside`](super::outside).
+    pub(super) had_outside: bool,
     /// The number of layouts that were started, modulo 2³².
     pub(super) epoch: u32,
     pub(crate) rejected: Vec<Rejected>,
@@ -65,15 +67,13 @@ pub(crate) struct Tables {
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,
     /// What snapshots show. That includes series which have ended, until their final values were shown.
-    pub(crate) series: BTreeMap<Labels, Series>,
+    pub(crate) series: BTreeMap<Key, Series>,
     /// The series that were registered, oldest first, while one of the same labels had ended and was still shown.
-    pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
+    pub(super) waiting: BTreeMap<Key, Vec<Series>>,
     /// Its families with dynamic labels, by scope.
-    pub(super) dynamic: BTreeMap<Labels, Arc<Members>>,
+    pub(super) dynamic: BTreeMap<Key, Arc<Members>>,
     /// Only [`outside`](super::outside) has registered it.
     pub(crate) outside: bool,
-    /// Some of its series may have come from outside.
-    pub(super) had_outside: bool,
 }
 
 #[derive(Debug)]
@@ -87,10 +87,11 @@ pub(crate) struct Series {
 }
 
 impl Family {
-    /// The series of `labels` that has not ended.
+    /// The series of the interned `labels` that has not ended.
     pub(super) fn live(&self, labels: &Labels) -> Option<&Series> {
-        let newest = self.waiting.get(labels).and_then(|waiting| waiting.last());
-        newest.or_else(|| self.series.get(labels)).filter(|series| !series.life.is(Flag::Ended))
+        let key = Key::of(labels);
+        let newest = self.waiting.get(&key).and_then(|waiting| waiting.last());
+        newest.or_else(|| self.series.get(&key)).filter(|series| !series.life.is(Flag::Ended))
     }
 }
 
@@ -170,8 +171,9 @@ impl Tables {
 
     /// The family of `definition`, made now if its name is free.
     pub(crate) fn family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
-        self.check(definition)?;
-        if !self.families.contains_key(&definition.name) {
+        let known = self.families.get(&definition.name);
+        if known.is_none_or(|family| *family.definition != *definition) {
+            self.check(definition)?;
             for claim in definition.claims() {
                 self.claims.insert(claim, definition.name.clone());
             }
@@ -181,8 +183,7 @@ impl Tables {
             let definition = Arc::new(definition.clone());
             let name = definition.name.clone();
             let (series, waiting, dynamic) = Default::default();
-            let (outside, had_outside) = (false, false);
-            let family = Family { definition, series, waiting, dynamic, outside, had_outside };
+            let family = Family { definition, series, waiting, dynamic, outside: false };
             self.families.insert(name, family);
         }
         let family = self.families.get_mut(&definition.name).expect("inserted above");
@@ -190,7 +191,7 @@ impl Tables {
         Ok(family)
     }
 
-    /// The series of `labels`, if they are registered, in neighbouring slots.
+    /// The series of the interned `labels`, if they are registered, in neighbouring slots.
     pub(super) fn find(
         &self,
         definition: &Definition,
@@ -233,7 +234,7 @@ impl Tables {
         for (index, labels) in life.labels().enumerate() {
             let offset = (index * width) as u32;
             let series = Series { life: life.clone(), offset, epoch: self.epoch };
-            match family.series.entry(labels.clone()) {
+            match family.series.entry(Key::of(labels)) {
                 Entry::Vacant(free) => {
                     self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
                     free.insert(series);
@@ -242,7 +243,7 @@ impl Tables {
                 Entry::Occupied(_)
                     if matches!(definition.kind, Kind::Counter | Kind::Histogram) =>
                 {
-                    family.waiting.entry(labels.clone()).or_default().push(series);
+                    family.waiting.entry(Key::of(labels)).or_default().push(series);
                 }
                 // A newer value supersedes the final one.
                 Entry::Occupied(mut ended) => {
@@ -255,13 +256,13 @@ impl Tables {
         }
     }
 
-    /// Removes the series that `life` has under `labels`, if it still has one. A series that waits takes its place.
+    /// Removes the series that `life` has under the interned `labels`, if it still has one. A series that waits takes its place.
     pub(super) fn remove(&mut self, life: &Arc<Life>, labels: &Labels) {
         let name = &life.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
-        let Entry::Occupied(mut entry) = family.series.entry(labels.clone()) else { return };
+        let Entry::Occupied(mut entry) = family.series.entry(Key::of(labels)) else { return };
         let is_it = |series: &Series| Arc::ptr_eq(&series.life, life);
-        let mut waiting = family.waiting.remove(labels).unwrap_or_default();
+        let mut waiting = family.waiting.remove(&Key::of(labels)).unwrap_or_default();
         if is_it(entry.get()) {
             self.edits.push(|| Edit::remove(labels, entry.get()));
             if waiting.is_empty() {
@@ -275,7 +276,7 @@ impl Tables {
         }
         waiting.retain(|series| !is_it(series));
         if !waiting.is_empty() {
-            family.waiting.insert(labels.clone(), waiting);
+            family.waiting.insert(Key::of(labels), waiting);
         }
     }
 }

@@ -29,7 +29,10 @@ impl Layout {
             if tables.edits.is_empty_since(last.id) {
                 return last.clone();
             }
-            let log = tables.edits.restart(next.id).filter(|(id, _)| *id == last.id);
+            let log = tables
+                .edits
+                .restart(next.id, last.scalars + last.histograms)
+                .filter(|(id, _)| *id == last.id);
             drop(tables);
             if let Some(next) =
                 log.and_then(|(_, edits)| last.updated(next, &edits, constant, since))
@@ -102,7 +105,8 @@ impl<'a> Reader<'a> {
         let mut tables = registry.lock();
         tables.epoch = tables.epoch.wrapping_add(1);
         let (layout, epoch, families) = (Layout::unique(), tables.epoch, tables.families.len());
-        tables.edits.restart(layout.id);
+        let series = tables.families.values().map(|family| family.series.len()).sum();
+        tables.edits.restart(layout.id, series);
         drop(tables);
         let families = Vec::with_capacity(families);
         Reader { registry, layout, epoch, since, families, current: None }
@@ -159,10 +163,11 @@ impl<'a> Reader<'a> {
         families.retain(|family| !family.series.is_empty());
         let mut layout = self.layout;
         for FamilyLayout { definition, mut series, .. } in families {
+            series.sort_by_cached_key(|one| sort_key(&one.labels));
             if !constants.is_empty() {
                 let labels = constants.add(series.iter().map(|one| &one.labels));
                 series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
-                series.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
+                series.sort_by(|a, b| a.labels.cmp(&b.labels));
             }
             let known = &known.families;
             if let Ok(at) = known.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
@@ -176,6 +181,18 @@ impl<'a> Reader<'a> {
         layout.others.shrink_to_fit();
         Layout { has_collisions: constants.has_collisions, ..layout }
     }
+}
+
+/// Bytes that sort like `labels`, and are compared without following a pointer for each name and value.
+fn sort_key(labels: &Labels) -> Vec<u8> {
+    let texts = || labels.iter().flat_map(|(name, value)| [name, value]);
+    let mut key = Vec::with_capacity(texts().map(|text| text.len() + 1).sum());
+    for text in texts() {
+        // UTF-8 has no byte 0xFF, so this frees zero to end a text.
+        key.extend(text.bytes().map(|byte| byte + 1));
+        key.push(0);
+    }
+    key
 }
 
 /// Gives the series that are also in `known` their earlier creation time. Both lists are sorted by labels.

@@ -4,8 +4,9 @@ use super::{Labels, ValueSource};
 use crate::registry::{Definition, Series};
 use std::sync::Arc;
 
-/// With more edits than this, the next layout is built from scratch. That bounds the log if no snapshots are taken.
-const MOST_EDITS: usize = 1 << 17;
+/// The log has room for this many edits, plus half the series of its layout. With more, the next layout is built from scratch,
+/// which then costs about the same. That bounds the log if no snapshots are taken.
+const LEAST_ROOM: usize = 1 << 10;
 
 /// The addition or removal of one series.
 #[derive(Debug)]
@@ -51,12 +52,13 @@ pub(in crate::registry) struct EditLog {
     /// The ID of that layout; `None` if edits are not being logged.
     since: Option<u64>,
     edits: Vec<Edit>,
+    room: usize,
 }
 
 impl EditLog {
     pub(in crate::registry) fn push(&mut self, edit: impl FnOnce() -> Edit) {
         match self.since {
-            Some(_) if self.edits.len() < MOST_EDITS => self.edits.push(edit()),
+            Some(_) if self.edits.len() < self.room => self.edits.push(edit()),
             Some(_) => self.stop(),
             None => {}
         }
@@ -72,9 +74,14 @@ impl EditLog {
         self.since == Some(id) && self.edits.is_empty()
     }
 
-    /// Starts a log for the layout `next`. Returns the previous log and the ID of its layout, if it is complete.
-    pub(super) fn restart(&mut self, next: u64) -> Option<(u64, Vec<Edit>)> {
-        let last = std::mem::replace(self, EditLog { since: Some(next), edits: Vec::new() });
+    /// Starts a log for the layout `next`, which has about `series` series.
+    ///
+    /// Returns the previous log and the ID of its layout, if it is complete.
+    pub(super) fn restart(&mut self, next: u64, series: usize) -> Option<(u64, Vec<Edit>)> {
+        let last = std::mem::replace(
+            self,
+            EditLog { since: Some(next), edits: Vec::new(), room: LEAST_ROOM + series / 2 },
+        );
         Some((last.since?, last.edits))
     }
 }

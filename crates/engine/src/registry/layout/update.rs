@@ -7,6 +7,7 @@ use super::constants::Constants;
 use super::{Edit, FamilyLayout, Labels, Layout, SeriesLayout};
 use crate::registry::Kind;
 use std::collections::BTreeMap;
+use std::hint::black_box;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -176,7 +177,11 @@ impl Updater<'_> {
             }
             _ => runs.push(Kept { from, to, len }),
         }
-        self.layout.extend(series[run].iter().cloned());
+        for chunk in series[run].chunks(64) {
+            // Loads miss the cache in parallel, whereas the atomic increments of the clones would do so one after the other.
+            black_box(chunk.iter().map(|one| Arc::strong_count(&one.labels)).sum::<usize>());
+            self.layout.extend(chunk.iter().cloned());
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! and the decrement in the other. [`Members::balance`] moves such increments to the member after each cut.
 
 use super::Members;
+use crate::registry::interner::Key;
 use crate::registry::{HeldSlot, Inner, Kind, Tables};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::cut::Cutter;
@@ -74,7 +75,9 @@ impl Members {
         if self.definition.kind == Kind::UpDownCounter {
             let empty = || Box::new(Filter([const { AtomicU64::new(0) }; Filter::WORDS]));
             self.overflowed.get_or_init(empty);
-            tables.overflowed.push(std::sync::Arc::downgrade(&family.dynamic[&self.scope]));
+            tables
+                .overflowed
+                .push(std::sync::Arc::downgrade(&family.dynamic[&Key::of(&self.scope)]));
         }
         // It takes the place of a series that was registered with these labels.
         if let Some(other) = family.live(labels).map(|series| series.life.clone()) {

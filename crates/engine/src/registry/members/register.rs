@@ -5,6 +5,7 @@ use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::registry::definition::check_label_name;
 use crate::registry::durations::DurationScale;
 use crate::registry::held::Flag;
+use crate::registry::interner::Key;
 use crate::registry::layout::Labels;
 use crate::registry::scope::Scope;
 use crate::registry::{
@@ -85,10 +86,11 @@ impl Members {
         checked_labels(registry.scope.iter().cloned().chain(sample).collect(), definition.kind)?;
         let mut slots = locks::setup();
         let mut state = registry.inner.lock();
+        let scope = state.labels.intern(registry.scope.clone());
         state.make_room(definition);
         state.check(definition)?;
         let family = state.families.get(&definition.name);
-        if let Some(found) = family.and_then(|family| family.dynamic.get(&registry.scope)) {
+        if let Some(found) = family.and_then(|family| family.dynamic.get(&Key::of(&scope))) {
             if *found.keys == *keys {
                 found.warn_of_other_options(options);
                 return Ok(found.clone());
@@ -99,7 +101,6 @@ impl Members {
         }
         let range = slots.allot(class_of(definition), DurationScale::of(definition).width())?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
-        let scope = state.labels.intern(registry.scope.clone());
         let labels =
             state.labels.intern(member_labels(&scope, ["overflow"].into_iter(), &["true"]));
         let registered = state.family(definition)?.definition.clone();
@@ -114,7 +115,7 @@ impl Members {
         contents.scope.request_sweep();
         let members =
             Arc::new(Members::new(contents.scope.clone(), scope.clone(), keys, options, overflow));
-        family.dynamic.insert(scope, members.clone());
+        family.dynamic.insert(Key(scope), members.clone());
         contents.families.push(members.clone());
         Ok(members)
     }

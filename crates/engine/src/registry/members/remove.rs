@@ -7,6 +7,7 @@ use super::key::is_key;
 use super::{Members, Tenant, hash_of, member_labels};
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
+use crate::registry::interner::Key;
 use crate::registry::scope::Contents;
 use crate::registry::{Life, Tables};
 use std::sync::Arc;
@@ -64,7 +65,7 @@ impl Members {
             tables.push_ended(self.overflow.life());
         }
         if let Some(family) = tables.families.get_mut(&self.definition.name) {
-            family.dynamic.remove(&self.scope);
+            family.dynamic.remove(&Key::of(&self.scope));
         }
         tables.give_up(&self.definition.name);
     }

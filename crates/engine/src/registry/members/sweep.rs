@@ -9,6 +9,7 @@
 use super::{Member, Members, NONE, SOME, Tenant, Tenants};
 use crate::registry::durations::second_of_pair;
 use crate::registry::expiry::{Generation, Step};
+use crate::registry::interner::Key;
 use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};
 use std::sync::Arc;
@@ -114,7 +115,8 @@ impl Members {
                 continue;
             };
             let (_, labels) = tenant.bound.series();
-            let is_waiting = state.families[&self.definition.name].waiting.contains_key(labels);
+            let is_waiting =
+                state.families[&self.definition.name].waiting.contains_key(&Key::of(labels));
             if is_waiting || tenant.bound.has_other_holders() || !member.lease.end() {
                 tenant.stay();
                 continue;

@@ -41,3 +41,19 @@ async fn two_probes_of_one_node_count_its_commits_once() {
     }
     raft.shutdown().await.unwrap();
 }
+
+#[test]
+fn an_unregistered_probe_shows_its_final_values_once_and_can_be_replaced() {
+    let registry = Registry::new();
+    let (engine, scope) = (by_hand(&registry), registry.scope([("group", "a")]).unwrap());
+    let committed = || engine.refresh().counter("raft_entries_committed_total").ok();
+    let old = Probe::<Types>::register(&scope, 1).unwrap();
+    old.metrics().unwrap().entries_committed.add(5);
+    old.unregister();
+    assert_eq!(committed(), Some(5));
+    assert!(engine.refresh().is_empty());
+    let _new = Probe::<Types>::register(&scope, 1).unwrap();
+    old.metrics().unwrap().entries_committed.inc();
+    old.unregister();
+    assert_eq!([committed(), committed()], [Some(0); 2]);
+}

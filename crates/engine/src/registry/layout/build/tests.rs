@@ -84,3 +84,14 @@ fn equal_label_sets_are_shared_with_and_without_constant_labels() {
         assert!(Arc::ptr_eq(a, b));
     }
 }
+
+#[test]
+fn sort_keys_are_in_the_order_of_their_labels() {
+    let texts = ["", "\0", "a", "a\0", "ab", "\u{10FFFF}"];
+    let pairs = || texts.iter().flat_map(|a| texts.map(|b| (a.to_string(), b.to_owned())));
+    let longer = pairs().map(|pair| Labels::from([pair, id(1).remove(0)]));
+    let all: Vec<_> = pairs().map(|pair| Labels::from([pair])).chain(longer).collect();
+    for (a, b) in all.iter().flat_map(|a| all.iter().map(move |b| (a, b))) {
+        assert_eq!(sort_key(a).cmp(&sort_key(b)), a.cmp(b), "{a:?} {b:?}");
+    }
+}
