@@ -38,7 +38,7 @@ impl ProcessSettings {
     /// Only the pages in use take memory.
     ///
     /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of the limit but at least 8 MiB. Shards after the first 64
-    /// reserve at most 32 MiB, and those after the first 1,024 at most 8 MiB. A shard that is smaller than 8.25 MiB still reserves
+    /// reserve at most 32 MiB, and those after the first 1,024 at most 8 MiB. A shard that is smaller than 8.4 MiB still reserves
     /// that much, and leaves the rest unused.
     ///
     /// With less than 128 MiB, the process has room for 1,048,575 counters and gauges, and 131,070 histograms. With less than

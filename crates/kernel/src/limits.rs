@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// The most address space that is reserved for one thread. It is neither writable nor resident until it is needed.
 ///
-/// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 8.25 MiB.
+/// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 8.4 MiB.
 pub const ARENA_BYTES: usize = 256 << 20;
 /// The most address space that is reserved for the storage that all threads share.
 pub const SHARED_ARENA_BYTES: usize = 64 << 30;

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The smallest size of a shard, which leaves room for counters only.
 ///
-/// Every shard reserves at least 8.25 MiB, because the parts of a bank are at fixed offsets.
-pub const MIN_ARENA_BYTES: usize = 5_632 << 10;
+/// Every shard reserves at least 8.4 MiB, because the parts of a bank are at fixed offsets.
+pub const MIN_ARENA_BYTES: usize = 5_760 << 10;
 
 /// The smallest shard that has room for [`Extent::LARGE`].
 const LARGE_BYTES: usize = 128 << 20;

@@ -101,7 +101,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
         sizes::configure(Some(1), 5);
         let plan = sizes::shard_plan(0);
         assert_eq!((plan.pool, plan.has_journal), (0, false));
-        assert_eq!(plan.bytes(), 8_448 << 10);
+        assert_eq!(plan.bytes(), 8_576 << 10);
     });
 }
 
