@@ -111,14 +111,14 @@ fn churn() -> Result<()> {
     let engine = start(&registry, "")?;
     let mut groups = VecDeque::new();
     println!("1000 groups at a time");
-    for id in 1..=101_000 {
+    for id in 1..=101_000_usize {
         let group = Group::register(&registry, id)?;
         group.write();
         groups.push_back(group);
         if groups.len() > 1_000 {
             groups.pop_front().inspect(|oldest| oldest.raft.unregister());
         }
-        if id % 100 == 0 {
+        if id.is_multiple_of(100) {
             engine.refresh();
         }
         if let gone @ (5_000 | 10_000 | 50_000 | 100_000) = id.saturating_sub(1_000) {

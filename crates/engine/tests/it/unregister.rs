@@ -263,7 +263,7 @@ fn groups_that_have_come_and_gone_leave_nothing_behind() {
                 let scope = group(&registry, &id.to_string());
                 let raft = RaftMetrics::register(&scope).unwrap();
                 raft.peer("2").append_entries_sent.inc();
-                if id % 2 == 0 {
+                if id.is_multiple_of(2) {
                     raft.unregister()
                 } else {
                     scope.unregister()
