@@ -10,9 +10,14 @@
 //! - An alert about a whole process (`instance` alone) takes in all that names the process. Once a fleet misses it, whatever it says of
 //!   others is old, too, and accuses nobody.
 //! - What is only pending may join an alert that fires, but makes nobody its culprit.
+//! - A node that has lost its quorum and accuses several peers, which no other node accuses, is cut
+//!   off. It is the cause of its own alerts.
+//!
+//! These rules apply within each consensus group. The results are then merged across groups, so
+//! that a node has one cause however many groups it belongs to.
 
 use super::AlertState;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use tachometer_query::Labels;
 
 /// A group of alerts with a common cause.
@@ -26,40 +31,87 @@ pub struct Cause {
     pub alerts: Vec<usize>,
 }
 
+impl Cause {
+    /// Returns the number of consensus groups that the cause affects, given the alerts from which
+    /// it was derived. Groups are identified by their `group`, `shard` and `partition` labels, and
+    /// alerts without any of these are not counted.
+    ///
+    /// ```
+    /// use tachometer::query::Labels;
+    /// use tachometer::rules::causes;
+    /// let silent = |group| Labels::new([("node", "1"), ("follower", "3"), ("group", group)]);
+    /// let alerts = [silent("orders/0"), silent("orders/1")];
+    /// let causes = causes(&alerts.each_ref());
+    /// assert_eq!(causes.len(), 1);
+    /// assert_eq!(causes[0].group_count(&alerts.each_ref()), 2);
+    /// ```
+    pub fn group_count(&self, alerts: &[&Labels]) -> usize {
+        let own = self.alerts.iter().filter_map(|at| alerts.get(*at));
+        let groups = own.map(|labels| GROUPS.map(|name| labels.get(name)));
+        groups.filter(|group| group.iter().any(Option::is_some)).collect::<BTreeSet<_>>().len()
+    }
+}
+
 /// Labels by which a node tells of another one.
 const ACCUSED: [&str; 3] = ["peer", "follower", "validator"];
 /// Labels by which it says who it is.
 const SPEAKERS: [&str; 3] = ["replica", "node", "node_id"];
-/// Labels that tell groups of nodes apart.
-const PLACES: [&str; 6] = ["cluster", "group", "job", "namespace", "region", "shard"];
+/// Labels that identify a cluster. Nodes of different clusters are unrelated.
+const CLUSTERS: [&str; 4] = ["cluster", "job", "namespace", "region"];
+/// Labels that identify a consensus group within a cluster.
+const GROUPS: [&str; 3] = ["group", "shard", "partition"];
 /// Labels that name a process: its own, and those by which a fleet tells of what it reads.
 const PROCESSES: [&str; 2] = ["instance", "source"];
 /// Components in which one node's trouble is the others', too.
 const SHARED: [&str; 2] = ["consensus", "network"];
 
-/// A node of a group.
-type Node = (Vec<String>, String);
+/// The values of [`CLUSTERS`], followed by the process if node names are not unique without it.
+type Cluster<'a> = ([&'a str; CLUSTERS.len()], &'a str);
+
+/// A consensus group: its cluster and the values of [`GROUPS`].
+type Group<'a> = (Cluster<'a>, [&'a str; GROUPS.len()]);
+
+/// A node's membership in one group.
+type Node<'a> = (Group<'a>, &'a str);
+
+/// A node across all of its groups.
+type Host<'a> = (Cluster<'a>, &'a str);
+
+fn host_of<'a>(((cluster, _), id): Node<'a>) -> Host<'a> {
+    (cluster, id)
+}
 
 /// An alert, as far as it says who is concerned.
 struct Said<'a> {
     labels: &'a Labels,
     fires: bool,
-    group: Vec<String>,
-    speaker: Option<Node>,
-    accused: Option<Node>,
+    group: Group<'a>,
+    speaker: Option<Node<'a>>,
+    accused: Option<Node<'a>>,
 }
 
 impl<'a> Said<'a> {
     fn new((labels, state): (&'a Labels, AlertState), by_instance: bool) -> Said<'a> {
-        let places = PLACES.iter().chain(by_instance.then_some(&PROCESSES[0]));
-        let group: Vec<String> =
-            places.map(|name| labels.get(name).unwrap_or_default().to_owned()).collect();
-        let node = |names: &[&str]| {
-            let id = names.iter().find_map(|name| labels.get(name))?;
-            Some((group.clone(), id.to_owned()))
-        };
+        let value = |name: &str| labels.get(name).unwrap_or_default();
+        let process = if by_instance { value(PROCESSES[0]) } else { "" };
+        let group = ((CLUSTERS.map(value), process), GROUPS.map(value));
+        let node = |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
         let (speaker, accused) = (node(&SPEAKERS), node(&ACCUSED));
         Said { labels, fires: state == AlertState::Firing, group, speaker, accused }
+    }
+
+    /// The alert's group and name.
+    fn kind(&self) -> (Group<'a>, Option<&'a str>) {
+        (self.group, self.labels.get("alertname"))
+    }
+
+    /// Returns `true` if the alert says that its node cannot take part in consensus.
+    fn has_lost_quorum(&self) -> bool {
+        let is_leaderless =
+            self.labels.get("alertname").is_some_and(|name| name.ends_with("NoLeader"));
+        let is_critical =
+            self.labels.get("component") == Some("consensus") && severity(self.labels) <= 1;
+        self.accused.is_none() && (is_leaderless || is_critical)
     }
 
     /// Whether it tells what somebody suffers, and not whose fault that is.
@@ -99,61 +151,86 @@ fn are_told_by_instance(alerts: &[(&Labels, AlertState)]) -> bool {
     })
 }
 
-/// In how many accusations each node takes part. Pending ones count: all others are not accused in the same second.
-fn parts<'a>(said: &'a [Said<'a>]) -> BTreeMap<&'a Node, usize> {
-    let pairs = said.iter().filter_map(|one| one.speaker.as_ref().zip(one.accused.as_ref()));
-    let pairs: BTreeSet<_> = pairs.filter(|(speaker, accused)| speaker != accused).collect();
-    let mut parts: BTreeMap<_, usize> = BTreeMap::new();
-    for (speaker, accused) in pairs {
-        *parts.entry(speaker).or_default() += 1;
-        *parts.entry(accused).or_default() += 1;
-    }
-    parts
+/// The distinct pairs of an accuser and the node that it accuses. Pending alerts count, because a
+/// node's alerts about its peers do not all fire in the same second.
+fn accusations<'a>(said: &[Said<'a>]) -> BTreeSet<(Node<'a>, Node<'a>)> {
+    let pairs = said.iter().filter_map(|one| one.speaker.zip(one.accused));
+    pairs.filter(|(speaker, accused)| speaker != accused).collect()
+}
+
+/// The number of times that each item occurs.
+fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
+    let mut counts = BTreeMap::new();
+    items.for_each(|item| *counts.entry(item).or_default() += 1);
+    counts
+}
+
+/// The nodes that are cut off from their peers.
+///
+/// Such a node has lost its quorum somewhere, and in most groups in which it accuses any peer, it
+/// accuses several that no other node accuses. A node that merely shares a few groups with two dead
+/// peers does not qualify.
+fn cut_off<'a>(said: &[Said<'a>], pairs: &BTreeSet<(Node<'a>, Node<'a>)>) -> BTreeSet<Host<'a>> {
+    let accusers = tally(pairs.iter().map(|(_, accused)| *accused));
+    let unconfirmed = pairs.iter().filter(|(_, accused)| accusers[accused] == 1);
+    let unconfirmed = tally(unconfirmed.map(|(speaker, _)| *speaker));
+    let isolated = unconfirmed.into_iter().filter(|(_, peers)| *peers > 1);
+    let isolated = tally(isolated.map(|(node, _)| host_of(node)));
+    let accusing = tally(pairs.iter().map(|(speaker, _)| *speaker));
+    let accusing = tally(accusing.into_keys().map(host_of));
+    let is_isolated = |host: &Host<'a>| isolated.get(host).is_some_and(|n| 2 * n > accusing[host]);
+    let without_quorum = said.iter().filter(|one| one.has_lost_quorum());
+    without_quorum.filter_map(|one| one.speaker.map(host_of)).filter(is_isolated).collect()
 }
 
 /// Who is accused, and whose fault it is, by group.
-struct Accusations<'a> {
-    parts: &'a BTreeMap<&'a Node, usize>,
-    accused: BTreeSet<&'a Node>,
-    culprits: BTreeMap<&'a [String], BTreeSet<&'a Node>>,
+struct Accusations<'a, 'b> {
+    /// The number of accusations in which each node takes part.
+    parts: &'b BTreeMap<Node<'a>, usize>,
+    cut_off: &'b BTreeSet<Host<'a>>,
+    accused: BTreeSet<Node<'a>>,
+    culprits: BTreeMap<Group<'a>, BTreeSet<Node<'a>>>,
 }
 
-impl<'a> Accusations<'a> {
+impl<'a, 'b> Accusations<'a, 'b> {
     fn of(
-        said: impl Iterator<Item = &'a Said<'a>> + Clone,
-        parts: &'a BTreeMap<&'a Node, usize>,
-    ) -> Accusations<'a> {
+        said: impl Iterator<Item = &'b Said<'a>> + Clone,
+        parts: &'b BTreeMap<Node<'a>, usize>,
+        cut_off: &'b BTreeSet<Host<'a>>,
+    ) -> Self {
         let by_others = said.clone().filter(|one| one.speaker != one.accused);
-        let accused = by_others.filter_map(|one| one.accused.as_ref()).collect();
-        let mut all = Accusations { parts, accused, culprits: BTreeMap::new() };
+        let accused = by_others.filter_map(|one| one.accused).collect();
+        let mut all = Accusations { parts, cut_off, accused, culprits: BTreeMap::new() };
         for one in said {
             if let Some(node) = all.culprit(one) {
-                all.culprits.entry(&node.0).or_default().insert(node);
+                all.culprits.entry(node.0).or_default().insert(node);
             }
         }
         all
     }
 
-    /// Whose fault an alert is that accuses a node.
-    fn culprit(&self, said: &'a Said<'a>) -> Option<&'a Node> {
-        let accused = said.accused.as_ref()?;
-        let suspect = said.speaker.as_ref().filter(|speaker| self.accused.contains(speaker));
-        let is_more = |node: &&Node| self.parts.get(node) > self.parts.get(accused);
+    /// The node at fault for an alert that accuses a node or comes from one that is cut off.
+    fn culprit(&self, said: &Said<'a>) -> Option<Node<'a>> {
+        if let Some(own) = said.speaker.filter(|own| self.cut_off.contains(&host_of(*own))) {
+            return Some(own);
+        }
+        let accused = said.accused?;
+        let suspect = said.speaker.filter(|speaker| self.accused.contains(speaker));
+        let is_more = |node: &Node<'a>| self.parts.get(node) > self.parts.get(&accused);
         suspect.filter(is_more).or(Some(accused))
     }
 
-    fn has(&self, node: &Node) -> bool {
-        self.culprits.get(&*node.0).is_some_and(|all| all.contains(node))
+    fn has(&self, node: Node<'a>) -> bool {
+        self.culprits.get(&node.0).is_some_and(|all| all.contains(&node))
     }
 
     /// Whose fault an alert is.
-    fn blamed(&self, said: &'a Said<'a>) -> Option<&'a Node> {
+    fn blamed(&self, said: &Said<'a>) -> Option<Node<'a>> {
         self.culprit(said).or_else(|| {
-            let own = said.speaker.as_ref();
-            if !said.is_complaint() || own.is_some_and(|own| self.has(own)) {
-                return own;
+            if !said.is_complaint() || said.speaker.is_some_and(|own| self.has(own)) {
+                return said.speaker;
             }
-            let of_group = self.culprits.get(&*said.group).filter(|all| all.len() == 1);
+            let of_group = self.culprits.get(&said.group).filter(|all| all.len() == 1);
             of_group.and_then(|all| all.first().copied())
         })
     }
@@ -161,6 +238,9 @@ impl<'a> Accusations<'a> {
 
 /// Groups alerts by their common cause, given the labels of each alert. The groups are ordered by
 /// their first alert in the input.
+///
+/// A node has one cause, even if its alerts come from many consensus groups. See
+/// [`Cause::group_count`].
 ///
 /// ```
 /// use tachometer::query::Labels;
@@ -201,16 +281,19 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             one.accused = None;
         }
     }
-    let parts = parts(&said);
-    let all = Accusations::of(said.iter(), &parts);
-    let firing = Accusations::of(said.iter().filter(|one| one.fires), &parts);
+    let pairs = accusations(&said);
+    let parts = tally(pairs.iter().flat_map(|(speaker, accused)| [*speaker, *accused]));
+    let cut_off = cut_off(&said, &pairs);
+    let all = Accusations::of(said.iter(), &parts, &cut_off);
+    let firing = Accusations::of(said.iter().filter(|one| one.fires), &parts, &cut_off);
     let known = |one: &Said<'_>| if one.fires { &firing } else { &all };
-    let blamed: Vec<Option<&Node>> = said.iter().map(|one| known(one).blamed(one)).collect();
-    // Where a node says who it is, its process is known.
-    let home_of = |node: &Node| {
-        let own = said.iter().find(|one| one.speaker.as_ref() == Some(node))?;
-        process_of(own.labels)
-    };
+    let blamed: Vec<Option<Node<'_>>> = said.iter().map(|one| known(one).blamed(one)).collect();
+    let directory = Directory::of(&said);
+    // The number of nodes in each group that raise an alert about themselves, without being accused.
+    let reports = said.iter().zip(&blamed).filter_map(|(one, node)| {
+        node.filter(|node| !known(one).has(*node)).map(|node| (one.kind(), node))
+    });
+    let reporters = tally(reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     let mut whole: BTreeMap<&str, bool> = BTreeMap::new();
     for one in &said {
         if let Some(process) = one.process() {
@@ -222,39 +305,39 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         let own = process_of(one.labels);
         let process = match blamed[at] {
             _ if own.is_some_and(|own| missed.contains(own)) => own,
-            Some(node) => home_of(node),
+            Some(node) => directory.process_of(node),
             None => own,
         };
         let is_whole =
             |process: &&str| whole.get(process).is_some_and(|fires| *fires || !one.fires);
         match (process.filter(is_whole), blamed[at]) {
             (Some(process), _) => Key::Process(process),
-            (None, Some(node)) if known(one).has(node) => Key::Node(node),
+            (None, Some(node)) if known(one).has(node) || reporters[&one.kind()] == 1 => {
+                directory.key_of(node)
+            }
             // Several that say the same of themselves, and nobody is accused: it is nobody's alone.
             (None, blamed) if blamed.is_some() || one.is_complaint() => {
-                Key::Alike(&one.group, one.labels.get("alertname"))
+                Key::Complaint(one.group.0, one.labels.get("alertname"))
             }
-            (None, _) => Key::Alone(at),
+            (None, _) => {
+                Key::Other(one.labels.iter().filter(|(name, _)| !GROUPS.contains(name)).collect())
+            }
         }
     };
-    let mut found: Vec<(Key<'_>, Cause)> = Vec::new();
+    let mut causes: Vec<Cause> = Vec::new();
+    let mut positions = HashMap::new();
     for at in 0..said.len() {
-        let key = key(at);
-        match found.iter_mut().find(|(known, _)| *known == key) {
-            Some((_, cause)) => cause.alerts.push(at),
-            None => found.push((key, Cause { node: None, alerts: vec![at] })),
-        }
+        let position = *positions.entry(key(at)).or_insert_with_key(|key| {
+            causes.push(Cause { node: directory.name(key), alerts: Vec::new() });
+            causes.len() - 1
+        });
+        causes[position].alerts.push(at);
     }
-    for (key, cause) in &mut found {
-        let nodes: BTreeSet<&Node> = cause.alerts.iter().filter_map(|at| blamed[*at]).collect();
-        cause.node = match key {
-            Key::Process(process) => Some((*process).to_owned()),
-            _ => nodes.first().filter(|_| nodes.len() == 1).map(|node| called(node, &said)),
-        };
+    for cause in &mut causes {
         // Of the worst, first who speaks of the whole process, then who accuses the node, then what it says itself, then consequences.
-        cause.alerts.sort_by_key(|at| {
+        cause.alerts.sort_by_cached_key(|at| {
             let (one, node) = (&said[*at], blamed[*at]);
-            let rank = match (one.process(), &one.accused, &one.speaker) {
+            let rank = match (one.process(), one.accused, one.speaker) {
                 (Some(_), ..) => 0,
                 (_, Some(accused), _) if Some(accused) == node => 1,
                 (_, None, Some(speaker)) if Some(speaker) == node => 2,
@@ -263,24 +346,66 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             (!one.fires, severity(one.labels), rank)
         });
     }
-    found.into_iter().map(|(_, cause)| cause).collect()
+    causes
 }
 
-/// What alerts of one cause have in common.
-#[derive(PartialEq)]
+/// What the alerts of one cause have in common.
+#[derive(PartialEq, Eq, Hash)]
 enum Key<'a> {
     Process(&'a str),
-    Node(&'a Node),
-    Alike(&'a [String], Option<&'a str>),
-    Alone(usize),
+    /// A node, with its process if several processes use its name.
+    Node(Host<'a>, Option<&'a str>),
+    /// The name of a complaint for which no node is to blame.
+    Complaint(Cluster<'a>, Option<&'a str>),
+    /// All labels other than [`GROUPS`].
+    Other(Vec<(&'a str, &'a str)>),
 }
 
-/// A node as it calls itself: by its label and value.
-fn called(node: &Node, said: &[Said<'_>]) -> String {
-    let own = said.iter().filter(|one| one.speaker.as_ref().is_some_and(|own| own.0 == node.0));
-    let mut names =
-        own.flat_map(|one| SPEAKERS.iter().filter(|name| one.labels.get(name).is_some()));
-    format!("{} {}", names.next().unwrap_or(&"node"), node.1)
+/// What nodes reveal about themselves in their own alerts.
+#[derive(Default)]
+struct Directory<'a> {
+    processes: HashMap<Node<'a>, &'a str>,
+    /// The process of each node name, or `None` if different groups have it in different processes.
+    hosts: HashMap<Host<'a>, Option<&'a str>>,
+    /// The label by which the nodes of a cluster identify themselves.
+    labels: HashMap<Cluster<'a>, &'static str>,
+}
+
+impl<'a> Directory<'a> {
+    fn of(said: &[Said<'a>]) -> Self {
+        let mut all = Directory::default();
+        for one in said {
+            let Some(node) = one.speaker else { continue };
+            if let Some(label) = SPEAKERS.into_iter().find(|name| one.labels.get(name).is_some()) {
+                all.labels.entry(one.group.0).or_insert(label);
+            }
+            if let Some(process) = process_of(one.labels) {
+                all.processes.entry(node).or_insert(process);
+                let known = all.hosts.entry(host_of(node)).or_insert(Some(process));
+                *known = known.filter(|known| *known == process);
+            }
+        }
+        all
+    }
+
+    fn process_of(&self, node: Node<'a>) -> Option<&'a str> {
+        self.processes.get(&node).copied().or_else(|| *self.hosts.get(&host_of(node))?)
+    }
+
+    fn key_of(&self, node: Node<'a>) -> Key<'a> {
+        let is_ambiguous = self.hosts.get(&host_of(node)) == Some(&None);
+        Key::Node(host_of(node), self.process_of(node).filter(|_| is_ambiguous))
+    }
+
+    fn name(&self, key: &Key<'a>) -> Option<String> {
+        match key {
+            Key::Process(process) => Some((*process).to_owned()),
+            Key::Node((cluster, id), _) => {
+                Some(format!("{} {id}", self.labels.get(cluster).unwrap_or(&"node")))
+            }
+            Key::Complaint(..) | Key::Other(_) => None,
+        }
+    }
 }
 
 /// The worst first.

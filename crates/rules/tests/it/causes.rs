@@ -1,16 +1,18 @@
 //! Which alerts are one row, and whom it names: as real clusters gave them.
 
 use tachometer_query::Labels;
-use tachometer_rules::{AlertState, causes_by_state};
+use tachometer_rules::{AlertState, Cause, causes, causes_by_state};
+
+/// Parses `name label=value …`.
+fn labels(text: &str) -> Labels {
+    let (name, rest) = text.split_once(' ').unwrap_or((text, ""));
+    let pairs = rest.split_whitespace().filter_map(|pair| pair.split_once('='));
+    Labels::new(pairs.chain([("alertname", name)]))
+}
 
 /// Alerts as `name label=value …`, by cause: the node, and the names in order. Those with the label `alertstate=pending` do not fire.
 fn found(alerts: &[&str]) -> Vec<(Option<String>, Vec<String>)> {
-    let labels = |text: &&str| {
-        let (name, rest) = text.split_once(' ').unwrap_or((text, ""));
-        let pairs = rest.split_whitespace().filter_map(|pair| pair.split_once('='));
-        Labels::new(pairs.chain([("alertname", name)]))
-    };
-    let alerts: Vec<Labels> = alerts.iter().map(labels).collect();
+    let alerts: Vec<Labels> = alerts.iter().copied().map(labels).collect();
     let name = |at: usize| alerts[at].get("alertname").unwrap_or_default().to_owned();
     let state = |alert: &Labels| match alert.get("alertstate") {
         Some("pending") => AlertState::Pending,
@@ -141,4 +143,71 @@ fn what_all_say_of_themselves_names_nobody() {
     assert_eq!(found(&alerts), [(None, vec!["NoProgress".to_owned(); 2])]);
     assert_eq!(found(&["Watchdog"]), [(None, vec!["Watchdog".to_owned()])]);
     assert_eq!(found(&[]), []);
+}
+
+/// The node and the number of groups of each cause, for alerts that are repeated in `groups` groups.
+fn across(groups: usize, alerts: impl Fn(usize) -> Vec<&'static str>) -> Vec<(String, usize)> {
+    let in_group = |group| alerts(group).into_iter().map(move |one| format!("{one} group={group}"));
+    let alerts: Vec<Labels> = (0..groups).flat_map(in_group).map(|text| labels(&text)).collect();
+    let alerts: Vec<&Labels> = alerts.iter().collect();
+    let row = |cause: Cause| (cause.node.clone().unwrap_or_default(), cause.group_count(&alerts));
+    causes(&alerts).into_iter().map(row).collect()
+}
+
+#[test]
+fn a_dead_node_is_one_cause_in_any_number_of_groups() {
+    let found = across(3_000, |group| match group % 3 {
+        0 => vec!["Silent node=1 follower=3", "RpcErrors node=1 peer=3"],
+        1 => vec!["Silent node=2 follower=3", "Flapping node=1 component=consensus"],
+        _ => vec![],
+    });
+    assert_eq!(found, [("node 3".to_owned(), 2_000)]);
+}
+
+#[test]
+fn alerts_that_name_no_node_are_merged_across_groups() {
+    let alerts = |_| vec!["Flapping node=1 component=consensus", "Stale", "Full node=2"];
+    let unnamed = (String::new(), 50);
+    assert_eq!(across(50, alerts), [unnamed.clone(), unnamed, ("node 2".to_owned(), 50)]);
+    // The same report from every node of a group singles out none of them.
+    assert_eq!(across(50, |_| vec!["Stale node=1", "Stale node=2"]), [(String::new(), 50)]);
+}
+
+#[test]
+fn nodes_of_different_clusters_or_processes_stay_apart() {
+    let clusters = ["Silent cluster=a node=1 follower=3", "Silent cluster=b node=1 follower=3"];
+    assert_eq!(found(&clusters).len(), 2);
+    let processes = ["Full replica=1 group=x instance=a", "Full replica=1 group=y instance=b"];
+    assert_eq!(found(&processes).len(), 2);
+}
+
+#[test]
+fn a_node_that_is_cut_off_names_itself() {
+    let no_leader = "RaftNoLeader node=2 component=consensus";
+    let calls = ["RaftRpcErrors node=2 peer=1", "RaftRpcErrors node=2 peer=3"];
+    let names = ["RaftNoLeader", "RaftRpcErrors", "RaftRpcErrors"];
+    assert_eq!(found(&[no_leader, calls[0], calls[1]]), [one("node 2", &names)]);
+    let pending = calls.map(|alert| format!("{alert} alertstate=pending"));
+    assert_eq!(found(&[no_leader, &pending[0], &pending[1]]), [one("node 2", &names)]);
+    // In the groups that it leads, it only sees silent followers.
+    let found = across(30, |group| match group % 3 {
+        0 => vec!["Silent node=2 follower=1", "Silent node=2 follower=3"],
+        _ => vec![no_leader, calls[0], calls[1]],
+    });
+    assert_eq!(found, [("node 2".to_owned(), 30)]);
+}
+
+#[test]
+fn a_node_with_two_dead_peers_is_not_cut_off_if_it_reaches_others() {
+    let named = |causes: Vec<(String, usize)>| -> Vec<String> {
+        causes.into_iter().map(|(node, _)| node).filter(|node| !node.is_empty()).collect()
+    };
+    let both =
+        ["NoLeader node=1 component=consensus", "Calls node=1 peer=4", "Calls node=1 peer=5"];
+    let mostly_one =
+        across(9, |group| if group == 0 { both.into() } else { vec![both[1 + group % 2]] });
+    assert_eq!(named(mostly_one), ["node 4", "node 5"]);
+    let confirmed =
+        across(1, |_| [&both[..], &["Calls node=2 peer=4", "Calls node=2 peer=5"]].concat());
+    assert_eq!(named(confirmed), ["node 4", "node 5"]);
 }
