@@ -14,7 +14,7 @@ pub(crate) mod windows;
 use crate::History;
 use crate::reading::{Reading, Total};
 use joined::Joined;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::Kind;
 use tachometer_engine::inside::Gain;
@@ -119,6 +119,32 @@ impl Source for History {
             samples.push(InstantSample { labels, time_ms, value });
         }
         Ok(Some(samples).filter(|all| !all.is_empty() || classic::Asked::of(matchers).is_none()))
+    }
+
+    /// Lists all metric names by reading one series of each, instead of all series.
+    fn label_values(
+        &self,
+        name: &str,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<String>, QueryError> {
+        if name != tachometer_query::METRIC_NAME || !matchers.is_empty() {
+            let series = self.select(matchers, from_ms, to_ms)?;
+            let values: BTreeSet<_> =
+                series.iter().filter_map(|one| one.labels().get(name)).collect();
+            return Ok(values.into_iter().map(str::to_owned).collect());
+        }
+        let store = self.store();
+        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
+        let mut names = BTreeSet::new();
+        for series in store.series.iter().flatten() {
+            let name = series.key.definition.name.as_str();
+            if !names.contains(name) && store.read(series, &rows).is_some() {
+                names.insert(name);
+            }
+        }
+        Ok(names.into_iter().map(str::to_owned).collect())
     }
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {

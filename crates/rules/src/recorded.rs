@@ -240,6 +240,22 @@ where
         Ok(Some(latest))
     }
 
+    fn label_values(
+        &self,
+        name: &str,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<String>, QueryError> {
+        let mut values = self.base.label_values(name, matchers, from_ms, to_ms)?;
+        let kept = self.recorded.borrow().read();
+        let recorded = kept.select(matchers).filter_map(|(labels, _)| labels.get(name));
+        values.extend(recorded.map(str::to_owned));
+        values.sort_unstable();
+        values.dedup();
+        Ok(values)
+    }
+
     /// By the source below, unless the query selects a recorded series, which that source does not have.
     fn evaluate(
         &self,
