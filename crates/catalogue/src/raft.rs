@@ -156,7 +156,7 @@ bundle! {
             => asks("How many groups does each node follow?"), titled("Groups followed");
         /// Replicas that are in step with the leader, itself included.
         pub isr_size: Gauge = "isr_size"
-            => asks("How many replicas are in step?"), titled("Replicas in step");
+            => asks("How many replicas are in step?"), titled("Replicas in step"), low_is_worse();
         /// Index of the last entry known to be committed. It falls when a node restarts, which does not know it before it hears of it.
         pub commit_index: Gauge = "commit_index"
             => asks("How far is the log committed, as each node knows?"), titled("Commit index"),
@@ -198,17 +198,17 @@ bundle! {
                    .component("consensus")
                    .summary("Raft commits have stalled")
                    .description("{{ $value | humanize }} entries wait in the log, and the commit index does not move.")
-                   .action("Look whether a quorum of the nodes runs, and whether they reach each other."));
+                   .action("Check that a quorum of nodes is running, and that they can reach each other."));
         /// Id of the leader that this node knows; -1 for none.
         pub current_leader: Gauge = "current_leader"
-            => asks("Who leads, as each node knows it?"), titled("Known leader"),
+            => asks("Who leads, as each node knows it?"), titled("Known leader"), low_is_worse(),
                alert(Alert::when("RaftNoLeader", "raft_current_leader < 0 and raft_running == 1")
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Knows no Raft leader")
                    .description("This node has known no leader for 5 s. If the others know one, it is cut off; if not, nothing commits.")
-                   .action("Look whether this node reaches the others, and whether a quorum of them runs."));
+                   .action("Check that this node can reach its peers, and that a quorum of them is running."));
         /// Whether the node runs: 1 or 0.
         pub running: Gauge = "running"
             => asks("Does the node run?"), titled("Running"), states(&[(0.0, "stopped"), (1.0, "running")]);
@@ -233,7 +233,7 @@ bundle! {
                    .component("consensus")
                    .summary("Raft follower {{ $labels.follower }} lags")
                    .description("Follower {{ $labels.follower }} has lacked {{ $value | humanize }} entries for 10 s.")
-                   .action("Look at the follower's disk and load, and at the network to it."));
+                   .action("Check the follower's disk and load, and the network path to it."));
         /// Age of the oldest entry that a follower lacks, as its leader sees it; zero if it lacks none.
         pub follower_lag_seconds: Family<Gauge, 1> =
             "follower_lag_seconds", unit(Unit::Seconds), keys(["follower"])
@@ -243,7 +243,7 @@ bundle! {
                    .component("consensus")
                    .summary("Raft follower {{ $labels.follower }} lags")
                    .description("Follower {{ $labels.follower }} has lagged for 10 s, by {{ $value | humanizeDuration }}.")
-                   .action("Look at the follower's disk and load, and at the network to it."));
+                   .action("Check the follower's disk and load, and the network path to it."));
         /// When a follower last answered its leader, in seconds since 1970; 0 before it first did, and on a node that does not lead.
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
@@ -261,7 +261,7 @@ bundle! {
                    .component("consensus")
                    .summary("Raft follower {{ $labels.follower }} is silent")
                    .description("It last answered its leader {{ $value | humanizeDuration }} ago.")
-                   .action("Look whether its process runs, what it said last, and at the network to it."));
+                   .action("Check that its process is running, its latest log lines, and the network path to it."));
         /// Index of the last entry that a follower is known to have, as its leader sees it.
         pub follower_matched_index: Family<Gauge, 1> = "follower_matched_index", keys(["follower"])
             => asks("How far is each follower?"), titled("Last entry of a follower");
@@ -353,7 +353,7 @@ bundle! {
                    .component("network")
                    .summary("Calls to Raft peer {{ $labels.peer }} fail")
                    .description("{{ $value | humanizePercentage }} of the calls to {{ $labels.peer }} failed in the last minute.")
-                   .action("Look whether the peer runs, and at the network to it.")),
+                   .action("Check that the peer is running, and the network path to it.")),
                plots("raft:rpc_errors:ratio1m", "");
         /// Calls to peers, from request to answer.
         pub rpc_duration: EnumFamily<Histogram, Rpc> = "rpc_duration_seconds", unit(Unit::Nanoseconds)
@@ -394,7 +394,7 @@ bundle! {
         "Quorum":
         /// Voting members of the group.
         pub cluster_size: Gauge = "cluster_size"
-            => asks("How many members vote?"), titled("Voting members");
+            => asks("How many members vote?"), titled("Voting members"), low_is_worse();
         /// Changes of the membership.
         pub config_changes: EnumFamily<Counter, ConfigChange> = "config_changes_total"
             => asks("Did the membership change?"), titled("Changes of the membership"),

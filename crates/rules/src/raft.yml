@@ -37,7 +37,7 @@ groups:
       component: consensus
       severity: critical
     annotations:
-      action: 'Look whether a quorum of the nodes runs, and whether they reach each other.'
+      action: 'Check that a quorum of nodes is running, and that they can reach each other.'
       description: '{{ $value | humanize }} entries wait in the log, and the commit index does not move.'
       summary: 'Raft commits have stalled'
   - alert: RaftNoLeader
@@ -47,7 +47,7 @@ groups:
       component: consensus
       severity: critical
     annotations:
-      action: 'Look whether this node reaches the others, and whether a quorum of them runs.'
+      action: 'Check that this node can reach its peers, and that a quorum of them is running.'
       description: 'This node has known no leader for 5 s. If the others know one, it is cut off; if not, nothing commits.'
       summary: 'Knows no Raft leader'
   - alert: RaftFollowerLagEntries
@@ -57,7 +57,7 @@ groups:
       component: consensus
       severity: warning
     annotations:
-      action: 'Look at the follower''s disk and load, and at the network to it.'
+      action: 'Check the follower''s disk and load, and the network path to it.'
       description: 'Follower {{ $labels.follower }} has lacked {{ $value | humanize }} entries for 10 s.'
       summary: 'Raft follower {{ $labels.follower }} lags'
   - alert: RaftFollowerLag
@@ -67,7 +67,7 @@ groups:
       component: consensus
       severity: warning
     annotations:
-      action: 'Look at the follower''s disk and load, and at the network to it.'
+      action: 'Check the follower''s disk and load, and the network path to it.'
       description: 'Follower {{ $labels.follower }} has lagged for 10 s, by {{ $value | humanizeDuration }}.'
       summary: 'Raft follower {{ $labels.follower }} lags'
   - alert: RaftLeaderFlapping
@@ -96,6 +96,6 @@ groups:
       component: network
       severity: warning
     annotations:
-      action: 'Look whether the peer runs, and at the network to it.'
+      action: 'Check that the peer is running, and the network path to it.'
       description: '{{ $value | humanizePercentage }} of the calls to {{ $labels.peer }} failed in the last minute.'
       summary: 'Calls to Raft peer {{ $labels.peer }} fail'

@@ -45,6 +45,7 @@ struct Declared {
     question: &'static str,
     title: &'static str,
     headline: bool,
+    low_is_worse: bool,
     panel: Option<PanelKind>,
     panel_unit: Option<PanelUnit>,
     states: &'static [(f64, &'static str)],
@@ -79,6 +80,7 @@ impl Series {
             question: "",
             title: "",
             headline: false,
+            low_is_worse: false,
             panel: None,
             panel_unit: None,
             states: &[],
@@ -199,6 +201,15 @@ impl Series {
         self
     }
 
+    /// Declares that lower values are worse, as for the number of replicas that are in sync.
+    ///
+    /// The dashboard and `tacho top` list a panel's worst series first. By default, those are the
+    /// series with the highest values.
+    pub fn low_is_worse(mut self) -> Self {
+        self.0.low_is_worse = true;
+        self
+    }
+
     /// Adds an expression to the panel, replacing the default expressions for the metric type.
     ///
     /// In the expression, [`WINDOW`](super::WINDOW) stands for the rate window. In the legend,
@@ -298,6 +309,11 @@ impl Series {
     /// Returns `true` if the panel is a headline panel, one of the few that are shown first.
     pub fn is_headline(&self) -> bool {
         self.0.headline
+    }
+
+    /// Returns `true` if [lower values are worse](Series::low_is_worse).
+    pub fn is_low_worse(&self) -> bool {
+        self.0.low_is_worse
     }
 
     pub(super) fn forgive_absence(&mut self) {
