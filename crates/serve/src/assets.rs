@@ -45,7 +45,9 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
         "dom.js" is SCRIPT,
         "explore.js" is SCRIPT,
         "format.js" is SCRIPT,
+        "groups.js" is SCRIPT,
         "happened.js" is SCRIPT,
+        "health.js" is SCRIPT,
         "heatmap.js" is SCRIPT,
         "licences.txt" is TEXT,
         "mark.svg" is IMAGE,
@@ -55,6 +57,7 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
         "state.js" is SCRIPT,
         "timeline.js" is SCRIPT,
         "uplot.js" is SCRIPT,
+        "worst.js" is SCRIPT,
     }
 };
 

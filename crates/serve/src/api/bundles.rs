@@ -4,7 +4,8 @@
 //! [{"id":"raft","name":"RaftMetrics","title":"Raft","prefix":"raft_","help":"…",
 //!   "sections":[{"title":"Commits","panels":[{
 //!     "metric":"raft_commit_latency_seconds","type":"histogram","help":"…","labels":[{"name":"peer","values":null}],
-//!     "title":"Commit latency","question":"…","kind":"heatmap","unit":"seconds","headline":true,"derived":null,
+//!     "title":"Commit latency","question":"…","kind":"heatmap","unit":"seconds","headline":true,"low_is_worse":false,
+//!     "derived":null,
 //!     "targets":[{"expression":"histogram_quantile(0.5, sum(rate(raft_commit_latency_seconds[$window])))","legend":"p50"}],
 //!     "thresholds":[{"operator":">","value":0.25,"severity":"warning","alert":"RaftCommitLatencyHigh"}],
 //!     "states":[[1,"leader"]],"histogram":"raft_commit_latency_seconds"}]}],
@@ -49,10 +50,10 @@ fn of(bundle: &Bundle) -> Value {
 /// The series' own panel, and one for each further unit.
 fn panels(series: &Series) -> Vec<Value> {
     let panels = series.panels().into_iter().enumerate();
-    panels.map(|(nth, one)| panel(series, one, nth == 0 && series.is_headline())).collect()
+    panels.map(|(nth, one)| panel(series, one, nth)).collect()
 }
 
-fn panel(series: &Series, panel: Panel, is_headline: bool) -> Value {
+fn panel(series: &Series, panel: Panel, nth: usize) -> Value {
     let Panel { title, question, kind, unit, targets, thresholds, states, histogram } = panel;
     let labels = series.labels().iter();
     let labels: Vec<Value> =
@@ -78,7 +79,8 @@ fn panel(series: &Series, panel: Panel, is_headline: bool) -> Value {
         "question": question,
         "kind": drawn(kind),
         "unit": measured(unit),
-        "headline": is_headline,
+        "headline": nth == 0 && series.is_headline(),
+        "low_is_worse": nth == 0 && series.is_low_worse(),
         "derived": series.expression(),
         "targets": targets,
         "thresholds": thresholds.collect::<Vec<_>>(),

@@ -2,7 +2,8 @@
 //!
 //! Parameters: `query`, repeated: expressions whose values at the generation's time are wanted; `heatmap`, repeated: expressions
 //! of histograms, of which a column is wanted ([`heatmap`](super::heatmap)); `range` and `step`: how long before that time the page begins,
-//! and how far apart its values are, so that `$window` is what it is there. The answer, a *tick*:
+//! and how far apart its values are, so that `$window` is what it is there; `limit` and `group`: which alerts are listed (see
+//! [`Listing`]). The answer, a *tick*:
 //!
 //! ```json
 //! {"time":1700000000.5,"generation":7,"age":0.01,"interval":1,"gap":null,"spacing":null,"run":"18bcfe56800","whose":"orders",
@@ -15,7 +16,8 @@
 //! cost one evaluation.
 
 use super::heatmap::{self, quantiles};
-use super::{Api, Data, Failure, Form, answer, write};
+use super::parameters::limit;
+use super::{Active, Api, Data, Failure, Form, Listing, answer, write};
 use crate::json::{Json, list, object, raw};
 use crate::site::NodeHealth;
 use std::collections::{BTreeSet, HashMap};
@@ -138,12 +140,10 @@ impl Api {
         } else {
             of_generation.unwrap_or(now)
         };
-        let (alerts, causes) = match &self.rules {
-            Some(rules) => {
-                let active = rules.active()?;
-                (active.alerts.into(), Some(active.causes))
-            }
-            None => (self.remote_alerts(time_ms), None),
+        let listing = Listing { per_rule: limit(form)?, group: form.first("group") };
+        let Active { alerts, causes } = match &self.rules {
+            Some(rules) => rules.active(listing)?,
+            None => self.remote_active(time_ms, listing)?,
         };
         let notes = self.rules.as_ref().map(|rules| rules.notes()).transpose()?;
         let evaluated = |texts: Vec<_>, quantiles: Option<_>| {
@@ -168,12 +168,23 @@ impl Api {
                 .field("whose", &*shown.whose())
                 .field("health", raw(shown.health()))
                 .field("alerts", raw(alerts))
-                .field("causes", raw(causes.as_deref().unwrap_or("null")))
+                .field("causes", raw(causes))
                 .field("notes", raw(notes.as_deref().unwrap_or("[]")))
                 .field("values", evaluated(queries, None))
                 .field("heatmaps", evaluated(heatmaps, Some(&quantiles)))
         });
         Ok(write::written(tick)?)
+    }
+
+    /// The backend's alerts, with their causes if this build can derive them.
+    #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
+    fn remote_active(&self, time_ms: i64, listing: Listing<'_>) -> Result<Active, Failure> {
+        let alerts = self.remote_alerts(time_ms);
+        #[cfg(all(feature = "history", feature = "rules"))]
+        if let Some(active) = super::causes::summarize_json(&alerts, listing) {
+            return active;
+        }
+        Ok(Active { alerts: alerts.to_string(), causes: "null".to_owned() })
     }
 
     /// The alerts of a server that answers in the place of this process, as a list; `null` if it does not tell.

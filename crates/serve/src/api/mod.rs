@@ -41,6 +41,8 @@
 mod aggregated;
 mod answer;
 mod bundles;
+#[cfg(all(feature = "history", feature = "rules"))]
+mod causes;
 #[cfg(feature = "backend")]
 mod elsewhere;
 mod exemplars;
@@ -113,7 +115,10 @@ pub(super) trait ShownRules: Send + Sync {
     fn rules(&self, form: &Form) -> Data;
 
     /// The alerts that are pending or firing.
-    fn active(&self) -> Result<Active, Failure>;
+    fn alerts(&self) -> Data;
+
+    /// The same alerts, grouped by cause.
+    fn active(&self, listing: Listing<'_>) -> Result<Active, Failure>;
 
     /// The rules that read metrics which are not there, each with what is missing, as a list.
     fn notes(&self) -> Result<String, Failure>;
@@ -127,8 +132,18 @@ pub(super) trait ShownRules: Send + Sync {
 /// Alerts and their causes, each as a list.
 pub(super) struct Active {
     pub(super) alerts: String,
-    /// For the live page: the node of each cause, and the places of its alerts in the other list.
+    /// Each cause refers to its alerts by their positions in the other list.
     pub(super) causes: String,
+}
+
+/// Selects the alerts that a dashboard update lists. Causes always account for all alerts.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(all(feature = "history", feature = "rules")), allow(dead_code))]
+pub(super) struct Listing<'a> {
+    /// The maximum number of alerts of one rule in each cause.
+    per_rule: usize,
+    /// Omits the alerts whose `group` label has another value.
+    group: Option<&'a str>,
 }
 
 type RemoteAnswer = Result<Option<Reply>, Failure>;
@@ -323,9 +338,7 @@ impl Api {
             Endpoint::FormatQuery => syntax::format(form),
             Endpoint::ParseQuery => syntax::parse(form),
             Endpoint::Rules => self.shown_rules()?.rules(form),
-            Endpoint::Alerts => {
-                Ok(format!("{{\"alerts\":{}}}", self.shown_rules()?.active()?.alerts))
-            }
+            Endpoint::Alerts => Ok(format!("{{\"alerts\":{}}}", self.shown_rules()?.alerts()?)),
             Endpoint::Bundles => bundles::data(&self.shown.bundles()),
             Endpoint::Heatmap => self.heatmap(settings, form),
             Endpoint::Live => self.tick(request, &settings, form),

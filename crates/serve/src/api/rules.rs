@@ -1,9 +1,10 @@
 //! The rules as Prometheus's API shows them, `/api/v1/rules` and `/api/v1/alerts`, and what alerts do as events. All is of the last
 //! evaluation; nothing waits for the next.
 
+use super::causes::{Entry, summarize};
 use super::parameters::selection;
 use super::write::{plain, quoted, written};
-use super::{Active, Data, Failure, Form, ShownRules};
+use super::{Active, Data, Failure, Form, Listing, ShownRules};
 use crate::events::{Events, Written};
 use crate::json::{Json, Value, list, object};
 use crate::query::shown;
@@ -13,7 +14,7 @@ use tachometer_query::inside::calendar::rfc3339;
 use tachometer_query::inside::written::scientific;
 use tachometer_query::{Labels, Matcher};
 use tachometer_rules::inside::{Evaluator, Follower, GroupState, Round, RuleState};
-use tachometer_rules::{Alert, AlertState, Rule, Transition, causes_by_state};
+use tachometer_rules::{Alert, AlertState, Rule, Transition};
 
 pub(crate) struct RulesApi {
     rules: Arc<Evaluator>,
@@ -63,29 +64,28 @@ impl ShownRules for RulesApi {
         Ok(written(list(notes.map(list)))?)
     }
 
-    fn active(&self) -> Result<Active, Failure> {
+    fn alerts(&self) -> Data {
         let view = self.rules.view();
         let rules = view.iter().flat_map(|group| &group.rules);
-        let alerts: Vec<&Alert> = rules.flat_map(active).collect();
-        let states = alerts.iter().map(|alert| (&alert.labels, alert.state));
-        let causes = causes_by_state(&states.collect::<Vec<_>>());
-        let causes = causes.iter().map(|cause| {
-            // Since when it fires; if none does, since when an expression holds.
-            let of_cause = || cause.alerts.iter().map(|at| alerts[*at]);
-            let fired = of_cause().filter_map(|alert| alert.fired_at_ms).min();
-            let since = fired.or_else(|| of_cause().map(|alert| alert.active_at_ms).min());
-            let since = since.map_or(String::new(), rfc3339);
-            object(move |out| {
-                let alerts = list(cause.alerts.iter().map(|at| *at as u64));
-                out.field("node", cause.node.as_deref())
-                    .field("alerts", alerts)
-                    .field("since", &*since)
-            })
-        });
-        Ok(Active {
-            causes: written(list(causes))?,
-            alerts: written(list(alerts.into_iter().map(shown_alert)))?,
-        })
+        Ok(written(list(rules.flat_map(active).map(shown_alert)))?)
+    }
+
+    fn active(&self, listing: Listing<'_>) -> Result<Active, Failure> {
+        let view = self.rules.view();
+        let (mut alerts, mut entries) = (Vec::new(), Vec::new());
+        for (rule, state) in view.iter().flat_map(|one| one.group.rules().iter().zip(&one.rules)) {
+            let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
+            for alert in active(state) {
+                alerts.push(alert);
+                entries.push(Entry {
+                    labels: &alert.labels,
+                    state: alert.state,
+                    since_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
+                    badness: if low_is_worse { -alert.value } else { alert.value },
+                });
+            }
+        }
+        summarize(&entries, listing, |at| shown_alert(alerts[at]))
     }
 }
 

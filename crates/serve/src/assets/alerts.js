@@ -1,135 +1,142 @@
-// Health and alerts: the first thing on the page.
+// The alerts, with one row for each cause.
 
 import { byId, make } from "./dom.js";
-import { clock, inUnit, lasting, moment } from "./format.js";
+import { clock, counted, inUnit, lasting, moment } from "./format.js";
+import { showGroup } from "./groups.js";
 
-/** How long an alert that was resolved stays on the page, in seconds. */
+/** The number of alerts of each rule that a row lists. The server sends the worst. */
+export const ALERTS_PER_RULE = 5;
+/** The maximum number of rows for firing causes, and separately for pending causes. */
+const ROWS = 30;
+/** How long a resolved alert stays on the page, in seconds, and how many are shown. */
 const REMEMBERED = 300;
+const RESOLVED_ROWS = 5;
 const RANK = { page: 0, critical: 1, warning: 2 };
-const WORDS = { ok: "healthy", healthy: "healthy", warning: "warning", critical: "critical", failing: "failing" };
 
+/** The rules that are firing or were resolved, each as a cause with a single alert, by node and rule. */
 let firing = new Map();
 const resolved = new Map();
 let shown = "";
+let shownGroup = null;
 
-const keyOf = ({ labels }) => JSON.stringify(Object.entries(labels).sort());
-
-const kindOf = (alert) => alert.state ?? "resolved";
 const seconds = (time) => Date.parse(time) / 1000;
-/** Since when a cause's alerts fire, if that is told; else since when the expression of one holds. */
-const sinceOf = ({ since, alerts }) => since ? seconds(since) : Math.min(...alerts.map(({ activeAt }) => seconds(activeAt)));
-const rankOf = ({ labels }) => RANK[labels.severity] ?? 3;
+const isFiring = ({ state }) => state === "firing";
+const rankOf = ({ severity }) => RANK[severity] ?? 3;
+const labelsOf = ({ labels }) => JSON.stringify(Object.entries(labels).sort());
 
-/** One alert among those of its cause. */
-function detail(alert) {
-  const { labels, annotations = {} } = alert;
-  const { alertname, severity = "", component, ...others } = labels;
-  const names = Object.entries(others).map(([name, value]) => `${name} ${value}`).join(" · ");
-  const about = [alertname, `value ${inUnit(Number(alert.value), "number")}`, names, component ? `component ${component}` : ""];
-  return make("li", { class: `said ${severity}`, "data-alert": alertname, "data-kind": kindOf(alert) },
+/** One alert of a cause. */
+function detail({ labels, annotations = {}, value, state }) {
+  const { alertname, severity = "", component, group, ...others } = labels;
+  const names = Object.entries(others).map(([name, text]) => `${name} ${text}`);
+  const about = [alertname, state, `value ${inUnit(Number(value), "number")}`, ...names, component ? `component ${component}` : ""];
+  const link = group && make("button", { type: "button", class: "link", title: "Show only this group", onclick: () => showGroup(group) }, group);
+  return make("li", { class: `said ${severity}`, "data-alert": alertname, "data-kind": state },
     make("p", {}, make("strong", {}, annotations.summary || alertname), annotations.description ? `: ${annotations.description}` : ""),
-    make("p", { class: "quiet" }, about.filter(Boolean).join(" · ")));
+    make("p", { class: "quiet" }, link, link ? " · " : "", about.filter(Boolean).join(" · ")));
 }
 
-/** A cause: the node that it comes from, what is wrong, what to look at next; and on a click all of its alerts. */
+/** The rules of a cause with the number of their alerts, and on a click the worst alerts. */
+function details({ rules, alerts }) {
+  const times = (count) => count > 1 ? ` ×${count.toLocaleString("en")}` : "";
+  const parts = rules.flatMap(({ name, firing: count, pending }) => [count && `${name}${times(count)}`, pending && `${name}${times(pending)} pending`]);
+  const omitted = rules.reduce((sum, rule) => sum + rule.firing + rule.pending, 0) - alerts.length;
+  const rest = omitted > 0 ? make("li", { class: "said" }, `${counted(omitted, "more alert")} not listed`) : null;
+  return make("details", {}, make("summary", {}, parts.filter(Boolean).join(", ")), make("ul", {}, ...alerts.map(detail), rest));
+}
+
+/** A cause: the node at fault, the groups that it affects, what is wrong, and what to check next. */
 function row(cause, now) {
-  const { node, alerts } = cause;
-  const [first] = alerts;
-  const { labels, annotations = {} } = first;
-  const kind = ["firing", "pending"].find((one) => alerts.some((alert) => kindOf(alert) === one)) ?? "resolved";
-  const worst = alerts.filter((alert) => kindOf(alert) === kind).sort((a, b) => rankOf(a) - rankOf(b))[0].labels.severity ?? "";
-  const since = sinceOf(cause);
-  const when = kind === "resolved" ? `resolved at ${clock(first.resolvedAt)}` : `${kind} since ${moment(since)}`;
-  const isResolved = kind === "resolved";
-  const others = alerts.length > 1 ? `, and ${alerts.length - 1} more` : "";
-  return make("li", { class: `alert ${kind} ${worst}`, "data-alert": labels.alertname, "data-kind": kind, "data-node": node },
+  const { node, groups, state, alerts: [{ labels, annotations = {} }] } = cause;
+  const severity = cause.severity ?? "";
+  const isResolved = state === "resolved";
+  const since = seconds(cause.since);
+  const [badge, tone] = isResolved ? [state, "good"] : isFiring(cause) ? [severity || state, severity] : [state, state];
+  return make("li", { class: `alert ${state} ${severity}`, "data-alert": labels.alertname, "data-kind": state, "data-node": node },
     make("p", { class: "line" },
-      make("span", { class: `badge ${isResolved ? "good" : worst}` }, isResolved ? "resolved" : worst || kind),
+      make("span", { class: `badge ${tone}` }, badge),
       node ? make("strong", { class: "node" }, node) : null,
+      groups > 1 ? make("span", { class: "badge affected" }, counted(groups, "group")) : null,
       make(node ? "span" : "strong", {}, annotations.summary || labels.alertname),
-      make("span", { class: "when", title: isResolved ? "" : `for ${lasting(now - since)}` }, when)),
+      groups === 1 && labels.group ? make("span", { class: "quiet" }, `in ${labels.group}`) : null,
+      make("span", { class: "when", title: isResolved ? "" : `for ${lasting(now - since)}` },
+        isResolved ? `resolved at ${clock(cause.resolvedAt)}` : `${state} since ${moment(since)}`)),
     isResolved || !annotations.action ? null : make("p", { class: "action" }, annotations.action),
-    isResolved ? null : make("details", {}, make("summary", {}, `${labels.alertname}${others}`), make("ul", {}, ...alerts.map(detail))));
+    isResolved ? null : details(cause));
 }
 
-function remember(alerts, now) {
-  const next = new Map(alerts.filter(({ state }) => state === "firing").map((alert) => [keyOf(alert), alert]));
-  for (const [key, alert] of firing) {
-    if (!next.has(key)) resolved.set(key, { ...alert, resolvedAt: now });
+/** Notes the rules that have stopped firing. A rule whose alerts are merely attributed to another node has not. */
+function remember(causes, now) {
+  const next = new Map();
+  const listed = new Set();
+  for (const cause of causes) {
+    for (const alert of cause.alerts.filter(isFiring)) {
+      const key = JSON.stringify([cause.node, alert.labels.alertname]);
+      if (!next.has(key)) next.set(key, { node: cause.node, alerts: [alert] });
+      listed.add(labelsOf(alert));
+    }
   }
-  for (const [key, { resolvedAt }] of resolved) {
-    if (next.has(key) || now - resolvedAt > REMEMBERED) resolved.delete(key);
+  const names = new Set([...next.values()].map(({ alerts }) => alerts[0].labels.alertname));
+  const continues = (key, { node, alerts: [alert] }) => {
+    return next.has(key) || listed.has(labelsOf(alert)) || (node === null && names.has(alert.labels.alertname));
+  };
+  for (const [key, cause] of firing) {
+    if (!continues(key, cause)) resolved.set(key, { ...cause, state: "resolved", resolvedAt: now });
+  }
+  for (const [key, cause] of resolved) {
+    if (continues(key, cause) || now - cause.resolvedAt > REMEMBERED) resolved.delete(key);
   }
   firing = next;
 }
 
-/** Forgets what another process said. */
+/** Forgets the alerts of another process or another group. */
 export function forget() {
   firing = new Map();
   resolved.clear();
 }
 
-/** Rules that read metrics which are not there, and may never fire. */
+/** Rules that read metrics which do not exist, and so may never fire. */
 function missing(notes) {
   if (!notes.length) return "";
-  const title = notes.length === 1 ? "1 rule reads a metric that is not there" : `${notes.length} rules read metrics that are not there`;
+  const title = notes.length === 1 ? "1 rule reads a metric that does not exist" : `${notes.length} rules read metrics that do not exist`;
   const items = notes.map(([rule, note]) => make("li", {}, make("strong", {}, rule), `: ${note}`));
   return make("details", { class: "quiet missing" }, make("summary", {}, title), make("ul", {}, ...items));
 }
 
-/** What is wrong, in a few words, for the tab. */
+/** A few words about the worst problem, for the title of the tab. */
 let trouble = "";
 export const troubled = () => trouble;
 
-/**
- * Shows alerts by their causes, the worst and newest first. `causes` has the places of each one's alerts; without it each alert is one of
- * its own.
- */
-export function showAlerts(alerts, causes, notes = [], now) {
-  remember(alerts, now);
-  const active = (causes ?? alerts.map((_, at) => ({ node: null, alerts: [at] })))
-    .map(({ alerts: places, ...cause }) => ({ ...cause, alerts: places.map((at) => alerts[at]) }));
-  const isFiring = (cause) => cause.alerts.some(({ state }) => state === "firing");
-  const worst = (cause) => Math.min(...cause.alerts.filter(({ state }) => state === "firing" || !isFiring(cause)).map(rankOf));
-  // Of two as bad, who is named before what names nobody.
-  active.sort((a, b) => isFiring(b) - isFiring(a) || worst(a) - worst(b) || !a.node - !b.node || sinceOf(b) - sinceOf(a));
-  const firingNow = active.filter(isFiring);
-  const pending = active.length - firingNow.length;
-  const gone = [...resolved.values()].sort((a, b) => b.resolvedAt - a.resolvedAt).slice(0, 5);
-  trouble = firingNow.length ? firingNow[0].node ?? firingNow[0].alerts[0].labels.alertname : "";
-  if (firingNow.length > 1) trouble += ` and ${firingNow.length - 1} more`;
-  const signature = JSON.stringify(active.map(({ node, alerts: all }) => [node, all.map((one) => [keyOf(one), one.state])]))
-    + gone.map((one) => one.resolvedAt).join() + notes.join();
-  if (signature === shown) return;
-  shown = signature;
-  const items = [...active, ...gone.map((alert) => ({ node: null, alerts: [{ ...alert, state: "resolved" }] }))];
-  const title = firingNow.length ? `${firingNow.length} firing` : "No alert fires";
-  const unfolded = new Set([...byId("alerts").querySelectorAll("details[open]")].map((one) => one.parentElement.dataset.alert));
-  const rows = items.map((cause) => row(cause, now));
-  for (const one of rows) if (unfolded.has(one.dataset.alert)) one.querySelector("details")?.setAttribute("open", "");
-  byId("alerts").replaceChildren(
-    make("h2", { role: "status" }, `${title}${pending ? `, ${pending} pending` : ""}`),
-    rows.length ? make("ul", { class: "alerts" }, ...rows) : "",
-    missing(notes),
-  );
+function heading(active, pending, group, elsewhere) {
+  const scope = group === null ? "" : ` in ${group}`;
+  const counts = [active ? `${active} firing` : "", pending ? `${pending} pending` : ""].filter(Boolean);
+  return `${counts.join(", ") || "No alerts"}${scope}${elsewhere ? ` (${elsewhere} more in other groups)` : ""}`;
 }
 
-export function showHealth(health) {
-  const status = WORDS[health.status] ?? "failing";
-  const components = (health.components ?? []).map(({ name, state, issues = [], checks = [] }) => {
-    const what = issues[0]?.what ?? checks.find((check) => check.what)?.what;
-    return make("li", { class: `chip ${state}`, title: what ?? "" }, make("span", { class: "dot", "aria-hidden": "true" }),
-      `${name} `, make("span", { class: "quiet" }, state));
-  });
-  const element = byId("health");
-  const text = JSON.stringify([status, health.why, (health.components ?? []).map(({ name, state }) => [name, state])]);
-  if (element.dataset.shown === text) return;
-  element.dataset.shown = text;
-  element.className = `health ${status}`;
-  element.dataset.status = status;
-  element.replaceChildren(
-    make("h2", {}, make("span", { class: "dot", "aria-hidden": "true" }), make("span", { role: "status" }, status)),
-    make("p", { class: "why" }, health.why ?? "everything that is looked at is well"),
-    components.length ? make("ul", { class: "chips", "aria-label": "Components" }, ...components) : "",
-  );
+/** Shows the causes of a tick, the worst and newest first. `group` is the filter with which the tick was requested. */
+export function showAlerts({ alerts, causes, notes = [] }, group, now) {
+  if (group !== shownGroup) forget();
+  shownGroup = group;
+  // A cause that lists no alerts affects only other groups.
+  const all = causes.filter((cause) => cause.alerts.length).map((cause) => ({ ...cause, alerts: cause.alerts.map((at) => alerts[at]) }));
+  remember(all, now);
+  all.sort((a, b) => rankOf(a) - rankOf(b) || !a.node - !b.node || seconds(b.since) - seconds(a.since));
+  const [active, pending] = [all.filter(isFiring), all.filter((cause) => !isFiring(cause))];
+  const gone = [...resolved.values()].sort((a, b) => b.resolvedAt - a.resolvedAt).slice(0, RESOLVED_ROWS);
+  trouble = active.length ? active[0].node ?? active[0].alerts[0].labels.alertname : "";
+  if (active.length > 1) trouble += ` and ${active.length - 1} more`;
+  const items = [...active.slice(0, ROWS), ...pending.slice(0, ROWS)];
+  const title = heading(active.length, pending.length, group, causes.length - all.length);
+  const outline = items.map(({ node, groups, rules, since, alerts: [first] }) => [node, groups, rules, since, node ?? labelsOf(first)]);
+  const signature = JSON.stringify([title, group, outline, gone.map((one) => one.resolvedAt), notes]);
+  if (signature === shown) return;
+  shown = signature;
+  const keyOf = ({ dataset }) => dataset.node ?? dataset.alert;
+  const unfolded = new Set([...byId("alerts").querySelectorAll(".alert > details[open]")].map((one) => keyOf(one.parentElement)));
+  const rows = [...items, ...gone].map((cause) => row(cause, now));
+  for (const one of rows) if (unfolded.has(keyOf(one))) one.querySelector("details")?.setAttribute("open", "");
+  if (all.length > items.length) rows.splice(items.length, 0, make("li", { class: "quiet" }, `${all.length - items.length} more not shown`));
+  const scrollTop = byId("alerts").querySelector(".alerts")?.scrollTop ?? 0;
+  const list = rows.length ? make("ul", { class: "alerts" }, ...rows) : null;
+  byId("alerts").replaceChildren(make("h2", { role: "status" }, title), list ?? "", missing(notes));
+  if (list) list.scrollTop = scrollTop;
 }

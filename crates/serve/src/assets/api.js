@@ -9,6 +9,14 @@ const GIVEN_UP = 15_000;
 
 const waiting = [];
 let asking = 0;
+/** The place in the queue of each signal. Requests that share a signal share a place, so one panel finishes before the next starts. */
+const places = new WeakMap();
+let nextPlace = 0;
+
+function placeOf(signal = {}) {
+  if (!places.has(signal)) places.set(signal, nextPlace++);
+  return places.get(signal);
+}
 
 function next() {
   while (asking < AT_ONCE && waiting.length > 0) {
@@ -48,7 +56,8 @@ export function answer(path, parameters = {}, signal = undefined) {
   return new Promise((done, failed) => {
     signal?.addEventListener("abort", () => failed(signal.reason), { once: true });
     const run = () => exchange(`api/v1/${path}`, form, signal, post).then(done, failed);
-    waiting.push({ run, signal });
+    waiting.push({ run, signal, place: placeOf(signal) });
+    waiting.sort((a, b) => a.place - b.place);
     next();
   });
 }

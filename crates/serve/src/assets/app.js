@@ -1,12 +1,14 @@
 // The page: asks for the bundles, keeps the stream of ticks, gives each tick to the panels in view, and says how things stand.
 
 import { Live } from "./api.js";
-import { forget, showAlerts, showHealth, troubled } from "./alerts.js";
-import { groups, layOut } from "./bundles.js";
+import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
+import { describesService, groups, inventory, layOut } from "./bundles.js";
 import { byId, colour, make, say } from "./dom.js";
 import { explore } from "./explore.js";
 import { clock, lasting, moment } from "./format.js";
+import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
+import { showHealth } from "./health.js";
 import { Panel, view } from "./panel.js";
 import { RANGES, applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
 import { QUANTILES } from "./heatmap.js";
@@ -57,7 +59,7 @@ const observer = new IntersectionObserver((entries) => {
 }, { rootMargin: "200px" });
 
 function place(spec) {
-  const panel = new Panel(spec, clockOf, (from, to) => change({ from: Math.floor(from), to: Math.ceil(to) }));
+  const panel = new Panel(spec, clockOf, (from, to) => change({ from: Math.floor(from), to: Math.ceil(to) }), renewStream);
   panels.set(panel.element, panel);
   observer.observe(panel.element);
   return panel.element;
@@ -79,8 +81,15 @@ function soon() {
     for (const panel of panels.values()) {
       if (panel.isShown && panel.isDue) panel.load();
     }
-    if (signature() !== streamed) live.renew();
+    renewStream();
   }, 120);
+}
+
+/** Restarts the stream if its queries have changed. A panel only knows its queries once it has loaded. */
+function renewStream() {
+  const isLoading = [...panels.values()].some((panel) => panel.isShown && panel.isLoading);
+  const isForOtherGroup = new URLSearchParams(streamed).get("group") !== (state.filter.group ?? null);
+  if ((!isLoading || isForOtherGroup) && signature() !== streamed) live.renew();
 }
 
 function reload() {
@@ -88,8 +97,15 @@ function reload() {
   soon();
 }
 
+/** Reloads the panels that have missed ticks. Loads in progress continue, or a slow process would never get to finish one. */
+function fillGap() {
+  for (const panel of panels.values()) panel.isDue ||= !panel.isLoading && !panel.isLarge;
+  soon();
+}
+
 function wanted() {
-  const parameters = new URLSearchParams();
+  const parameters = new URLSearchParams({ limit: ALERTS_PER_RULE });
+  if (state.filter.group !== undefined) parameters.set("group", state.filter.group);
   // Health and alerts are in the title, too; nobody sees the rest.
   if (document.hidden) return parameters;
   const queries = new Set();
@@ -128,9 +144,9 @@ function onTick(tick, parameters) {
   last = tick;
   whose = tick.whose || "tachometer";
   say(byId("name"), whose);
-  showHealth(tick.health);
+  showState();
   // A backend that does not answer is not one without alerts.
-  if (tick.alerts) showAlerts(tick.alerts, tick.causes, tick.notes, tick.now ?? tick.time);
+  if (tick.causes) showAlerts(tick, parameters.get("group"), tick.now ?? tick.time);
   if (before !== null && before.run !== tick.run) {
     // Another process: other bundles, another history.
     forget();
@@ -140,19 +156,20 @@ function onTick(tick, parameters) {
   if (before === null) { build(); return; }
   const answers = [...tick.values, ...tick.heatmaps];
   trouble = tick.gap && answers.length > 0 && answers.every(({ error }) => error) ? answers[0].error : null;
-  if (isPast() || offset < -OPENED) showState();
   // What is drawn stays until there is something newer.
   if (trouble) { isGap = true; showState(); return; }
-  if (isGap || isSpacedAnew || silence > 2.5 * gap + 1) { isGap = false; reload(); }
-  if (document.hidden || tick.time === before.time) return;
+  if (isGap || isSpacedAnew || silence > 2.5 * gap + 1) { isGap = false; fillGap(); }
+  if (document.hidden) return;
+  const isNew = tick.time !== before.time;
   const values = new Map(parameters.getAll("query").map((query, index) => [query, tick.values[index]]));
   const heatmaps = new Map(parameters.getAll("heatmap").map((query, index) => [query, tick.heatmaps[index]]));
   for (const panel of panels.values()) {
-    if (!panel.isShown) continue;
+    // A large panel may have skipped the previous tick because it was loading.
+    if (!panel.isShown || !(isNew || panel.isLarge)) continue;
     if (panel.isDue) { panel.load(); continue; }
     if (panel.wanted().queries.every((query) => values.has(query))) panel.tick(tick.time, values, heatmaps);
   }
-  exploring.tick();
+  if (isNew) exploring.tick();
   showState();
 }
 
@@ -193,6 +210,7 @@ function showState() {
   }
   document.body.dataset.state = name;
   say(byId("state"), text);
+  if (last !== null) showHealth(last, name === "live" || name === "past");
   // Not part of the status: who has the page read to him does not want each second told.
   const old = isPast() ? `${lasting(Date.now() / 1000 - last.time)} ago` : `${lasting(age)} old`;
   say(byId("age"), ["past", "stale", "gone"].includes(name) ? old : "");
@@ -219,30 +237,38 @@ function showTab(name, text) {
   icon.href = tone ? `data:image/svg+xml,${encodeURIComponent(disc)}` : icon.dataset.mark;
 }
 
-const idleOf = (all) => all.filter(({ isIdle }) => isIdle).map(({ id }) => id).join();
-let idleTimer = null;
+/** Identifies the bundles, and the undeclared metrics that are charted at once. */
+const layoutOf = (all) => JSON.stringify(all.flatMap(({ id, isIdle, sections }) => {
+  const headlines = sections.flatMap((section) => section.panels).filter(({ headline }) => headline).map(({ metric }) => metric);
+  return id === "other" ? headlines : [id, isIdle];
+}));
+let layoutTimer = null;
 
-/** Looks now and then, ever less often, whether something is recorded by now of what was not. */
-function awaitIdle(idle, pause) {
-  clearTimeout(idleTimer);
-  if (!idle) return;
-  idleTimer = setTimeout(async () => {
-    const now = document.hidden ? idle : await groups().then(idleOf, () => idle);
-    if (now !== idle) build();
-    else awaitIdle(idle, Math.min(2 * pause, 60_000));
+/** Rebuilds the page when bundles or metrics appear, such as a `static` on its first use. Checks less and less often. */
+function watchLayout(all, pause) {
+  const layout = layoutOf(all);
+  const isSettled = all.some(describesService) && !all.some(({ isIdle }) => isIdle);
+  clearTimeout(layoutTimer);
+  layoutTimer = setTimeout(async () => {
+    const current = document.hidden || isSettled ? layout : await inventory(true).then(groups).then(layoutOf, () => layout);
+    if (current !== layout) { build(); return; }
+    if (byId("search").hidden && !document.hidden) loadGroups();
+    watchLayout(all, Math.min(2 * pause, 60_000));
   }, pause);
 }
 
 async function build() {
   try {
-    const [all, past] = await Promise.all([groups(), happened()]);
-    awaitIdle(idleOf(all), 2000);
+    const known = await inventory();
+    const all = groups(known);
+    watchLayout(all, 2000);
     for (const element of [...panels.keys()]) remove(element);
     byId("panels").replaceChildren(...layOut(all, place, soon));
-    byId("happened").replaceChildren(place(past));
+    byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();
     showState();
     soon();
+    useBundles(all.filter(describesService), known.names);
   } catch (error) {
     onGone(error.message);
     setTimeout(build, 1000);
@@ -282,6 +308,7 @@ const exploring = explore(place, remove, soon);
 exploring.show();
 showRanges();
 showFilters();
+startSearch();
 
 follow((changed) => {
   if (changed.has("theme")) {
@@ -289,7 +316,7 @@ follow((changed) => {
     for (const panel of panels.values()) panel.redraw();
   }
   if (changed.has("range") || changed.has("from") || changed.has("to")) { showRanges(); reload(); showState(); }
-  if (changed.has("filter")) { showFilters(); reload(); }
+  if (changed.has("filter")) { showFilters(); showSearch(); reload(); }
   if (changed.has("query")) { exploring.show(); exploring.run(); }
 });
 

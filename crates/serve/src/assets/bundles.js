@@ -7,6 +7,10 @@ import { companions } from "./timeline.js";
 
 /** Panels of undeclared metrics in one group: more belong to several. */
 const GROUP = 24;
+/** The number of undeclared metrics that are charted at once if no bundle describes the service. */
+const HEADLINES = 12;
+/** Metrics that every process has, which do not describe the service. */
+const COMMON = /^(tachometer|process)_/;
 
 const UNITS = [[/_seconds(_total)?$/, "seconds"], [/_bytes(_total)?$/, "bytes"], [/_ratio$/, "ratio"]];
 
@@ -29,11 +33,18 @@ function made(metric, { type, help, unit }) {
   return { ...base, kind: "lines", targets: [{ expression, legend: "" }] };
 }
 
+/** Whether a group of panels is a bundle that the service itself records. */
+export const describesService = ({ id, isIdle }) => !["process", "other"].includes(id) && !isIdle;
+
+/** Loads the bundles, and the metadata and names of all metrics. Unless `isStrict`, it goes on without the last two. */
+export async function inventory(isStrict = false) {
+  const optional = (path, fallback) => isStrict ? ask(path) : ask(path).catch(() => fallback);
+  const [bundles, metadata, names] = await Promise.all([ask("bundles"), optional("metadata", {}), optional("label/__name__/values", [])]);
+  return { bundles, metadata, names };
+}
+
 /** All groups of panels: those of bundles, then the others by the first word of their names. */
-export async function groups() {
-  const [bundles, metadata, names] = await Promise.all([
-    ask("bundles"), ask("metadata").catch(() => ({})), ask("label/__name__/values").catch(() => []),
-  ]);
+export function groups({ bundles, metadata, names }) {
   const declared = new Set();
   const out = [];
   // What a program is for comes before what it uses of the machine.
@@ -74,6 +85,9 @@ export async function groups() {
     const word = name.split(/[_:]/)[0];
     others.set(word, [...(others.get(word) ?? []), made(name, about)]);
   }
+  const isDescribed = out.some(describesService);
+  const own = isDescribed ? [] : [...others.values()].flat().filter(({ metric }) => !COMMON.test(metric));
+  for (const panel of own.slice(0, HEADLINES)) panel.headline = true;
   if (others.size > 0) {
     const sections = [...others].flatMap(([word, panels]) => {
       const parts = [];
@@ -83,7 +97,9 @@ export async function groups() {
       }
       return parts;
     });
-    out.push({ id: "other", title: bundles.length ? "Other metrics" : "Metrics", help: "By the first word of their names.", sections });
+    const other = { id: "other", title: isDescribed ? "Other metrics" : "Metrics", help: "Grouped by the first word of their names.", sections };
+    if (own.length > 0) out.unshift(other);
+    else out.push(other);
   }
   return out;
 }

@@ -220,10 +220,9 @@ export class Chart {
   }
 }
 
-/** The chart of lines: of all, or `only` of the one of that key, in its colour. */
-export function drawLines(chart, frame, span, only = null) {
+/** Draws a line for each of `rows`, or just for the row whose key is `only`. */
+export function drawLines(chart, frame, rows, span, only = null) {
   const { panel } = chart;
-  const rows = frame.shown().filter((row) => !row.isHidden);
   const isAlone = rows.some((row) => row.key === only);
   const signature = `lines ${isAlone ? only : ""} ${rows.map((row) => row.key).join()}`;
   const thresholds = panel.thresholds ?? [];
@@ -238,7 +237,6 @@ export function drawLines(chart, frame, span, only = null) {
     hooks: { ...base.hooks, draw: [(u) => drawThresholds(u, thresholds, panel.unit)] },
   });
   chart.draw(signature, build, [frame.times, ...rows.map((row) => row.values)], span);
-  return rows;
 }
 
 /** From zero where that is near; with thresholds that are near. */

@@ -31,7 +31,11 @@ export function explore(place, remove, onNew) {
     }
     const names = telling(data.result.map(({ metric }) => metric));
     const columns = names.length ? names : ["series"];
-    const rows = data.result.slice(0, ROWS).map(({ metric, value, histogram }) => {
+    // A table that is cut short keeps the highest values, unless the query defines an order.
+    const isOrdered = data.result.length <= ROWS || /^\s*(sort|topk|bottomk)/.test(state.query);
+    const size = ({ value }) => Number.isNaN(Number(value?.[1])) ? -Infinity : Number(value[1]);
+    const sorted = isOrdered ? data.result : data.result.toSorted((a, b) => size(b) - size(a) || 0);
+    const rows = sorted.slice(0, ROWS).map(({ metric, value, histogram }) => {
       const text = value ? inUnit(Number(value[1]), "number") : histogram ? `${inUnit(Number(histogram[1].count), "number")} values` : "";
       const cells = names.length ? names.map((name) => metric[name] ?? "") : [named(metric, "", [], "value")];
       return make("tr", {}, ...cells.map((cell) => make("td", {}, cell)),
@@ -62,7 +66,7 @@ export function explore(place, remove, onNew) {
       if (isChart) {
         shown = place({
           metric: text, title: text, question: "", kind: "lines", unit: "number", targets: [{ expression: text, legend: "" }],
-          thresholds: [], states: [], histogram: null,
+          thresholds: [], states: [], histogram: null, isUnranked: true,
         });
         parts.push(make("div", { class: "grid one" }, shown));
       }

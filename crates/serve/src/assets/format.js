@@ -51,6 +51,9 @@ export function inUnit(value, unit) {
   }
 }
 
+/** A number with its noun: "1 group", "1,000 groups". */
+export const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+
 const two = (number) => String(number).padStart(2, "0");
 
 /** A time of day, by seconds since 1970. */
@@ -92,7 +95,7 @@ export function named(labels, legend, names, fallback) {
     return others.length ? `${text} ${others.map((name) => labels[name]).join(" ")}` : text;
   }
   const parts = names.filter((name) => labels[name] !== undefined).map((name) => {
-    return name === "__name__" || name === "alertname" ? labels[name] : `${name} ${labels[name]}`;
+    return ["__name__", "alertname"].includes(name) || (name === "group" && /\D/.test(labels[name])) ? labels[name] : `${name} ${labels[name]}`;
   });
   return parts.join(" · ") || labels.__name__ || fallback;
 }

@@ -1,13 +1,11 @@
 // What happened: which alerts fired from when to when, where a process began anew, and which version runs since then.
 
-import { ask } from "./api.js";
 import { clock, lasting, moment } from "./format.js";
 
 /** Metrics that tell a version, in the conventions of Prometheus and OpenTelemetry, and the label that has it. */
 const VERSIONS = [
   [/^(?:(.+)_)?build_info$/, "version"], [/^target_info$/, "service_version"], [/^(tachometer)_info$/, "version"],
 ];
-const TOLD = "^(.+_)?build_info$|^target_info$|^tachometer_info$";
 
 /** So long after a process began, in seconds, its version may be told. */
 const TOGETHER = 60;
@@ -23,16 +21,15 @@ function versions(names) {
   }));
 }
 
-/** The panel. Nothing of it is seen while there was nothing. */
-export async function happened() {
-  const names = await ask("label/__name__/values", { "match[]": `{__name__=~"${TOLD}"}` }).catch(() => []);
+/** The panel, given the names of all metrics. It is hidden while there are no events. */
+export function happened(names) {
   // A counter of snapshots begins anew with its process; others say when they were started.
   const started = "-max by (instance) (tachometer_generations_total) or max by (instance) (process_start_time_seconds)";
   const fired = 'ALERTS{alertstate="firing"}';
   return {
-    metric: "ALERTS", title: "What happened", question: "Which alerts fired, when did a process begin anew, and with which version?",
+    metric: "ALERTS", title: "Event log", question: "Which alerts fired, and when did a process restart or change its version?",
     kind: "timeline", unit: "number", thresholds: [], states: [[1, "firing"]], histogram: null, gutter: 190,
-    isQuiet: true, points: 2880, events: 24, tell,
+    isQuiet: true, isUnranked: true, points: 2880, events: 24, tell,
     // One that was shorter than a step fired, too.
     targets: [{ expression: `max by (alertname, instance) (${fired} or max_over_time(${fired}[$step]))`, legend: "{{alertname}}" }],
     companions: { numbers: [], changes: [{ title: "started", expression: started }, ...versions(names)] },

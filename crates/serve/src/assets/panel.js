@@ -7,7 +7,8 @@ import { clock, inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, drawHeatmap } from "./heatmap.js";
 import { filtered } from "./promql.js";
 import { change, state } from "./state.js";
-import { drawTimeline, ownViews } from "./timeline.js";
+import { LANES, drawTimeline, ownViews } from "./timeline.js";
+import { MANY, WORST, count, narrowed, orderOf } from "./worst.js";
 
 /** Values across a chart, about. */
 const POINTS = 300;
@@ -17,6 +18,11 @@ const FINE = 900;
 const EVENTS = 6;
 /** Series in a legend, unless all are asked for. */
 const LEGEND = 8;
+/** The interval in seconds at which a panel with many series is reloaded, instead of being updated with each tick. */
+const RELOAD = 5;
+/** A heat map has fewer columns if it would otherwise read more histogram samples than this. */
+const HEATMAP_SAMPLES = MANY * POINTS;
+const MIN_COLUMNS = 10;
 
 /**
  * What is looked at now: beginning, end, and how far the values are apart. Expressions leave `$window` to the listener, which knows what
@@ -36,8 +42,11 @@ const isQuantile = ({ expression, legend }) => {
 };
 
 export class Panel {
-  constructor(spec, clockOf, onRange) {
+  constructor(spec, clockOf, onRange, onLoaded) {
     this.spec = spec;
+    this.onLoaded = onLoaded;
+    /** Whether it has too many series to be updated with each tick. This is unknown until it has loaded. */
+    this.isLarge = spec.isUnranked ? false : null;
     this.clockOf = clockOf;
     this.isShown = false;
     this.isDue = true;
@@ -47,6 +56,7 @@ export class Panel {
     });
     this.legend = make("ul", { class: "legend", "aria-label": "Series; click one to see it alone" });
     this.at = make("span", { class: "at" });
+    this.portion = make("span", { class: "portion" });
     this.happened = make("ol", { class: "events", "aria-label": "Changes" });
     this.notes = make("div");
     const question = spec.question ? make("p", { class: "question" }, spec.question) : null;
@@ -56,7 +66,7 @@ export class Panel {
     this.element = make(
       "article", { class: `panel ${spec.kind}`, "data-metric": spec.metric, "aria-label": spec.title },
       make("header", {}, make("h4", {}, spec.title), this.figure, question, ...alerts),
-      this.body, make("div", { class: "below" }, this.at, this.legend), this.happened, this.notes,
+      this.body, make("div", { class: "below" }, this.at, this.portion, this.legend), this.happened, this.notes,
     );
     this.chart = new Chart(this.body, spec, {
       onCursor: (index) => this.point(index),
@@ -85,29 +95,56 @@ export class Panel {
     return filtered(both, state.filter);
   }
 
-  view() {
+  view(points = this.spec.points ?? (this.isTimeline ? FINE : POINTS)) {
     const { now, least } = this.clockOf();
-    return view(now, least, this.spec.points ?? (this.isTimeline ? FINE : POINTS));
+    return view(now, least, points);
   }
 
   /** What it wants to be told with each tick. */
   wanted() {
-    if (!this.isShown || state.to !== null) return { queries: [], heatmaps: [] };
+    if (!this.isShown || state.to !== null || this.isLarge !== false) return { queries: [], heatmaps: [] };
     return { queries: this.targets().map(({ text }) => text), heatmaps: this.isHeatmap ? [this.cells()] : [] };
   }
 
-  /** Asks for the whole range. */
+  /** Counts the panel's series, and decides which expressions to query and at how many points. */
+  async plan({ from, to, step }, signal) {
+    const all = this.targets();
+    if (this.spec.isUnranked) return { targets: all, isLarge: false };
+    const at = { time: to, range: to - from, step };
+    const own = this.isTimeline ? all.slice(0, this.spec.targets.length) : all;
+    const { histogram } = this.spec;
+    const [histograms, ...totals] = await Promise.all([
+      this.isHeatmap ? count(filtered(`${histogram} or ${histogram}_count`, state.filter), at, signal) : 0,
+      ...own.map(({ text }) => count(text, at, signal)),
+    ]);
+    if (Math.max(histograms, ...totals) <= MANY) return { targets: all, isLarge: false };
+    // A timeline's terms and elections are left out, because those of different groups are unrelated.
+    const targets = await Promise.all(own.map(async (target, index) => {
+      const text = totals[index] > MANY ? await narrowed(target.text, orderOf(this.spec, index), at, signal) : target.text;
+      return { ...target, text, total: totals[index] };
+    }));
+    const points = histograms > MANY ? Math.max(MIN_COLUMNS, Math.floor(HEATMAP_SAMPLES / histograms)) : undefined;
+    return { targets, isLarge: true, points };
+  }
+
+  /** Queries the whole range. */
   async load() {
     this.isDue = false;
     this.controller?.abort();
     const controller = this.controller = new AbortController();
-    const shown = this.view();
-    const targets = this.targets();
-    const { step } = shown;
-    const [start, end] = [Math.floor(shown.from / step) * step, Math.floor(shown.to / step) * step];
-    const range = { start, end, step };
     this.element.setAttribute("aria-busy", "true");
+    if (this.filter !== state.filter && !this.spec.isUnranked) this.isLarge = null;
+    this.filter = state.filter;
     try {
+      const { targets, isLarge, points } = await this.plan(this.view(), controller.signal);
+      controller.signal.throwIfAborted();
+      this.isLarge = isLarge;
+      const shown = this.view(points);
+      const { step } = shown;
+      // No tick adds the newest values to a large panel, so its last point is the end of the range.
+      const end = isLarge ? shown.to : Math.floor(shown.to / step) * step;
+      const start = isLarge ? end - Math.ceil((end - shown.from) / step) * step : Math.floor(shown.from / step) * step;
+      const range = { start, end, step };
       const lines = targets.map(({ text }) => answer("query_range", { ...range, query: text }, controller.signal));
       const cells = this.isHeatmap
         ? answer("heatmap", { ...range, query: this.cells(), quantile: QUANTILES.map(([q]) => q) }, controller.signal)
@@ -134,9 +171,14 @@ export class Panel {
       if (controller.signal.aborted) return;
       this.fail(error);
     } finally {
-      if (this.controller === controller) this.element.setAttribute("aria-busy", "false");
+      if (this.controller === controller) {
+        this.element.setAttribute("aria-busy", "false");
+        this.onLoaded();
+      }
     }
   }
+
+  get isLoading() { return this.element.getAttribute("aria-busy") === "true"; }
 
   fail(error) {
     this.error = error;
@@ -148,9 +190,17 @@ export class Panel {
 
   /** Takes what a tick says. */
   tick(time, values, heatmaps) {
-    if (!this.frame || this.isDue || state.to !== null) return;
-    const shown = this.view();
-    if (shown.step !== this.loaded.step) { this.load(); return; }
+    if (!this.frame || this.isDue || this.isLarge === null || state.to !== null) return;
+    if (this.isLarge) {
+      const interval = this.isHeatmap ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
+      if (!this.isLoading && time - this.loaded.to >= interval) this.load();
+      return;
+    }
+    const hasGrown = !this.spec.isUnranked && this.targets().some(({ text }) => values.get(text)?.result?.length > MANY);
+    if (hasGrown || this.view().step !== this.loaded.step) {
+      if (!this.isLoading) this.load();
+      return;
+    }
     const keep = state.range;
     this.frame.advance(time, keep);
     this.targets().forEach(({ text }, index) => {
@@ -169,6 +219,9 @@ export class Panel {
     const window = { from: state.from ?? to - state.range, to };
     const labels = [...this.frame.rows.values()].map((row) => row.labels);
     this.names = telling(labels).filter((name) => name !== "__name__" || this.spec.targets.length === 1);
+    // The worst series often share a group or a node, which must still be named.
+    const declared = (this.spec.labels ?? []).map(({ name }) => name);
+    if (this.isLarge) this.names = [...new Set(["group", ...declared, "node", "replica", ...this.names])];
     for (const row of this.frame.rows.values()) {
       const { legend, title } = this.asked[row.target] ?? {};
       row.name = named(row.labels, title ? "" : legend, this.names, title ?? this.spec.title);
@@ -184,24 +237,60 @@ export class Panel {
     let rows;
     if (this.isTimeline) rows = this.drawTimeline(window);
     else if (this.isHeatmap) rows = this.drawHeatmap(window);
-    else rows = drawLines(this.chart, this.frame, window, this.only).map((row, index) => ({ ...row, colour: seriesColour(index) }));
+    else rows = this.drawLines(window);
     this.rows = rows;
     const isEmpty = this.isHeatmap ? this.columns.bounds() === null : rows.length === 0 && !this.happened.children.length;
     this.element.classList.toggle("none", isEmpty);
     if (isEmpty) {
       this.chart.destroyPlot();
-      this.body.replaceChildren(empty("no values in this time"));
+      this.body.replaceChildren(empty("No data in this time range"));
     }
     this.point(this.pointed ?? null, true);
+  }
+
+  /** Sorts rows by their latest values, worst first. Unless the panel is large, similar values keep their order, so legends stay calm. */
+  worstFirst(rows) {
+    const orders = this.asked.map((_, target) => orderOf(this.spec, target));
+    const ranked = rows.map((row) => {
+      const value = latest(row);
+      const badness = value === null ? -Infinity : orders[row.target].badness(value);
+      const isRounded = !this.isLarge && rows.length <= LEGEND;
+      return { row, isMet: isBeyond(this.spec.thresholds?.[row.target] ?? {}, value), badness: isRounded ? Number(badness.toPrecision(2)) : badness };
+    });
+    return ranked.sort((a, b) => b.isMet - a.isMet || b.badness - a.badness || 0).map(({ row }) => row);
+  }
+
+  /** Keeps only the worst of too many rows, and says so below the chart. */
+  worstOf(rows, most = MANY) {
+    const sorted = this.worstFirst(rows);
+    const kept = this.isLarge || rows.length > most ? sorted.slice(0, Math.min(WORST, most)) : sorted;
+    // An alert's expression repeats the series of the panel's own expressions.
+    const own = this.asked.slice(this.spec.thresholds?.length ?? 0);
+    const total = Math.max(rows.length, (own.length ? own : this.asked).reduce((sum, target) => sum + (target.total ?? 0), 0));
+    this.extreme = total > kept.length ? orderOf(this.spec, kept[0]?.target ?? 0).extreme : null;
+    say(this.portion, this.extreme ? `The ${kept.length} ${this.extreme} of ${total.toLocaleString("en")} series:` : "");
+    return kept;
+  }
+
+  drawLines(window) {
+    const all = this.frame.shown().filter((row) => !row.isHidden);
+    const worst = this.worstOf(all);
+    // Lines keep their order, and so their colours, when their ranks change.
+    const drawn = all.filter((row) => worst.includes(row));
+    drawLines(this.chart, this.frame, drawn, window, this.only);
+    return worst.map((row) => ({ ...row, colour: seriesColour(drawn.indexOf(row)) }));
   }
 
   drawTimeline(window) {
     const first = this.spec.targets.length;
     const rows = this.frame.shown();
-    const states = ownViews(rows.filter((row) => row.target < first));
-    const names = telling(states.map((row) => row.labels)).filter((name) => name !== "__name__");
+    const reported = rows.filter((row) => row.target < first);
+    // Among many series, the worst are often what one replica reports about another.
+    const own = this.isLarge ? reported : ownViews(reported);
+    const states = this.spec.isUnranked ? this.worstFirst(own) : this.worstOf(own, LANES);
+    const names = (this.isLarge ? this.names : telling(own.map((row) => row.labels))).filter((name) => name !== "__name__");
     // One of two labels that always agree is enough.
-    const short = names.length === 2 && states.every(({ labels }) => labels[names[0]] === labels[names[1]]) ? names.slice(0, 1) : names;
+    const short = names.filter((name, at) => !names.slice(0, at).some((other) => own.every(({ labels }) => labels[name] === labels[other])));
     for (const row of states) row.name = named(row.labels, this.spec.targets[0]?.legend ?? "", short, this.spec.title);
     const { numbers = [], changes = [] } = this.spec.companions ?? {};
     const group = (all, from) => all.map((one, index) => ({ ...one, rows: rows.filter((row) => row.target === from + index) }));
@@ -226,7 +315,7 @@ export class Panel {
   drawHeatmap(window) {
     // What an alert looks at is seen while it is beyond its threshold.
     const isMet = (row) => isBeyond((this.spec.thresholds ?? [])[row.target] ?? {}, latest(row));
-    const others = this.frame.shown().filter(isMet).slice(0, 3).map((row) => {
+    const others = this.worstFirst(this.frame.shown().filter(isMet)).slice(0, 3).map((row) => {
       const alert = (this.spec.thresholds ?? [])[row.target];
       return {
         name: row.name === this.spec.title ? `alert: ${alert?.alert ?? "watched"}` : `alert: ${row.name}`,
@@ -250,15 +339,15 @@ export class Panel {
       return inUnit(value, this.spec.unit);
     };
     this.list(rows.filter((row) => !this.only || this.only === row.key).map((row) => ({ row, text: text(row) })));
-    const main = this.isHeatmap ? rows.find((row) => row.name === "p99") : rows.length === 1 ? rows[0] : null;
-    say(this.figure, main && !this.isTimeline ? `${this.isHeatmap ? "p99 " : ""}${text(main)}` : "");
+    const main = this.isHeatmap ? rows.find((row) => row.name === "p99") : rows.length === 1 || this.extreme ? rows[0] : null;
+    say(this.figure, main && !this.isTimeline ? `${this.isHeatmap ? "p99 " : this.extreme ? `${this.extreme} ` : ""}${text(main)}` : "");
     const words = rows.slice(0, LEGEND).map((row) => `${row.name} ${text(row)}`).join(", ");
     this.body.setAttribute("aria-label", `${this.spec.title}: ${words || "no values"}`);
   }
 
   list(entries) {
-    const isOne = entries.length === 1 && !this.only && !this.isHeatmap && !this.isTimeline;
-    const shown = isOne ? [] : entries.slice(0, this.isUnfolded ? entries.length : LEGEND);
+    const isOne = entries.length === 1 && !this.only && !this.isLarge && !this.isHeatmap && !this.isTimeline;
+    const shown = isOne ? [] : entries.slice(0, this.isUnfolded ? entries.length : this.isLarge ? LEGEND / 2 : LEGEND);
     const signature = `${shown.map(({ row }) => row.key + row.colour).join()}|${entries.length}`;
     if (signature !== this.listed) {
       this.listed = signature;
@@ -268,7 +357,8 @@ export class Panel {
         const distinguishing = this.distinguishing(row);
         return make("li", {}, distinguishing.length
           ? make("button", {
-            type: "button", "aria-pressed": String(this.only === row.key), title: "show only this; with Shift, on all panels",
+            type: "button", "data-key": row.key, "aria-pressed": String(this.only === row.key),
+            title: "Show only this series. Shift-click to apply to all panels.",
             onclick: ({ shiftKey }) => { if (shiftKey) this.filterBy(distinguishing); else this.showOnly(row.key); },
           }, ...inside)
           : make("span", {}, ...inside));
@@ -278,7 +368,9 @@ export class Panel {
           type: "button", class: "more", onclick: () => { this.isUnfolded = true; this.listed = null; this.point(this.pointed, true); },
         }, `${entries.length - shown.length} more`)));
       }
+      const focused = this.legend.querySelector(":focus")?.dataset.key;
       this.legend.replaceChildren(...items);
+      if (focused) [...this.legend.querySelectorAll("button")].find(({ dataset }) => dataset.key === focused)?.focus({ preventScroll: true });
     }
     const values = this.legend.querySelectorAll(".value");
     shown.forEach(({ text }, index) => { if (values[index]) say(values[index], text); });

@@ -32,9 +32,10 @@ function endOf(text, at) {
 const quoted = (text) => `"${text.replace(/\\/g, "\\\\").replace(/"/g, '\\"').replace(/\n/g, "\\n")}"`;
 const literally = (text) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 
-/** Matchers of a filter: series without the label are taken as well. */
+/** The matchers of a filter, which maps each label to one value or a list. Series without the label also match. */
 export function matchers(filter) {
-  return Object.entries(filter).map(([name, value]) => `${name}=~${quoted(`|${literally(value)}`)}`).join(",");
+  const pattern = (values) => ["", ...[values].flat().map(literally)].join("|");
+  return Object.entries(filter).map(([name, values]) => `${name}=~${quoted(pattern(values))}`).join(",");
 }
 
 /** An expression whose selectors take only what `filter` lets through. */

@@ -5,12 +5,15 @@ import { colour } from "./dom.js";
 import { clock } from "./format.js";
 
 const LANE = 22;
-/** Room for names; less on a phone. */
-const gutter = ({ gutter: wanted = 74 }) => innerWidth < 620 ? 54 : wanted;
+/** The width of the column of lane names, in pixels. It fits the longest name, except on a phone. */
+function gutter({ gutter: least = 74 }, lanes) {
+  const longest = Math.max(0, ...lanes.map(({ name }) => name.length));
+  return innerWidth < 620 ? 54 : Math.max(least, Math.min(6 * longest + 16, 260));
+}
 /** From here on, in seconds, a step is longer than an election usually takes to be seen by all. */
 const COARSE = 3;
-/** Lanes of states at most. */
-const MOST = 12;
+/** The maximum number of lanes of states. */
+export const LANES = 12;
 
 /** What well-known states look like; others by their place. */
 const KNOWN = {
@@ -173,7 +176,7 @@ export function drawTimeline(chart, frame, groups, span) {
   const { panel } = chart;
   const states = new Map(panel.states ?? []);
   const lanes = {
-    states: groups.states.slice(0, MOST),
+    states: groups.states.slice(0, LANES),
     numbers: groups.numbers,
     changes: groups.changes,
   };
@@ -196,7 +199,7 @@ export function drawTimeline(chart, frame, groups, span) {
     height,
     padding: [14, 22, 0, 0],
     scales: { x: { time: true }, y: { range: [0, 1] } },
-    axes: [timeAxis(), { show: true, size: gutter(panel), splits: () => [], grid: { show: false }, ticks: { show: false } }],
+    axes: [timeAxis(), { show: true, size: gutter(panel, drawn), splits: () => [], grid: { show: false }, ticks: { show: false } }],
     series: [{}, { show: true, stroke: "transparent", points: { show: false } }],
     cursor: { ...base.cursor, points: { show: false } },
     hooks: {
@@ -205,7 +208,7 @@ export function drawTimeline(chart, frame, groups, span) {
         const { ctx, bbox } = u;
         const scale = devicePixelRatio;
         ctx.save();
-        chart.lanes.drawn.forEach((lane, index) => drawLane(u, index, lane, lane.paint, gutter(panel)));
+        chart.lanes.drawn.forEach((lane, index) => drawLane(u, index, lane, lane.paint, gutter(panel, drawn)));
         for (const { time } of chart.lanes.events.filter(({ isBar }) => !isBar)) {
           const x = u.valToPos(time, "x", true);
           if (x < bbox.left || x > bbox.left + bbox.width) continue;

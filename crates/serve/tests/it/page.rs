@@ -440,3 +440,39 @@ fn a_router_has_the_page_too() {
         "3"
     );
 }
+
+#[test]
+fn a_tick_has_one_cause_for_many_groups_and_lists_the_worst_alerts() {
+    let stand = Stand::new();
+    let rules = "groups: [{name: g, rules: [{alert: Lag, expr: lag > 0, labels: {severity: critical}}, \
+                 {alert: Room, expr: 100 - lag < 100, for: 1h}]}]";
+    stand.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    let lag = |group: u32| {
+        let labels = [("group", &*group.to_string()), ("follower", "3")];
+        let lag = stand.engine.registry().scope(labels).unwrap().gauge("lag", "Lag.").unwrap();
+        lag.set(group.into());
+        lag
+    };
+    let _gauges: Vec<Gauge> = (1..=50).map(lag).collect();
+    stand.step(0.0);
+    let responder: Responder = stand.builder().responder(&stand.engine).unwrap();
+    let tick = |form: &str| {
+        let answer = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
+        serde_json::from_slice::<Value>(answer.body()).unwrap()["data"].take()
+    };
+    let listed = |tick: &Value| -> Vec<Value> {
+        let alerts = tick["alerts"].as_array().unwrap().iter();
+        alerts.map(|alert| alert["labels"]["group"].clone()).collect()
+    };
+    let worst = tick("limit=2");
+    assert_eq!(listed(&worst), ["50", "49", "50", "49"]);
+    let expected = json!([{
+        "node": "node 3", "state": "firing", "severity": "critical", "groups": 50,
+        "since": "2023-11-14T22:13:21Z", "alerts": [0, 1, 2, 3],
+        "rules": [{"name": "Lag", "firing": 50, "pending": 0}, {"name": "Room", "firing": 0, "pending": 50}],
+    }]);
+    assert_eq!(worst["causes"], expected);
+    assert_eq!(listed(&tick("")).len(), 100);
+    let one = tick("limit=2&group=7");
+    assert_eq!((listed(&one), &one["causes"][0]["groups"]), (vec![json!("7"); 2], &json!(50)));
+}

@@ -1,0 +1,139 @@
+//! The `causes` of a dashboard update: active alerts, grouped by the node that is at fault.
+//!
+//! ```json
+//! [{"node":"node 3","state":"firing","severity":"critical","since":"2023-11-14T22:13:20Z","groups":334,
+//!   "rules":[{"name":"RaftFollowerSilent","firing":334,"pending":0}],"alerts":[0,1,2]}]
+//! ```
+//!
+//! `alerts` holds positions in the update's list of alerts, worst first. A [`Listing`] can shorten
+//! that list, but the other fields always describe all alerts of the cause.
+
+use super::write::written;
+use super::{Active, Failure, Listing};
+use crate::json::{Value, list, object, raw};
+use serde_json::Value as Parsed;
+use tachometer_query::Labels;
+use tachometer_query::inside::calendar::{parse_rfc3339, rfc3339};
+use tachometer_rules::{AlertState, Cause, causes_by_state};
+
+/// A pending or firing alert.
+pub(super) struct Entry<'a> {
+    pub(super) labels: &'a Labels,
+    pub(super) state: AlertState,
+    /// The time at which the alert entered its state.
+    pub(super) since_ms: i64,
+    /// Orders the alerts of one rule. Higher is worse.
+    pub(super) badness: f64,
+}
+
+/// The alerts of one rule within a cause.
+struct RuleAlerts<'a> {
+    name: &'a str,
+    /// Indices of entries: the firing alerts first, and then by badness.
+    alerts: Vec<usize>,
+}
+
+/// Groups `entries` by cause. `alert` writes the entry with the given index.
+pub(super) fn summarize<V: Value>(
+    entries: &[Entry<'_>],
+    listing: Listing<'_>,
+    alert: impl Fn(usize) -> V,
+) -> Result<Active, Failure> {
+    let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
+    let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
+    let is_wanted = |at: &usize| {
+        listing.group.zip(labels[*at].get("group")).is_none_or(|(wanted, own)| wanted == own)
+    };
+    let mut listed = Vec::new();
+    let causes = causes_by_state(&states).into_iter().map(|cause| {
+        let rules = by_rule(&cause, entries);
+        let start = listed.len();
+        for rule in &rules {
+            listed.extend(rule.alerts.iter().copied().filter(is_wanted).take(listing.per_rule));
+        }
+        let (positions, groups) = (start..listed.len(), cause.group_count(&labels));
+        let worst = &entries[cause.alerts[0]];
+        let alike = cause.alerts.iter().map(|at| &entries[*at]).filter(|e| e.state == worst.state);
+        let since_ms = alike.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
+        object(move |out| {
+            out.field("node", cause.node.as_deref())
+                .field("state", worst.state.as_str())
+                .field("severity", worst.labels.get("severity"))
+                .field("since", &*rfc3339(since_ms))
+                .field("groups", groups)
+                .field("rules", list(rules.iter().map(|rule| counts(rule, entries))))
+                .field("alerts", list(positions))
+        })
+    });
+    let causes = written(list(causes))?;
+    Ok(Active { causes, alerts: written(list(listed.into_iter().map(alert)))? })
+}
+
+/// Splits a cause's alerts by rule, in the order of each rule's first alert.
+fn by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
+    let mut rules: Vec<RuleAlerts<'a>> = Vec::new();
+    for &at in &cause.alerts {
+        let name = entries[at].labels.get("alertname").unwrap_or_default();
+        match rules.iter_mut().find(|rule| rule.name == name) {
+            Some(rule) => rule.alerts.push(at),
+            None => rules.push(RuleAlerts { name, alerts: vec![at] }),
+        }
+    }
+    let is_pending = |at: &usize| entries[*at].state != AlertState::Firing;
+    for rule in &mut rules {
+        rule.alerts.sort_by(|a, b| {
+            let by_badness = entries[*b].badness.total_cmp(&entries[*a].badness);
+            is_pending(a).cmp(&is_pending(b)).then(by_badness)
+        });
+    }
+    rules
+}
+
+fn counts(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
+    let firing = rule.alerts.partition_point(|at| entries[*at].state == AlertState::Firing);
+    let pending = rule.alerts.len() - firing;
+    object(move |out| {
+        out.field("name", rule.name).field("firing", firing).field("pending", pending)
+    })
+}
+
+/// Like [`summarize`], for a list of alerts in the JSON of the Prometheus API. Returns `None` if
+/// `text` is not such a list.
+pub(super) fn summarize_json(text: &str, listing: Listing<'_>) -> Option<Result<Active, Failure>> {
+    let alerts: Vec<Parsed> = serde_json::from_str(text).ok()?;
+    let labels_of = |alert: &Parsed| {
+        let pairs = alert["labels"].as_object()?.iter();
+        Some(Labels::new(pairs.filter_map(|(name, value)| Some((name, value.as_str()?)))))
+    };
+    let labels: Vec<Labels> = alerts.iter().map(labels_of).collect::<Option<_>>()?;
+    let entries = alerts.iter().zip(&labels).map(|(alert, labels)| Entry {
+        labels,
+        state: if alert["state"] == "pending" { AlertState::Pending } else { AlertState::Firing },
+        since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
+        badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),
+    });
+    Some(summarize(&entries.collect::<Vec<_>>(), listing, |at| raw(alerts[at].to_string())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn alerts_of_a_backend_are_grouped_too() {
+        let alert = |group: u32| {
+            let labels = json!({ "alertname": "Lag", "follower": "3", "group": group.to_string() });
+            let (since, value) = ("2023-11-14T22:13:20Z", format!("{group}e+00"));
+            json!({ "labels": labels, "state": "firing", "activeAt": since, "value": value })
+        };
+        let text = Parsed::from_iter((0..40).map(alert)).to_string();
+        let listing = Listing { per_rule: 1, group: None };
+        let Some(Ok(active)) = summarize_json(&text, listing) else { panic!("a summary") };
+        let parse = |text: &str| serde_json::from_str::<Parsed>(text).unwrap();
+        assert_eq!(parse(&active.alerts), json!([alert(39)]));
+        let causes = parse(&active.causes);
+        assert_eq!((&causes[0]["node"], &causes[0]["groups"]), (&json!("node 3"), &json!(40)));
+        assert!(summarize_json("null", listing).is_none());
+    }
+}

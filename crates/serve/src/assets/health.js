@@ -1,0 +1,55 @@
+// The health card. It shows the process's own status, unless that claims more than is known.
+
+import { byId, make } from "./dom.js";
+import { counted } from "./format.js";
+
+/** The maximum number of monitoring problems that are listed. */
+const DEGRADATIONS = 3;
+
+const total = (causes, state) => causes.flatMap(({ rules }) => rules).reduce((sum, rule) => sum + rule[state], 0);
+
+/** The status to show, and its reason. `isCurrent` is false while the page receives no fresh data. */
+function verdict({ health, causes }, isCurrent) {
+  if (!["ok", "healthy", "degraded"].includes(health.status)) {
+    return [["warning", "critical"].includes(health.status) ? health.status : "failing", health.why ?? ""];
+  }
+  if (!isCurrent) return ["unknown", "There is no current data."];
+  if (!causes) return ["unknown", "The alerts cannot be read."];
+  // Only a full health report, which has `ready`, takes alerts and their silences into account.
+  const firing = causes.filter(({ state, severity }) => state === "firing" && !["none", "info"].includes(severity));
+  if (health.ready === undefined && firing.length) {
+    const isCritical = firing.some(({ severity }) => ["page", "critical"].includes(severity));
+    return [isCritical ? "critical" : "warning", `${counted(total(firing, "firing"), "alert")} firing.`];
+  }
+  if (health.status === "degraded" || health.degraded?.length) return ["degraded", "Monitoring is impaired, so problems may go unnoticed."];
+  const pending = total(causes, "pending");
+  if (pending) return ["pending", `${counted(pending, "alert")} will fire if the condition persists.`];
+  return ["healthy", "No problems were found."];
+}
+
+function chip({ name, state, issues = [], pending = [], checks = [] }) {
+  const what = issues[0]?.what ?? checks.find((check) => check.what)?.what ?? pending[0]?.what;
+  const shown = state === "healthy" && pending.length ? "pending" : state;
+  return make("li", { class: `chip ${shown}`, title: what ?? "" }, make("span", { class: "dot", "aria-hidden": "true" }),
+    `${name} `, make("span", { class: "quiet" }, shown));
+}
+
+export function showHealth(tick, isCurrent) {
+  const [status, why] = verdict(tick, isCurrent);
+  const components = status === "unknown" ? [] : (tick.health.components ?? []).map(chip);
+  const degraded = (tick.health.degraded ?? []).map(({ what }) => what).filter((what) => !why.includes(what));
+  const element = byId("health");
+  const signature = JSON.stringify([status, why, degraded, components.map(({ textContent }) => textContent)]);
+  if (element.dataset.shown === signature) return;
+  element.dataset.shown = signature;
+  element.className = `health ${status}`;
+  element.dataset.status = status;
+  const problems = degraded.slice(0, DEGRADATIONS).map((what) => make("li", {}, what));
+  if (degraded.length > DEGRADATIONS) problems.push(make("li", {}, `and ${degraded.length - DEGRADATIONS} more`));
+  element.replaceChildren(
+    make("h2", {}, make("span", { class: "dot", "aria-hidden": "true" }), make("span", { role: "status" }, status)),
+    make("p", { class: "why" }, why),
+    problems.length ? make("ul", { class: "degraded", "aria-label": "Monitoring problems" }, ...problems) : "",
+    components.length ? make("ul", { class: "chips", "aria-label": "Components" }, ...components) : "",
+  );
+}
