@@ -15,7 +15,7 @@ use crate::listen::Listen;
 use crate::open::OpenArgs;
 use crate::query::QueryArgs;
 use crate::raft::config::LogKind;
-use crate::raft::{isolation, kills};
+use crate::raft::{groups, isolation, kills};
 use crate::soak::SoakArgs;
 use crate::text::duration;
 use crate::top::TopArgs;
@@ -163,6 +163,13 @@ pub struct RaftArgs {
     #[command(flatten)]
     pub run: RunArgs,
 
+    /// Number of Raft groups, each with a replica on all three nodes. With more than one, a group
+    /// is removed and another is created every two seconds, and faults affect a node's replicas in
+    /// all groups.
+    #[arg(long, value_name = "N", default_value_t = 1, conflicts_with = "compare")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=groups::MAX_GROUPS), allow_negative_numbers = true)]
+    pub groups: u64,
+
     /// Where the nodes store the Raft log.
     #[arg(long, value_enum, default_value = "disk")]
     pub log: LogKind,
@@ -195,6 +202,7 @@ impl RaftArgs {
     pub fn comparison(clients: usize, rounds: u32, leg: Duration) -> Self {
         Self {
             run: RunArgs::comparison(clients, rounds, leg),
+            groups: 1,
             log: LogKind::Memory,
             folder: None,
             kill_leader_every: None,
@@ -348,6 +356,10 @@ mod tests {
             "tacho --rounds 2",
             "tacho --compare --rounds 0",
             "tacho --workers 0",
+            "tacho --groups 0",
+            "tacho --groups -3",
+            "tacho --groups 10001",
+            "tacho --groups 5 --compare",
             "tacho hotstuff --stop-replica 1s",
             "tacho hotstuff --stop-replica 2h",
             "tacho hotstuff --stop-replica --isolate-replica",

@@ -17,6 +17,7 @@ use crate::{
 /// Runs one subcommand.
 pub fn run(command: &Command) -> anyhow::Result<()> {
     match command {
+        Command::Raft(args) if args.groups > 1 => drive::<raft::groups::Groups>(args),
         Command::Raft(args) => drive::<raft::cluster::Cluster>(args),
         Command::HotStuff(args) => drive::<hotstuff::cluster::Cluster>(args),
         Command::Bench(args) => print(&bench::run(args)?, args.json),

@@ -31,6 +31,12 @@ pub enum Happening {
     FollowerBack {
         node: u64,
     },
+    GroupCreated {
+        group: String,
+    },
+    GroupRemoved {
+        group: String,
+    },
     ReplicaStopped {
         replica: u64,
     },
@@ -112,6 +118,8 @@ impl fmt::Display for Happening {
                 write!(f, "node {node}, a follower, was cut off from its peers")
             }
             Self::FollowerBack { node } => write!(f, "node {node} has its peers back"),
+            Self::GroupCreated { group } => write!(f, "group {group} was created"),
+            Self::GroupRemoved { group } => write!(f, "group {group} was removed"),
             Self::ReplicaStopped { replica } => write!(f, "replica {replica} was stopped"),
             Self::ReplicaRestarted { replica } => write!(f, "replica {replica} runs again"),
             Self::ReplicaIsolated { replica } => {
@@ -147,6 +155,8 @@ impl Happening {
             Self::NodeRestarted { .. } => "node_restarted",
             Self::FollowerIsolated { .. } => "follower_isolated",
             Self::FollowerBack { .. } => "follower_back",
+            Self::GroupCreated { .. } => "group_created",
+            Self::GroupRemoved { .. } => "group_removed",
             Self::ReplicaStopped { .. } => "replica_stopped",
             Self::ReplicaRestarted { .. } => "replica_restarted",
             Self::ReplicaIsolated { .. } => "replica_isolated",

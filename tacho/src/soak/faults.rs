@@ -67,7 +67,7 @@ pub async fn inflict(
             () = tokio::time::sleep(fault.after) => {}
         }
         match fault.kind {
-            FaultKind::KillLeader => kills::kill_leader(&cluster, &timeline).await?,
+            FaultKind::KillLeader => kills::kill_leader(&*cluster, &timeline).await?,
             FaultKind::Isolate { follower, lasts } => {
                 let leader = cluster.wait_for_leader(ELECTION_LIMIT).await?;
                 let node = (leader - 1 + follower) % NODES + 1;

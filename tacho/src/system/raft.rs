@@ -12,7 +12,8 @@ use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
-use crate::raft::probe::SnapshotTrigger;
+use crate::raft::groups::{self, Groups};
+use crate::raft::nodes::Nodes;
 use crate::raft::{isolation, kills};
 use crate::report::Row;
 use crate::summary::Setup;
@@ -40,7 +41,10 @@ impl Flags for RaftArgs {
     }
 
     fn setup(&self) -> Setup {
-        let (text, log) = (format!("log {}", self.log), Some(self.log));
+        let (mut text, log) = (format!("log {}", self.log), Some(self.log));
+        if self.groups > 1 {
+            text = format!("{} groups, {text}", grouped(self.groups));
+        }
         let RunArgs { clients, rate, .. } = self.run;
         Setup { clients, rate, text, log, words: Cluster::WORDS }
     }
@@ -64,11 +68,7 @@ impl System for Cluster {
         metrics: Option<&Registry>,
         sample_every: NonZeroU32,
     ) -> anyhow::Result<Self> {
-        let parent_folder = args.folder.clone();
-        let metrics = metrics.cloned();
-        let config =
-            ClusterConfig { metrics, parent_folder, sample_every, ..ClusterConfig::new(args.log) };
-        Cluster::start(config).await
+        Cluster::start(config(args, metrics, sample_every)).await
     }
 
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
@@ -82,17 +82,7 @@ impl System for Cluster {
     }
 
     fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {
-        let mut tasks = Tasks::new();
-        if let Some(interval) = args.kill_leader_every {
-            tasks.spawn(kills::kill_leaders(self.clone(), interval, course.clone()));
-        }
-        if let Some(span) = args.isolate_follower {
-            tasks.spawn(isolation::isolate_followers(self.clone(), span, course.clone()));
-        }
-        if let Some(interval) = args.snapshot_every {
-            tasks.spawn(take_snapshots(self.clone(), interval, course.clone()));
-        }
-        tasks
+        faults(self, args, course)
     }
 
     fn pause(&self, is_paused: bool) {
@@ -119,17 +109,80 @@ impl System for Cluster {
     }
 }
 
+impl System for Groups {
+    type Args = RaftArgs;
+
+    const WORDS: Words = Cluster::WORDS;
+
+    async fn start(
+        args: &RaftArgs,
+        metrics: Option<&Registry>,
+        sample_every: NonZeroU32,
+    ) -> anyhow::Result<Self> {
+        Groups::start(config(args, metrics, sample_every), args.groups).await
+    }
+
+    fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
+        Cluster::sampled(sample_every)
+    }
+
+    fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {
+        let mut tasks = faults(self, args, course);
+        tasks.spawn(groups::replace_groups(self.clone(), course.clone()));
+        tasks
+    }
+
+    fn pause(&self, is_paused: bool) {
+        self.members().all().iter().for_each(|group| group.pause_recording(is_paused));
+    }
+
+    async fn standing(&self) -> String {
+        let leaders: Vec<_> = self.members().all().iter().map(|group| group.leader()).collect();
+        let led_by = |node| grouped(leaders.iter().filter(|one| **one == node).count() as u64);
+        let mut text = format!("groups {}  led by", grouped(leaders.len() as u64));
+        for node in 1..=NODES {
+            text += &format!(" {node}:{}", led_by(Some(node)));
+        }
+        text + &format!(" none:{}", led_by(None))
+    }
+
+    async fn check(&self) -> anyhow::Result<()> {
+        self.check().await
+    }
+
+    async fn shutdown(self) -> anyhow::Result<()> {
+        self.shutdown().await
+    }
+}
+
+fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32) -> ClusterConfig {
+    let (metrics, parent_folder) = (metrics.cloned(), args.folder.clone());
+    ClusterConfig { metrics, parent_folder, sample_every, ..ClusterConfig::new(args.log) }
+}
+
+/// Starts the faults that the flags ask for.
+fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, course: &Course) -> Tasks {
+    let mut tasks = Tasks::new();
+    if let Some(interval) = args.kill_leader_every {
+        tasks.spawn(kills::kill_leaders(nodes.clone(), interval, course.clone()));
+    }
+    if let Some(span) = args.isolate_follower {
+        tasks.spawn(isolation::isolate_followers(nodes.clone(), span, course.clone()));
+    }
+    if let Some(interval) = args.snapshot_every {
+        tasks.spawn(take_snapshots(nodes.clone(), interval, course.clone()));
+    }
+    tasks
+}
+
 async fn take_snapshots(
-    cluster: Arc<Cluster>,
+    nodes: Arc<impl Nodes>,
     interval: Duration,
     course: Course,
 ) -> anyhow::Result<()> {
     let mut beats = course.beats(interval);
     while beats.next().await {
-        for id in 1..=NODES {
-            // A node that is down takes its next snapshot when it is back.
-            let _ = cluster.take_snapshot(id, SnapshotTrigger::Time).await;
-        }
+        nodes.take_snapshots().await;
     }
     Ok(())
 }

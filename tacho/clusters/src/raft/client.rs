@@ -68,6 +68,11 @@ impl Client {
         }
     }
 
+    /// Sends the following writes to the group that `router` belongs to.
+    pub fn switch_to(&mut self, router: Arc<Router>) {
+        (self.router, self.leader) = (router, None);
+    }
+
     /// Stores `value` under `key`; returns when it is committed and applied.
     pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, GivenUp> {
         let is_timed = self.commands.as_mut().and_then(Sampler::draw).is_some();

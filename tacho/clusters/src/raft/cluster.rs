@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tokio::sync::Mutex;
 
 use super::client::Client;
-use super::config::{ClusterConfig, ELECTION_LIMIT, LogKind, NODES};
+use super::config::{ClusterConfig, LogKind, NODES};
 use super::node::{Node, Storage};
 use super::probe::{NodeProbe, SnapshotTrigger};
 use super::router::Router;
@@ -59,7 +59,9 @@ impl Cluster {
                 None => Storage::in_memory(),
             };
             let probe = match &config.metrics {
-                Some(registry) => NodeProbe::measuring(registry, id, config.sample_every)?,
+                Some(registry) => {
+                    NodeProbe::measuring(registry, &config.name(), id, config.sample_every)?
+                }
                 None => NodeProbe::off(),
             };
             Ok((id, Slot { storage, probe, node: None }))
@@ -81,10 +83,15 @@ impl Cluster {
             self.restart(id).await?;
         }
         let members: BTreeMap<NodeId, ()> = (1..=NODES).map(|id| (id, ())).collect();
-        let first = self.router.endpoint(1).context("the first node has stopped")?;
+        let first = self.router.endpoint(self.config.group % NODES + 1);
+        let first = first.context("the first node has stopped")?;
         first.raft.initialize(members).await.context("the cluster cannot be formed")?;
-        self.wait_for_leader(ELECTION_LIMIT).await?;
+        self.wait_for_leader(self.config.election_limit()).await?;
         Ok(())
+    }
+
+    pub fn config(&self) -> &ClusterConfig {
+        &self.config
     }
 
     /// What nodes and clients reach each other through.
@@ -200,6 +207,14 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Like [`shutdown`](Self::shutdown), but also ends the group's series.
+    pub async fn remove(mut self) -> anyhow::Result<()> {
+        let probes: Vec<_> = self.slots.get_mut().values().map(|slot| slot.probe.clone()).collect();
+        let stopped = self.shutdown().await;
+        probes.iter().for_each(NodeProbe::unregister);
+        stopped
     }
 
     /// Stops all nodes and removes what they stored.

@@ -4,7 +4,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::MissedTickBehavior;
 
@@ -13,8 +12,8 @@ use super::log::LogHandle;
 use super::probe::SnapshotTrigger;
 use super::types::{Raft, RaftMetrics};
 
-/// How often a node is looked at.
-const INTERVAL: Duration = Duration::from_millis(100);
+/// The number of heartbeat intervals between two checks of a node's log.
+const HEARTBEATS: u32 = 2;
 
 /// Looks at one node's log.
 pub struct Compaction {
@@ -32,7 +31,7 @@ impl fmt::Debug for Compaction {
 impl Compaction {
     /// Looks until the task is aborted.
     pub async fn run(self) {
-        let mut ticks = tokio::time::interval(INTERVAL);
+        let mut ticks = tokio::time::interval(self.config.heartbeat * HEARTBEATS);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let metrics = self.raft.metrics();
         loop {

@@ -28,6 +28,9 @@ pub const ENTRIES_PER_CALL: u64 = 1_000;
 /// Most commands in one entry.
 pub const COMMANDS_PER_ENTRY: usize = 256;
 
+/// The heartbeat interval of a single group.
+pub const HEARTBEAT: Duration = Duration::from_millis(50);
+
 /// How long a leader may take to be there before a run is called broken.
 pub const ELECTION_LIMIT: Duration = Duration::from_secs(10);
 
@@ -57,6 +60,10 @@ impl fmt::Display for LogKind {
 /// How to start a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
+    /// The group's number, which determines its name and its first leader.
+    pub group: u64,
+    /// Election timeouts are three to six times as long.
+    pub heartbeat: Duration,
     pub log: LogKind,
     /// Where the run's temporary folder is made; the system's choice when `None`.
     pub parent_folder: Option<PathBuf>,
@@ -71,6 +78,8 @@ pub struct ClusterConfig {
 impl ClusterConfig {
     pub fn new(log: LogKind) -> Self {
         Self {
+            group: 0,
+            heartbeat: HEARTBEAT,
             log,
             parent_folder: None,
             metrics: Some(Registry::new()),
@@ -80,13 +89,24 @@ impl ClusterConfig {
         }
     }
 
+    /// The value of the `group` label.
+    pub fn name(&self) -> String {
+        format!("demo/{}", self.group)
+    }
+
+    /// [`ELECTION_LIMIT`], scaled to the heartbeat interval.
+    pub fn election_limit(&self) -> Duration {
+        ELECTION_LIMIT.mul_f64(self.heartbeat.div_duration_f64(HEARTBEAT))
+    }
+
     /// The same as openraft wants it.
     pub(crate) fn openraft(&self) -> anyhow::Result<Arc<openraft::Config>> {
+        let heartbeat = u64::try_from(self.heartbeat.as_millis())?;
         let config = openraft::Config {
             cluster_name: "tacho".to_owned(),
-            heartbeat_interval: 50,
-            election_timeout_min: 150,
-            election_timeout_max: 300,
+            heartbeat_interval: heartbeat,
+            election_timeout_min: 3 * heartbeat,
+            election_timeout_max: 6 * heartbeat,
             install_snapshot_timeout: 2_000,
             max_payload_entries: ENTRIES_PER_CALL,
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_after_entries),

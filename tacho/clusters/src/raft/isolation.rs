@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cluster::Cluster;
-use super::config::{ELECTION_LIMIT, NODES};
+use super::config::NODES;
+use super::nodes::Nodes;
 use crate::course::Course;
 use crate::timeline::Happening;
 
@@ -13,7 +13,7 @@ pub const SHORTEST: Duration = Duration::from_secs(1);
 
 /// After each `span`, cuts a follower off for as long, until the run is over; then nobody is cut off.
 pub async fn isolate_followers(
-    cluster: Arc<Cluster>,
+    cluster: Arc<impl Nodes>,
     span: Duration,
     course: Course,
 ) -> anyhow::Result<()> {
@@ -23,21 +23,21 @@ pub async fn isolate_followers(
     while beats.next().await {
         isolated = match isolated {
             Some(node) => {
-                cluster.set_isolated(node, false);
+                cluster.isolate(node, false).await;
                 timeline.add(Happening::FollowerBack { node });
                 None
             }
             None => {
-                let leader = cluster.wait_for_leader(ELECTION_LIMIT).await?;
+                let leader = cluster.elected().await?;
                 let node = leader % NODES + 1;
-                cluster.set_isolated(node, true);
+                cluster.isolate(node, true).await;
                 timeline.add(Happening::FollowerIsolated { node });
                 Some(node)
             }
         };
     }
     if let Some(node) = isolated {
-        cluster.set_isolated(node, false);
+        cluster.isolate(node, false).await;
     }
     Ok(())
 }

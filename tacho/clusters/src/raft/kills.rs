@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::cluster::Cluster;
-use super::config::ELECTION_LIMIT;
+use super::nodes::Nodes;
 use crate::course::Course;
 use crate::timeline::{Happening, Timeline};
 
@@ -18,25 +17,25 @@ pub const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Kills the leader every `interval` until the run is over.
 pub async fn kill_leaders(
-    cluster: Arc<Cluster>,
+    cluster: Arc<impl Nodes>,
     interval: Duration,
     course: Course,
 ) -> anyhow::Result<()> {
     let mut beats = course.beats(interval);
     while beats.next().await {
-        kill_leader(&cluster, &course.timeline).await?;
+        kill_leader(&*cluster, &course.timeline).await?;
     }
     Ok(())
 }
 
 /// Kills the leader, waits for the next one, and starts the old one again.
-pub async fn kill_leader(cluster: &Cluster, timeline: &Timeline) -> anyhow::Result<()> {
-    let killed = cluster.wait_for_leader(ELECTION_LIMIT).await?;
+pub async fn kill_leader(cluster: &impl Nodes, timeline: &Timeline) -> anyhow::Result<()> {
+    let killed = cluster.elected().await?;
     let started = Instant::now();
     cluster.kill(killed).await?;
     timeline.add(Happening::LeaderKilled { node: killed });
 
-    let leader = cluster.wait_for_leader(ELECTION_LIMIT).await?;
+    let leader = cluster.elected().await?;
     let took = started.elapsed();
     timeline.add(Happening::LeaderElected { node: leader, took });
 

@@ -2,6 +2,7 @@
 
 use super::client::Client;
 use super::cluster::Cluster;
+use super::groups::{Groups, Members};
 use super::types::Value;
 pub use crate::load::{Load, Totals};
 use crate::load::{Target, Work, Worker};
@@ -21,6 +22,29 @@ async fn write_until_over(mut client: Client, mut worker: Worker) {
     while !worker.is_over() {
         worker.turn().await;
         let result = client.put((own + writes * clients) % KEYS, value(own, writes)).await;
+        worker.count(result.map(|written| written.retries));
+        writes += 1;
+    }
+}
+
+impl Target for Groups {
+    fn work(&self, worker: Worker) -> Work {
+        Box::pin(write_to_each_group(self.members(), worker))
+    }
+}
+
+/// Writes to the groups in turn. Together they hold about as many keys as a single group does.
+async fn write_to_each_group(members: Members, mut worker: Worker) {
+    let (own, clients) = (worker.number(), worker.clients());
+    let mut client = members.nth(0).client();
+    let keys = KEYS.div_ceil(members.count() as u64);
+    let mut writes = 0;
+    while !worker.is_over() {
+        worker.turn().await;
+        // Holding the group delays its removal until the write is answered.
+        let group = members.nth(own * members.count() as u64 / clients + writes);
+        client.switch_to(group.router());
+        let result = client.put((own + writes * clients) % keys, value(own, writes)).await;
         worker.count(result.map(|written| written.retries));
         writes += 1;
     }

@@ -12,17 +12,22 @@
 //! `cluster` starts, kills, restarts and isolates nodes; `node` puts one node together and wraps its
 //! log, state machine, network and `Raft` with the library's adapter for openraft, which records what
 //! happens in them; `probe` tells the adapter what it cannot know of this cluster's entries.
+//!
+//! A `cluster` is one Raft group. `groups` runs many of them on the same three nodes, and `nodes`
+//! lets faults act on either.
 
 pub mod client;
 pub mod cluster;
 pub mod compaction;
 pub mod config;
+pub mod groups;
 pub mod isolation;
 pub mod kills;
 pub mod load;
 pub mod log;
 pub mod network;
 pub mod node;
+pub mod nodes;
 pub mod probe;
 pub mod proposals;
 pub mod router;

@@ -21,9 +21,6 @@ use super::router::Isolated;
 use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
 
-/// The one Raft group of the cluster.
-pub const GROUP: &str = "demo/0";
-
 /// What the adapter cannot know of this cluster: an entry carries many commands, of which some have a stamp.
 #[derive(Clone, Copy, Debug)]
 pub struct Commands {
@@ -71,6 +68,8 @@ pub struct NodeProbe {
     pub hooks: Probe<Types, Commands>,
     /// A client's write, from its first proposal to its answer, and how many writes one that is timed stands for.
     writes: Option<(Histogram, u64)>,
+    /// The scope that holds all series of this replica.
+    scope: Option<Registry>,
 }
 
 impl NodeProbe {
@@ -78,24 +77,33 @@ impl NodeProbe {
     /// `sample_every` has a stamp.
     pub fn measuring(
         registry: &Registry,
+        group: &str,
         node: NodeId,
         sample_every: NonZeroU32,
     ) -> Result<Self, tachometer::Error> {
         // Three replicas share the process, so each says which it is.
         let replica = node.to_string();
-        let registry = registry.scope([("group", GROUP), ("replica", &replica)])?;
+        let registry = registry.scope([("group", group), ("replica", &replica)])?;
         let help = "A client's write, from its first proposal to its answer.";
         let writes = registry.metric("tacho_write_duration_seconds", help);
         let weight = sample_every.get().into();
         Ok(Self {
             hooks: Probe::with_contents(&registry, node, Commands { sample_every })?,
             writes: Some((writes.unit(Unit::Nanoseconds).histogram()?, weight)),
+            scope: Some(registry),
         })
     }
 
     /// A probe that does nothing.
     pub fn off() -> Self {
-        Self { hooks: Probe::off(), writes: None }
+        Self { hooks: Probe::off(), writes: None, scope: None }
+    }
+
+    /// Ends all series of this replica.
+    pub fn unregister(&self) {
+        if let Some(scope) = &self.scope {
+            scope.unregister();
+        }
     }
 
     /// Whether events are recorded; what is only needed for an event may be skipped if not.

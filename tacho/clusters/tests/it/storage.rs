@@ -35,7 +35,7 @@ type Machine = ProbedStateMachine<Types, StateMachine, Commands>;
 
 impl StoreBuilder<Types, Log, Machine> for InMemory {
     async fn build(&self) -> Result<((), Log, Machine), StorageError> {
-        let probe = NodeProbe::measuring(&Registry::new(), 1, DEFAULT_SAMPLE_EVERY);
+        let probe = NodeProbe::measuring(&Registry::new(), "demo/0", 1, DEFAULT_SAMPLE_EVERY);
         let hooks = probe.expect("an empty registry").hooks;
         let log = hooks.log(attached(OpenLog::in_memory(Arc::default())));
         Ok(((), log, hooks.state_machine(machine(Snapshots::default()))))

@@ -1,0 +1,246 @@
+//! Many Raft groups on the same three nodes, as in a partitioned system.
+//!
+//! Each group is a [`Cluster`] with its own log and elections. The first group exists for the whole
+//! run, and the others are replaced one at a time, oldest first.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use parking_lot::RwLock;
+use rustix::process::{Resource, getrlimit, setrlimit};
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+
+use super::cluster::Cluster;
+use super::config::{ClusterConfig, LogKind};
+use super::nodes::Nodes;
+use super::types::NodeId;
+use crate::course::Course;
+use crate::timeline::{Happening, Timeline};
+
+/// The maximum number of groups.
+pub const MAX_GROUPS: u64 = 10_000;
+
+/// The interval at which a group is replaced.
+const REPLACE_EVERY: Duration = Duration::from_secs(2);
+
+/// The heartbeat interval grows with the number of groups, so that heartbeats leave CPU time for
+/// writes. It is a single group's interval for every this many groups.
+const GROUPS_PER_HEARTBEAT: u32 = 20;
+
+/// Keeps healthy followers well within the thresholds of the lag and silence alerts.
+const MAX_HEARTBEAT: Duration = Duration::from_millis(500);
+
+/// The minimum number of entries between two Raft snapshots of a group.
+const MIN_SNAPSHOT_ENTRIES: u64 = 100;
+
+/// The number of groups that start or stop concurrently.
+const CONCURRENCY: usize = 32;
+
+/// The interval at which a removal checks whether clients still use the group.
+const POLL: Duration = Duration::from_millis(5);
+
+/// The current groups. This handle is shared with the clients.
+#[derive(Clone, Debug, Default)]
+pub struct Members(Arc<RwLock<VecDeque<Arc<Cluster>>>>);
+
+impl Members {
+    pub fn count(&self) -> usize {
+        self.0.read().len()
+    }
+
+    pub fn all(&self) -> Vec<Arc<Cluster>> {
+        self.0.read().iter().cloned().collect()
+    }
+
+    /// Returns the group at `position`, modulo the number of groups.
+    pub(super) fn nth(&self, position: u64) -> Arc<Cluster> {
+        let groups = self.0.read();
+        groups[(position % groups.len() as u64) as usize].clone()
+    }
+}
+
+/// The state that a new group must match. Its lock serializes faults and replacements.
+#[derive(Debug, Default)]
+struct State {
+    next_group: u64,
+    stopped: BTreeSet<NodeId>,
+    isolated: BTreeSet<NodeId>,
+}
+
+/// Running Raft groups.
+#[derive(Debug)]
+pub struct Groups {
+    config: ClusterConfig,
+    members: Members,
+    state: Mutex<State>,
+}
+
+impl Groups {
+    /// Starts `count` groups and waits until each has a leader. `config` describes a single group,
+    /// and its heartbeat rate and log size are divided among the groups.
+    pub async fn start(mut config: ClusterConfig, count: u64) -> anyhow::Result<Self> {
+        anyhow::ensure!(
+            (2..=MAX_GROUPS).contains(&count),
+            "there must be 2 to {MAX_GROUPS} groups"
+        );
+        let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
+        config.heartbeat = (config.heartbeat * slowdown).min(MAX_HEARTBEAT);
+        config.snapshot_after_entries =
+            (config.snapshot_after_entries / count).max(MIN_SNAPSHOT_ENTRIES);
+        if config.log == LogKind::Disk {
+            allow_more_open_files();
+        }
+        let state = Mutex::new(State { next_group: count, ..State::default() });
+        let groups = Self { config, members: Members::default(), state };
+        let starts = (0..count).map(|group| {
+            let (start, members) = (groups.start_group(group), groups.members());
+            async move {
+                let group = Arc::new(start.await?);
+                members.0.write().push_back(group);
+                Ok(())
+            }
+        });
+        if let Err(error) = run_all(starts.collect()).await {
+            // The first error is the one to report.
+            let _ = groups.shutdown().await;
+            return Err(error);
+        }
+        groups.members.0.write().make_contiguous().sort_by_key(|group| group.config().group);
+        Ok(groups)
+    }
+
+    fn start_group(&self, group: u64) -> impl Future<Output = anyhow::Result<Cluster>> + use<> {
+        let config = ClusterConfig { group, ..self.config.clone() };
+        let advice = match config.log {
+            LogKind::Disk => "use fewer groups or --log memory",
+            LogKind::Memory => "use fewer groups",
+        };
+        let failure = format!("group {} cannot start ({advice})", config.name());
+        async move { Cluster::start(config).await.context(failure) }
+    }
+
+    pub fn members(&self) -> Members {
+        self.members.clone()
+    }
+
+    /// Creates a group, and then removes the oldest group other than the first.
+    pub async fn replace_one(&self, timeline: &Timeline) -> anyhow::Result<()> {
+        let mut state = self.state.lock().await;
+        // A group needs a quorum for its first election, so it inherits the faults afterwards.
+        let created = Arc::new(self.start_group(state.next_group).await?);
+        state.next_group += 1;
+        self.members.0.write().push_back(created.clone());
+        state.isolated.iter().for_each(|node| created.set_isolated(*node, true));
+        for node in &state.stopped {
+            created.kill(*node).await?;
+        }
+        timeline.add(Happening::GroupCreated { group: created.config().name() });
+
+        let oldest = self.members.0.write().remove(1).context("there is no group to remove")?;
+        // A write that is in flight may be waiting for a node to restart.
+        drop(state);
+        let group = oldest.config().name();
+        unused(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
+        timeline.add(Happening::GroupRemoved { group });
+        Ok(())
+    }
+
+    /// Returns an error if a replica that should be running has stopped.
+    pub async fn check(&self) -> anyhow::Result<()> {
+        for group in self.members.all() {
+            group.check().await.with_context(|| format!("group {}", group.config().name()))?;
+        }
+        Ok(())
+    }
+
+    /// Stops all groups and deletes their logs. All clients must have stopped.
+    pub async fn shutdown(self) -> anyhow::Result<()> {
+        let groups = std::mem::take(&mut *self.members.0.write());
+        let stops = groups.into_iter().map(|group| async { unused(group).await.shutdown().await });
+        run_all(stops.collect()).await
+    }
+}
+
+impl Nodes for Groups {
+    async fn elected(&self) -> anyhow::Result<NodeId> {
+        self.members.nth(0).elected().await
+    }
+
+    async fn kill(&self, node: NodeId) -> anyhow::Result<()> {
+        let mut state = self.state.lock().await;
+        state.stopped.insert(node);
+        let groups = self.members.all().into_iter();
+        run_all(groups.map(|group| async move { group.kill(node).await }).collect()).await
+    }
+
+    async fn restart(&self, node: NodeId) -> anyhow::Result<()> {
+        let mut state = self.state.lock().await;
+        state.stopped.remove(&node);
+        let groups = self.members.all().into_iter();
+        run_all(groups.map(|group| async move { group.restart(node).await }).collect()).await
+    }
+
+    async fn isolate(&self, node: NodeId, is_isolated: bool) {
+        let mut state = self.state.lock().await;
+        if is_isolated {
+            state.isolated.insert(node);
+        } else {
+            state.isolated.remove(&node);
+        }
+        self.members.all().iter().for_each(|group| group.set_isolated(node, is_isolated));
+    }
+
+    async fn take_snapshots(&self) {
+        for group in self.members.all() {
+            group.take_snapshots().await;
+        }
+    }
+}
+
+/// Replaces one group at a regular interval until the run ends.
+pub async fn replace_groups(groups: Arc<Groups>, course: Course) -> anyhow::Result<()> {
+    let mut beats = course.beats(REPLACE_EVERY);
+    while beats.next().await {
+        groups.replace_one(&course.timeline).await?;
+    }
+    Ok(())
+}
+
+/// Waits until no client holds `group`.
+async fn unused(mut group: Arc<Cluster>) -> Cluster {
+    loop {
+        match Arc::try_unwrap(group) {
+            Ok(group) => return group,
+            Err(shared) => group = shared,
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Runs all `tasks`, [`CONCURRENCY`] at a time, and returns the first error.
+async fn run_all<F>(tasks: Vec<F>) -> anyhow::Result<()>
+where
+    F: Future<Output = anyhow::Result<()>> + Send + 'static,
+{
+    let mut waiting = tasks.into_iter();
+    let mut running: JoinSet<_> = waiting.by_ref().take(CONCURRENCY).collect();
+    let mut result = Ok(());
+    while let Some(finished) = running.join_next().await {
+        result = result.and(finished.context("a task of a group panicked").and_then(|own| own));
+        if let Some(next) = waiting.next() {
+            running.spawn(next);
+        }
+    }
+    result
+}
+
+/// Raises the soft limit on open files to the hard limit, because each replica keeps its log open.
+/// If that is not enough, the group that cannot open its log reports it.
+fn allow_more_open_files() {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    let _ = setrlimit(Resource::Nofile, limit);
+}

@@ -1,0 +1,49 @@
+//! The operations that faults perform on nodes, whether these run one Raft group or many.
+
+use super::cluster::Cluster;
+use super::config::NODES;
+use super::probe::SnapshotTrigger;
+use super::types::NodeId;
+
+/// Three nodes into which faults can be injected.
+pub trait Nodes: Send + Sync + 'static {
+    /// Waits until the first group has a running leader, and returns it.
+    fn elected(&self) -> impl Future<Output = anyhow::Result<NodeId>> + Send;
+
+    /// Shuts down all replicas of a node.
+    fn kill(&self, node: NodeId) -> impl Future<Output = anyhow::Result<()>> + Send;
+
+    /// Starts all replicas of a node from their stored state.
+    fn restart(&self, node: NodeId) -> impl Future<Output = anyhow::Result<()>> + Send;
+
+    /// Disconnects a node from its peers, or reconnects it.
+    fn isolate(&self, node: NodeId, is_isolated: bool) -> impl Future<Output = ()> + Send;
+
+    /// Asks every running replica for a Raft snapshot.
+    fn take_snapshots(&self) -> impl Future<Output = ()> + Send;
+}
+
+impl Nodes for Cluster {
+    async fn elected(&self) -> anyhow::Result<NodeId> {
+        self.wait_for_leader(self.config().election_limit()).await
+    }
+
+    async fn kill(&self, node: NodeId) -> anyhow::Result<()> {
+        Cluster::kill(self, node).await
+    }
+
+    async fn restart(&self, node: NodeId) -> anyhow::Result<()> {
+        Cluster::restart(self, node).await
+    }
+
+    async fn isolate(&self, node: NodeId, is_isolated: bool) {
+        self.set_isolated(node, is_isolated);
+    }
+
+    async fn take_snapshots(&self) {
+        for node in 1..=NODES {
+            // A node that is down takes its next snapshot when it is back.
+            let _ = self.take_snapshot(node, SnapshotTrigger::Time).await;
+        }
+    }
+}
