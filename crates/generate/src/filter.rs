@@ -12,7 +12,7 @@ const WORDS: [&str; 10] =
     ["and", "or", "unless", "bool", "offset", "atan2", "nan", "inf", "start", "end"];
 
 /// `expression` with `matchers` (`a="b",c="d"`) added to each selector.
-pub(super) fn filtered(expression: &str, matchers: &str) -> String {
+pub fn filtered(expression: &str, matchers: &str) -> String {
     let mut out = String::with_capacity(expression.len() + 64);
     let mut rest = expression;
     while let Some(first) = rest.chars().next() {

@@ -27,6 +27,12 @@ pub use dashboard::Dashboard;
 pub use scrape::{Scrape, ScrapeError};
 pub use shipped::grafana;
 
+/// Internals for other crates of the workspace. Not part of the public API.
+#[doc(hidden)]
+pub mod inside {
+    pub use crate::filter::filtered;
+}
+
 use tachometer_engine::declare::Bundle;
 use tachometer_rules::RuleFile;
 use tachometer_rules::recipes::RecipeError;

@@ -12,6 +12,7 @@ use super::figures;
 use super::state::State;
 use super::view::{Alert, Line, Panel, View};
 use crate::terminal::needs_escape;
+use crate::text::grouped;
 
 /// Alerts that are shown before the others are only counted.
 const ALERTS: usize = 5;
@@ -37,7 +38,7 @@ const COLOURS: [Color; 6] = [
 const LOWEST: u16 = 3;
 
 pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
-    let alerts = alerts(&view.alerts);
+    let alerts = alerts(view);
     let answer = view.answer.as_ref().map_or(0, answer_height);
     let parts = [
         Constraint::Length(2),
@@ -71,7 +72,7 @@ pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
 fn of_severity(name: &str) -> Style {
     match name {
         "healthy" => Style::new().green(),
-        "warning" => Style::new().black().on_yellow(),
+        "warning" | "degraded" | "pending" | "unknown" => Style::new().black().on_yellow(),
         "critical" | "page" | "failing" => Style::new().white().on_red().bold(),
         _ => Style::new().dim(),
     }
@@ -90,7 +91,7 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::styled(format!(" NO ANSWER for {silence} "), of_severity("failing")));
         return vec![Row::from(first), Row::from("What follows is what it said last.").dim()];
     }
-    first.push(Span::styled(format!(" {} ", health.status), of_severity(&health.status)));
+    first.push(Span::styled(format!(" {} ", view.status()), of_severity(view.status())));
     if health.is_stale() {
         first.push(Span::from(" "));
         first.push(Span::styled(" STALE ", of_severity("failing")));
@@ -120,7 +121,24 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     vec![Row::from(first), Row::from(second)]
 }
 
-fn alerts(alerts: &[Alert]) -> Vec<Row<'_>> {
+/// The rows below the heading: problems of monitoring itself, and then the alerts.
+fn alerts(view: &View) -> Vec<Row<'_>> {
+    let problem = |label, text: String| {
+        Row::from(vec![Span::styled(label, of_severity("warning")), Span::from(text)])
+    };
+    let degraded = view.health.degraded.iter().take(ALERTS);
+    let mut rows: Vec<_> =
+        degraded.map(|one| problem("degraded", format!(" {}", one.what))).collect();
+    match &view.alerts_error {
+        Some(error) => {
+            rows.push(problem("unknown ", format!(" The alerts cannot be read: {error}")))
+        }
+        None => rows.extend(causes(&view.alerts)),
+    }
+    rows
+}
+
+fn causes(alerts: &[Alert]) -> Vec<Row<'_>> {
     if alerts.is_empty() {
         return vec![Row::from("No alerts.").dim()];
     }
@@ -143,6 +161,10 @@ fn alerts(alerts: &[Alert]) -> Vec<Row<'_>> {
                 Span::styled(format!("{:9}", alert.severity), style),
                 Span::from(if whose.is_empty() { String::new() } else { format!("{whose} ") })
                     .bold(),
+                Span::from(match alert.groups {
+                    0 | 1 => String::new(),
+                    groups => format!("({} groups) ", grouped(groups as u64)),
+                }),
                 Span::from(alert.summary.as_str()),
                 Span::from(age.map_or(String::new(), |age| format!(" for {age}"))).dim(),
                 Span::from(format!("  {}{others}", alert.name)).dim(),
@@ -150,7 +172,9 @@ fn alerts(alerts: &[Alert]) -> Vec<Row<'_>> {
         })
         .collect();
     if alerts.len() > ALERTS {
-        rows.push(Row::from(format!("… and {} more", alerts.len() - ALERTS)).dim());
+        let pending = alerts[ALERTS..].iter().filter(|alert| alert.state != "firing").count();
+        let pending = if pending == 0 { String::new() } else { format!(", {pending} pending") };
+        rows.push(Row::from(format!("… and {} more{pending}", alerts.len() - ALERTS)).dim());
     }
     rows
 }
@@ -210,15 +234,15 @@ fn answer_height(answer: &Result<Panel, String>) -> u16 {
 /// Rows of a panel, with its border.
 fn height(panel: &Panel) -> u16 {
     let most = if panel.kind == "timeline" { TIMELINE_LINES } else { LINES };
-    let lines = panel.lines.len().clamp(1, most) + usize::from(panel.lines.len() > most);
+    let lines = panel.lines.len().clamp(1, most)
+        + usize::from(panel.lines.len() > most || panel.omitted > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
 }
 
 /// Draws as many as there is room for; says the number of the last.
 fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) -> usize {
     if view.panels.is_empty() {
-        let text =
-            "The process has registered no bundle, so there are no panels; / asks in PromQL.";
+        let text = "The process has no metrics to show yet. Press / to enter a PromQL query.";
         frame.render_widget(Paragraph::new(text).dim().wrap(Wrap { trim: true }), area);
         return 0;
     }
@@ -251,9 +275,10 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
     let inner = block.inner(area);
     frame.render_widget(block, area);
-    let (all, rows) = (panel.lines.len(), usize::from(inner.height));
+    let (all, rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
     // Better one line than the word that there are some.
     let shown = if all <= rows { all } else { rows.saturating_sub(1).max(1) };
+    let shown = shown.min(panel.lines.len());
     let lines: Vec<(&Line, String)> =
         panel.lines.iter().take(shown).map(|line| (line, newest(panel, line))).collect();
     let widest = |width: fn(&(&Line, String)) -> usize| lines.iter().map(width).max().unwrap_or(0);
@@ -264,7 +289,7 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
         .map(|(line, last)| line_row(panel, line, (name, inner.width), format!("{last:>value$}")))
         .collect();
     if all > shown && inner.height > 1 {
-        rows.push(Row::from(format!("… and {} more", all - shown)).dim());
+        rows.push(Row::from(format!("… and {} more", grouped((all - shown) as u64))).dim());
     }
     if panel.lines.is_empty() {
         rows.push(match &panel.error {

@@ -1,75 +1,49 @@
 //! Asks a process for what is looked at: health, alerts, bundles, and the panels of one tab.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::anyhow;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tachometer::Backend;
-use tachometer::backend::BackendError;
+use tachometer::backend::{BackendError, parse_answer};
 use tachometer::limits::MAX_TOP_RESPONSE_VALUES;
-use tachometer::query::{Answer, Labels, SampleRange};
-use tachometer::rules::{AlertState, causes_by_state};
+use tachometer::query::{Answer, InstantSample, Labels, Sample, SampleRange};
 use tachometer_input::json::Document;
 
+use super::alerts::{Alerts, by_cause};
+use super::bundles::{self, Bundle, Declared};
 use super::state::{POINTS, Wanted};
-use super::view::{Alert, Health, Line, Panel, Threshold, View};
+use super::view::{Health, Line, Panel, View};
+use super::worst::{self, Order};
 use crate::access::{denied, in_words};
 
-/// The most series of a panel that are kept.
+/// The maximum number of series that are kept for one expression.
 const LINES: usize = 64;
+/// The number of points in a chart that merges more than [`LINES`] histograms.
+const COARSE_POINTS: i64 = 10;
 
-/// What `/api/v1/bundles` says, as far as it is shown.
-#[derive(Clone, Debug, Deserialize)]
-struct Bundle {
-    title: String,
-    sections: Vec<Section>,
+/// The times at which a chart is evaluated.
+#[derive(Clone, Copy)]
+struct Grid {
+    start: i64,
+    end: i64,
+    step: i64,
+    points: i64,
 }
 
-#[derive(Clone, Debug, Deserialize)]
-struct Section {
-    title: String,
-    panels: Vec<Declared>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Declared {
-    title: String,
-    question: String,
-    kind: String,
-    unit: String,
-    headline: bool,
-    targets: Vec<Target>,
-    thresholds: Vec<Threshold>,
-    states: Vec<(f64, String)>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Target {
-    expression: String,
-    legend: String,
+impl Grid {
+    fn new(now: Duration, range: Duration, points: i64) -> Grid {
+        let ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+        let (end, step) = (ms(now), (ms(range) / points).max(1));
+        Grid { start: end - step * (points - 1), end, step, points }
+    }
 }
 
 #[derive(Debug, Deserialize)]
 struct Reply<T> {
     data: T,
-}
-
-#[derive(Debug, Deserialize)]
-struct Alerts {
-    alerts: Vec<RawAlert>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct RawAlert {
-    labels: std::collections::BTreeMap<String, String>,
-    #[serde(default)]
-    annotations: std::collections::BTreeMap<String, String>,
-    state: String,
-    #[serde(default)]
-    active_at: Option<String>,
 }
 
 /// Deserializes a response, unless it has so many values that the result could exhaust memory.
@@ -88,6 +62,8 @@ pub struct Feed {
     backend: Backend,
     url: String,
     bundles: Option<Vec<Bundle>>,
+    /// Panels for the metrics of a service that has no bundle of its own.
+    undeclared: Option<Bundle>,
     /// As the process had it when it was asked.
     now: Duration,
     /// What was shown last.
@@ -97,7 +73,14 @@ pub struct Feed {
 impl Feed {
     pub fn new(backend: Backend, url: &str) -> Feed {
         let last = View { url: url.to_owned(), ..View::default() };
-        Feed { backend, url: url.to_owned(), bundles: None, now: Duration::ZERO, last }
+        Feed {
+            backend,
+            url: url.to_owned(),
+            bundles: None,
+            undeclared: None,
+            now: Duration::ZERO,
+            last,
+        }
     }
 
     /// What the process says now.
@@ -118,13 +101,17 @@ impl Feed {
         if self.bundles.is_none() || began_anew || self.last.lost.is_some() {
             self.bundles = Some(self.json("/api/v1/bundles")?);
         }
-        let alerts: Alerts = self.json("/api/v1/alerts").unwrap_or(Alerts { alerts: Vec::new() });
+        // Metrics can appear at any time, because a `static` is registered when it is first used.
+        let declared = self.bundles.as_deref().unwrap_or_default();
+        self.undeclared = bundles::undeclared(declared, || self.json("/api/v1/metadata").ok());
+        let alerts = self.alerts();
         let mut view = View {
             url: self.url.clone(),
             lost: None,
             silence: Duration::ZERO,
             health,
-            alerts: by_cause(&alerts.alerts, self.now),
+            alerts: alerts.as_ref().map(|all| by_cause(&all.alerts, self.now)).unwrap_or_default(),
+            alerts_error: alerts.err().map(|error| error.to_string()),
             tabs: self.tabs(),
             panels: Vec::new(),
             answer: None,
@@ -157,9 +144,21 @@ impl Feed {
         Ok(reply.data)
     }
 
+    /// The active alerts. A process that has no rules has none.
+    fn alerts(&self) -> anyhow::Result<Alerts> {
+        match self.backend.get("/api/v1/alerts", &[])? {
+            (200, text) => Ok(parse::<Reply<Alerts>>(&text)?.data),
+            (404, _) => Ok(Alerts { alerts: Vec::new() }),
+            (status, _) => Err(anyhow!("/api/v1/alerts returned status {status}")),
+        }
+    }
+
+    fn all_bundles(&self) -> impl Iterator<Item = &Bundle> {
+        self.undeclared.iter().chain(self.bundles.iter().flatten())
+    }
+
     fn tabs(&self) -> Vec<String> {
-        let bundles = self.bundles.iter().flatten();
-        let sections = bundles.flat_map(|bundle| {
+        let sections = self.all_bundles().flat_map(|bundle| {
             bundle.sections.iter().map(|section| match &*section.title {
                 "" => bundle.title.clone(),
                 title => format!("{}: {title}", bundle.title),
@@ -169,7 +168,7 @@ impl Feed {
     }
 
     fn declared(&self, tab: usize) -> Box<dyn Iterator<Item = &Declared> + '_> {
-        let sections = || self.bundles.iter().flatten().flat_map(|bundle| &bundle.sections);
+        let sections = || self.all_bundles().flat_map(|bundle| &bundle.sections);
         match tab.checked_sub(1) {
             None => Box::new(
                 sections().flat_map(|section| &section.panels).filter(|panel| panel.headline),
@@ -187,16 +186,36 @@ impl Feed {
             thresholds: declared.thresholds.clone(),
             states: declared.states.clone(),
             lines: Vec::new(),
+            omitted: 0,
             error: None,
         };
+        let fine = Grid::new(self.now, wanted.range, POINTS);
+        let histograms = declared.histogram.as_ref().map_or(0, |name| self.count(name, fine));
+        let coarse = Grid::new(self.now, wanted.range, COARSE_POINTS);
         // The expressions of alerts come first, one for each threshold.
         let watched = declared.thresholds.len();
         for (nth, target) in declared.targets.iter().enumerate() {
             // The process puts a time for `$window`: it knows what it has.
-            match self.lines(&target.expression, &target.legend, (wanted.range, &declared.kind)) {
-                Ok(mut lines) => {
+            let order = Order::of(declared, nth);
+            let grid = if nth >= watched && histograms > LINES { coarse } else { fine };
+            // A quantile of all histograms is a single series.
+            let is_merged = nth >= watched && histograms > 0 && target.is_quantile();
+            let total = if is_merged { 1 } else { self.count(&target.expression, grid) };
+            let narrowed = (total > LINES).then(|| self.narrow(&target.expression, order, grid));
+            let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
+            // The worst series often share a group or a node, which must still be named.
+            let own = declared.labels.iter().map(|label| &*label.name);
+            let named = own.chain(["group", "node", "replica"]).filter(|_| total > LINES);
+            match self.lines(&expression, (&target.legend, &named.collect::<Vec<_>>()), grid, order)
+            {
+                Ok((mut lines, found)) => {
                     if nth < watched {
                         lines.iter_mut().for_each(|line| line.threshold = Some(nth));
+                    }
+                    // An alert's expression is hidden if the panel has expressions of its own.
+                    if nth >= watched || declared.targets.len() == watched {
+                        let found = if total > LINES { total.max(found) } else { found };
+                        panel.omitted += found - lines.len();
                     }
                     panel.lines.append(&mut lines);
                 }
@@ -215,9 +234,6 @@ impl Feed {
         let has_others = panel.lines.iter().any(|line| line.threshold.is_none());
         let mut lines = std::mem::take(&mut panel.lines);
         lines.retain(|line| line.threshold.is_none() || !has_others || panel.is_beyond(line));
-        if !panel.states.is_empty() {
-            lines.sort_by(|a, b| a.name.cmp(&b.name));
-        }
         lines.sort_by_key(|line| !panel.is_beyond(line));
         panel.lines = lines;
         panel
@@ -225,47 +241,72 @@ impl Feed {
 
     /// What a person's own expression comes to.
     fn answer(&self, expression: &str, wanted: &Wanted) -> Result<Panel, String> {
-        let lines = self.lines(expression, "", (wanted.range, "lines"))?;
+        let grid = Grid::new(self.now, wanted.range, POINTS);
+        let (lines, found) = self.lines(expression, ("", &[]), grid, Order::Highest)?;
+        let omitted = found - lines.len();
         let title = expression.to_owned();
         let unit = "number".to_owned();
-        Ok(Panel { title, unit, kind: "lines".to_owned(), lines, ..Panel::default() })
+        Ok(Panel { title, unit, kind: "lines".to_owned(), lines, omitted, ..Panel::default() })
     }
 
+    /// Evaluates `expression` at the end of `grid`, with the same rate window as the chart.
+    fn instant(&self, expression: &str, grid: Grid) -> Option<Vec<InstantSample>> {
+        let times = [grid.end, grid.end - grid.start, grid.step];
+        let [time, range, step] = times.map(|ms| (ms as f64 / 1_000.0).to_string());
+        let form = [("query", expression), ("time", &time), ("range", &range), ("step", &step)];
+        match parse_answer(&self.backend.get("/api/v1/query", &form).ok()?.1).ok()? {
+            Answer::Vector(samples) => Some(samples),
+            _ => None,
+        }
+    }
+
+    /// The number of series that `expression` has now. Errors are left to the range query.
+    fn count(&self, expression: &str, grid: Grid) -> usize {
+        let samples = self.instant(&format!("count({expression})"), grid).unwrap_or_default();
+        match samples.first().map(|sample| &sample.value) {
+            Some(Sample::Float(count)) => *count as usize,
+            _ => 0,
+        }
+    }
+
+    /// Rewrites `expression` so that it reads little more than its worst series.
+    fn narrow(&self, expression: &str, order: Order<'_>, grid: Grid) -> Option<String> {
+        worst::narrow(expression, order, |ranking| self.instant(ranking, grid))
+    }
+
+    /// Returns the worst lines of `expression`, worst first, and the number of lines that it has.
+    /// Lines are named by the legend, the given labels, and the labels in which they differ.
     fn lines(
         &self,
         expression: &str,
-        legend: &str,
-        (range, kind): (Duration, &str),
-    ) -> Result<Vec<Line>, String> {
-        let ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let now = self.now;
-        let step = (ms(range) / POINTS).max(1);
-        let (start, end) = (ms(now) - step * (POINTS - 1), ms(now));
+        (legend, labels): (&str, &[&str]),
+        Grid { start, end, step, points }: Grid,
+        order: Order<'_>,
+    ) -> Result<(Vec<Line>, usize), String> {
         let answer = self.backend.range(expression, (start, end), step);
         let series = match answer.map_err(|error| error.to_string())? {
             Answer::Matrix(series) => series,
             _ => Vec::new(),
         };
-        let series = if kind == "timeline" { own_views(series) } else { series };
-        let differing = differing(&series);
-        let mut lines: Vec<Line> = series
-            .iter()
-            .take(LINES)
-            .map(|one| {
-                let mut points = vec![None; POINTS as usize];
-                for (time, value) in &one.floats {
-                    let nth = usize::try_from((time - start) / step).unwrap_or(usize::MAX);
-                    if let Some(point) = points.get_mut(nth) {
-                        *point = Some(*value);
-                    }
+        // Among many series, the worst are often what one replica reports about another.
+        let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
+        let series = if is_small_timeline { own_views(series) } else { series };
+        let mut differing = differing(&series);
+        differing.extend(labels.iter().map(|&label| label.to_owned()));
+        let line = |one: &SampleRange| {
+            let mut points = vec![None; points as usize];
+            for (time, value) in &one.floats {
+                let nth = usize::try_from((time - start) / step).unwrap_or(usize::MAX);
+                if let Some(point) = points.get_mut(nth) {
+                    *point = Some(*value);
                 }
-                Line { name: named(one, legend, &differing), points, threshold: None }
-            })
-            .collect();
-        // The busiest first.
-        let sum = |line: &Line| line.points.iter().flatten().filter(|v| v.is_finite()).sum::<f64>();
-        lines.sort_by(|a, b| sum(b).total_cmp(&sum(a)).then_with(|| a.name.cmp(&b.name)));
-        Ok(lines)
+            }
+            Line { name: named(one, legend, &differing), points, threshold: None }
+        };
+        let mut lines: Vec<Line> = series.iter().map(line).collect();
+        order.sort(&mut lines);
+        lines.truncate(LINES);
+        Ok((lines, series.len()))
     }
 }
 
@@ -321,65 +362,4 @@ fn named(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -> St
         name = format!("{name} {part}");
     }
     name.trim().to_owned()
-}
-
-/// The worst and newest first.
-fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
-    let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
-    let state = |alert: &RawAlert| match &*alert.state {
-        "firing" => AlertState::Firing,
-        _ => AlertState::Pending,
-    };
-    let causes = causes_by_state(&labels.iter().zip(alerts.iter().map(state)).collect::<Vec<_>>());
-    let mut found: Vec<Alert> = causes
-        .into_iter()
-        .map(|cause| {
-            let all: Vec<&RawAlert> = cause.alerts.iter().map(|at| &alerts[*at]).collect();
-            alert(&all, cause.node, now)
-        })
-        .collect();
-    let rank = |alert: &Alert| SEVERITIES.iter().position(|name| *name == alert.severity);
-    found.sort_by(|a, b| {
-        let order = |one: &Alert| (one.state != "firing", rank(one).unwrap_or(SEVERITIES.len()));
-        let age = |one: &Alert| one.age.unwrap_or(f64::INFINITY);
-        order(a).cmp(&order(b)).then(age(a).total_cmp(&age(b)))
-    });
-    found
-}
-
-/// The worst first.
-const SEVERITIES: [&str; 3] = ["page", "critical", "warning"];
-
-/// What all alerts of a cause say, the first before the others.
-fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
-    let first = all[0];
-    let severity = |alert: &RawAlert| alert.labels.get("severity").cloned().unwrap_or_default();
-    let rank = |alert: &&&RawAlert| {
-        SEVERITIES.iter().position(|name| *name == severity(alert)).unwrap_or(SEVERITIES.len())
-    };
-    let is_firing = |alert: &&&RawAlert| alert.state == "firing";
-    let firing = all.iter().filter(is_firing).min_by_key(rank);
-    let worst = firing.copied().unwrap_or(first);
-    let others = first.labels.iter();
-    let others =
-        others.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
-    // What several say, each of itself, names none of them.
-    let others =
-        others.filter(|(name, value)| all.iter().all(|one| one.labels.get(*name) == Some(value)));
-    let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();
-    let age = |alert: &&RawAlert| {
-        let since = humantime::parse_rfc3339_weak(alert.active_at.as_deref()?).ok()?;
-        let since = since.duration_since(UNIX_EPOCH).ok()?;
-        Some(now.saturating_sub(since).as_secs_f64())
-    };
-    Alert {
-        name: first.labels.get("alertname").cloned().unwrap_or_default(),
-        severity: severity(worst),
-        labels: if node.is_some() { String::new() } else { others.join(" ") },
-        node,
-        others: all.len() - 1,
-        summary: first.annotations.get("summary").cloned().unwrap_or_default(),
-        state: worst.state.clone(),
-        age: all.iter().filter_map(age).max_by(f64::total_cmp),
-    }
 }

@@ -1,12 +1,16 @@
 //! `tacho top`: a running process in the terminal: health, alerts, and the panels that its bundles declare.
 //!
 //! `feed` asks the process, `view` is what it says, `state` is what the person looks at, `draw` draws both, `figures` writes numbers.
+//! `bundles` describes the panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
 
+mod alerts;
+mod bundles;
 mod draw;
 mod feed;
 mod figures;
 mod state;
 mod view;
+mod worst;
 
 use std::io::{self, IsTerminal};
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -26,6 +30,8 @@ use view::View;
 
 /// How often the process is asked.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The longest pause after slow queries.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a key may wait until it is seen, when nothing else happens.
 const PATIENCE: Duration = Duration::from_millis(50);
 /// The size of a page that is not a terminal's.
@@ -78,11 +84,13 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
 fn follow(feed: &mut Feed, questions: &Receiver<Wanted>, answers: &Sender<View>) {
     let Ok(mut wanted) = questions.recv() else { return };
     loop {
+        let started = Instant::now();
         let view = feed.read(&wanted).unwrap_or_else(|error| feed.without(&error));
         if answers.send(view).is_err() {
             return;
         }
-        match questions.recv_timeout(INTERVAL) {
+        // Slow queries are repeated less often, so that they do not keep the process busy.
+        match questions.recv_timeout(started.elapsed().clamp(INTERVAL, LONGEST_INTERVAL)) {
             // The newest alone.
             Ok(next) => wanted = questions.try_iter().last().unwrap_or(next),
             Err(mpsc::RecvTimeoutError::Timeout) => {}

@@ -6,7 +6,7 @@ use tachometer::query::{Labels, SampleRange};
 
 use super::feed::own_views;
 use super::state::State;
-use super::view::{Alert, Component, Health, Line, Panel, Threshold, View};
+use super::view::{Alert, Component, Degradation, Health, Line, Panel, Threshold, View};
 use super::{figures, page};
 
 fn line(name: &str, points: &[f64]) -> Line {
@@ -50,6 +50,8 @@ fn view() -> View {
             name: "RaftFollowerLag".into(),
             node: Some("replica 2".into()),
             others: 2,
+            groups: 1,
+            has_pending: false,
             state: "firing".into(),
             severity: "warning".into(),
             summary: "Raft follower 2 lags".into(),
@@ -99,6 +101,25 @@ fn a_page_says_when_data_are_old_and_when_the_process_is_gone() {
     view.lost = Some("nobody answers".into());
     let text = drawn(&view, &state);
     assert!(text.contains(" GONE  nobody answers") && text.contains("what it said last"), "{text}");
+}
+
+#[test]
+fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
+    let mut view = view();
+    view.health.status = "healthy".into();
+    assert_eq!(view.status(), "warning", "a process without a health report ignores its alerts");
+    view.health.ready = Some(true);
+    assert_eq!(view.status(), "healthy", "the alert is silenced");
+    (view.alerts[0].state, view.alerts[0].has_pending) = ("pending".into(), true);
+    assert_eq!(view.status(), "pending");
+    view.health.degraded.push(Degradation { what: "the history is full".into() });
+    assert_eq!(view.status(), "degraded");
+    view.alerts_error = Some("timed out".into());
+    let text = drawn(&view, &State::new(Duration::from_secs(300)));
+    for expected in ["9464  unknown ", "degraded the history is full", "cannot be read: timed out"]
+    {
+        assert!(text.contains(expected), "{expected:?} is missing in\n{text}");
+    }
 }
 
 #[test]

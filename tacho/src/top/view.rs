@@ -19,6 +19,8 @@ pub struct View {
     pub silence: Duration,
     pub health: Health,
     pub alerts: Vec<Alert>,
+    /// The reason why the alerts could not be read.
+    pub alerts_error: Option<String>,
     /// What can be looked at, in order: the headlines first.
     pub tabs: Vec<String>,
     /// The panels of the tab that was asked for.
@@ -42,9 +44,38 @@ pub struct Health {
     pub age_seconds: Option<f64>,
     pub interval_seconds: Option<f64>,
     pub components: Vec<Component>,
+    /// The ways in which monitoring itself is impaired.
+    pub degraded: Vec<Degradation>,
+    /// Only present if the process derives its status from alerts and checks.
+    pub ready: Option<bool>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Degradation {
+    pub what: String,
 }
 
 impl View {
+    /// The status to show. It is the process's own, unless that claims more than is known.
+    pub fn status(&self) -> &str {
+        let health = &self.health;
+        if !["healthy", "ok", "degraded"].contains(&&*health.status) {
+            return &health.status;
+        }
+        let is_problem = |alert: &&Alert| {
+            alert.state == "firing" && !["none", "info"].contains(&&*alert.severity)
+        };
+        match self.alerts.iter().find(is_problem).filter(|_| health.ready.is_none()) {
+            Some(alert) if ["page", "critical"].contains(&&*alert.severity) => "critical",
+            Some(_) => "warning",
+            None if self.alerts_error.is_some() || health.is_stale() => "unknown",
+            None if !health.degraded.is_empty() => "degraded",
+            None if self.alerts.iter().any(|alert| alert.has_pending) => "pending",
+            None => &health.status,
+        }
+    }
+
     /// Whether an answer is late: the process stands still, or the network does.
     pub fn is_silent(&self) -> bool {
         self.silence > SILENCE
@@ -88,6 +119,10 @@ pub struct Alert {
     pub node: Option<String>,
     /// How many others have the same cause.
     pub others: usize,
+    /// The number of consensus groups that are affected.
+    pub groups: usize,
+    /// Whether any alert of the cause is pending.
+    pub has_pending: bool,
     pub state: String,
     pub severity: String,
     pub summary: String,
@@ -107,6 +142,8 @@ pub struct Panel {
     pub thresholds: Vec<Threshold>,
     pub states: Vec<(f64, String)>,
     pub lines: Vec<Line>,
+    /// The number of further series that are not in `lines`, because they are not among the worst.
+    pub omitted: usize,
     /// Why there are no lines, if that is an error.
     pub error: Option<String>,
 }

@@ -1,0 +1,91 @@
+//! Turns the response of `/api/v1/alerts` into one row for each cause.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, UNIX_EPOCH};
+
+use serde::Deserialize;
+use tachometer::query::Labels;
+use tachometer::rules::{AlertState, causes_by_state};
+
+use super::view::Alert;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Alerts {
+    pub alerts: Vec<RawAlert>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct RawAlert {
+    labels: BTreeMap<String, String>,
+    #[serde(default)]
+    annotations: BTreeMap<String, String>,
+    state: String,
+    #[serde(default)]
+    active_at: Option<String>,
+}
+
+/// The worst and newest first.
+pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
+    let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
+    let state = |alert: &RawAlert| match &*alert.state {
+        "firing" => AlertState::Firing,
+        _ => AlertState::Pending,
+    };
+    let causes = causes_by_state(&labels.iter().zip(alerts.iter().map(state)).collect::<Vec<_>>());
+    let labels: Vec<&Labels> = labels.iter().collect();
+    let mut found: Vec<Alert> = causes
+        .into_iter()
+        .map(|cause| {
+            let all: Vec<&RawAlert> = cause.alerts.iter().map(|at| &alerts[*at]).collect();
+            Alert { groups: cause.group_count(&labels), ..alert(&all, cause.node.clone(), now) }
+        })
+        .collect();
+    let rank = |alert: &Alert| SEVERITIES.iter().position(|name| *name == alert.severity);
+    found.sort_by(|a, b| {
+        let order = |one: &Alert| (one.state != "firing", rank(one).unwrap_or(SEVERITIES.len()));
+        let age = |one: &Alert| one.age.unwrap_or(f64::INFINITY);
+        let unnamed = a.node.is_none().cmp(&b.node.is_none());
+        order(a).cmp(&order(b)).then(unnamed).then(age(a).total_cmp(&age(b)))
+    });
+    found
+}
+
+/// The worst first.
+const SEVERITIES: [&str; 3] = ["page", "critical", "warning"];
+
+/// What all alerts of a cause say, the first before the others.
+fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
+    let first = all[0];
+    let severity = |alert: &RawAlert| alert.labels.get("severity").cloned().unwrap_or_default();
+    let rank = |alert: &&&RawAlert| {
+        SEVERITIES.iter().position(|name| *name == severity(alert)).unwrap_or(SEVERITIES.len())
+    };
+    let is_firing = |alert: &&&RawAlert| alert.state == "firing";
+    let firing = all.iter().filter(is_firing).min_by_key(rank);
+    let worst = firing.copied().unwrap_or(first);
+    let others = first.labels.iter();
+    let others =
+        others.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
+    // What several say, each of itself, names none of them.
+    let others =
+        others.filter(|(name, value)| all.iter().all(|one| one.labels.get(*name) == Some(value)));
+    let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();
+    let age = |alert: &&RawAlert| {
+        let since = humantime::parse_rfc3339_weak(alert.active_at.as_deref()?).ok()?;
+        let since = since.duration_since(UNIX_EPOCH).ok()?;
+        Some(now.saturating_sub(since).as_secs_f64())
+    };
+    Alert {
+        name: first.labels.get("alertname").cloned().unwrap_or_default(),
+        severity: severity(worst),
+        labels: if node.is_some() { String::new() } else { others.join(" ") },
+        node,
+        others: all.len() - 1,
+        groups: 0,
+        has_pending: all.iter().any(|one| one.state != "firing"),
+        summary: first.annotations.get("summary").cloned().unwrap_or_default(),
+        state: worst.state.clone(),
+        age: all.iter().filter_map(age).max_by(f64::total_cmp),
+    }
+}

@@ -1,0 +1,123 @@
+//! The panels to show: those of `/api/v1/bundles`, or default panels derived from metric types.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::view::Threshold;
+
+/// The number of undeclared metrics in the overview.
+const HEADLINES: usize = 12;
+
+/// The parts of a bundle's declaration that are shown.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Bundle {
+    #[serde(default)]
+    id: String,
+    pub title: String,
+    pub sections: Vec<Section>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Section {
+    pub title: String,
+    pub panels: Vec<Declared>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Declared {
+    pub metric: String,
+    pub labels: Vec<Label>,
+    pub title: String,
+    pub question: String,
+    pub kind: String,
+    pub unit: String,
+    pub headline: bool,
+    pub low_is_worse: bool,
+    pub histogram: Option<String>,
+    /// The expressions of alerts come first, one for each threshold.
+    pub targets: Vec<Target>,
+    pub thresholds: Vec<Threshold>,
+    pub states: Vec<(f64, String)>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Label {
+    pub name: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Target {
+    pub expression: String,
+    pub legend: String,
+}
+
+impl Target {
+    pub fn is_quantile(&self) -> bool {
+        self.expression.starts_with("histogram_quantile(")
+    }
+}
+
+/// One entry of `/api/v1/metadata`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Metadata {
+    #[serde(rename = "type")]
+    kind: String,
+}
+
+/// Returns panels for the service's own metrics, unless one of the `declared` bundles describes the
+/// service. `metadata` is only called in that case.
+pub(super) fn undeclared(
+    declared: &[Bundle],
+    metadata: impl FnOnce() -> Option<BTreeMap<String, Vec<Metadata>>>,
+) -> Option<Bundle> {
+    if declared.iter().any(|bundle| bundle.id != "process") {
+        return None;
+    }
+    let is_own = |name: &str| !name.starts_with("tachometer_") && !name.starts_with("process_");
+    let metadata = metadata()?;
+    let own = metadata.iter().filter(|(name, _)| is_own(name));
+    let mut panels: Vec<Declared> =
+        own.filter_map(|(name, all)| default_panel(name, &all.first()?.kind)).collect();
+    panels.iter_mut().take(HEADLINES).for_each(|panel| panel.headline = true);
+    let mut sections: BTreeMap<String, Vec<Declared>> = BTreeMap::new();
+    for panel in panels {
+        let word = panel.metric.split(['_', ':']).next().unwrap_or_default();
+        sections.entry(word.to_owned()).or_default().push(panel);
+    }
+    let sections = sections.into_iter().map(|(title, panels)| Section { title, panels }).collect();
+    Some(Bundle { id: String::new(), title: "Metrics".to_owned(), sections })
+}
+
+/// Plots a counter's rate, a histogram's quantiles or a gauge's value.
+fn default_panel(name: &str, kind: &str) -> Option<Declared> {
+    let target = |expression, legend: &str| Target { expression, legend: legend.to_owned() };
+    let quantile = |(quantile, legend)| {
+        target(format!("histogram_quantile({quantile}, sum(rate({name}[$window])))"), legend)
+    };
+    let stem = name.strip_suffix("_total").unwrap_or(name);
+    let unit = ["seconds", "bytes", "ratio"].into_iter().find(|unit| stem.ends_with(unit));
+    let (targets, unit) = match (kind, unit.unwrap_or("number")) {
+        ("info", _) => return None,
+        ("histogram", unit) => ([("0.5", "p50"), ("0.99", "p99")].map(quantile).into(), unit),
+        ("counter", unit) => {
+            let unit = match unit {
+                "bytes" => "bytes_per_second",
+                "seconds" => "number",
+                _ => "per_second",
+            };
+            (vec![target(format!("rate({name}[$window])"), "")], unit)
+        }
+        (_, unit) => (vec![target(name.to_owned(), "")], unit),
+    };
+    Some(Declared {
+        metric: name.to_owned(),
+        title: name.to_owned(),
+        kind: "lines".to_owned(),
+        unit: unit.to_owned(),
+        histogram: (kind == "histogram").then(|| name.to_owned()),
+        targets,
+        ..Declared::default()
+    })
+}

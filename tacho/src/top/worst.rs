@@ -1,0 +1,157 @@
+//! Selects the worst series of a panel. The dashboard does the same in `worst.js`.
+//!
+//! A range query over thousands of series is expensive, and only a few fit on the screen. So an
+//! instant query ranks them, and the range query is restricted to the labels of the worst.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tachometer::generate::inside::filtered;
+use tachometer::query::{InstantSample, METRIC_NAME};
+
+use super::bundles::Declared;
+use super::view::Line;
+
+/// The number of series that the ranking selects.
+const WORST: usize = 12;
+
+/// Names of states that indicate a problem, from the least to the most severe.
+const BAD_STATES: [&str; 8] =
+    ["candidate", "warning", "none", "stopped", "down", "firing", "critical", "failing"];
+
+/// Words of expressions in which a result can depend on series that have other labels.
+const CROSS_SERIES: [&str; 12] = [
+    "absent",
+    "absent_over_time",
+    "bottomk",
+    "count_values",
+    "group_left",
+    "group_right",
+    "ignoring",
+    "label_join",
+    "label_replace",
+    "on",
+    "scalar",
+    "topk",
+];
+
+/// Which values of a series are the worst.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Order<'a> {
+    Highest,
+    Lowest,
+    /// The values are states with these names.
+    States(&'a [(f64, String)]),
+}
+
+impl<'a> Order<'a> {
+    /// The order of a panel's `nth` expression.
+    pub fn of(panel: &'a Declared, nth: usize) -> Order<'a> {
+        match panel.thresholds.get(nth) {
+            Some(threshold) if threshold.operator.starts_with('<') => Order::Lowest,
+            Some(_) => Order::Highest,
+            None if panel.kind == "timeline" => Order::States(&panel.states),
+            None if panel.low_is_worse => Order::Lowest,
+            None => Order::Highest,
+        }
+    }
+
+    fn badness(self, value: f64) -> f64 {
+        match self {
+            Order::Highest => value,
+            Order::Lowest => -value,
+            Order::States(states) => {
+                let name = states.iter().find(|(state, _)| *state == value).map(|(_, name)| name);
+                let rank = name.and_then(|name| BAD_STATES.iter().position(|bad| bad == name));
+                rank.map_or(0.0, |rank| rank as f64 + 1.0)
+            }
+        }
+    }
+
+    /// Sorts by the latest value, worst first, and then by name. Lines that have ended come last.
+    pub fn sort(self, lines: &mut [Line]) {
+        let badness = |line: &Line| {
+            let latest = line.last().filter(|value| !value.is_nan());
+            // Adding zero turns -0 into 0, which `total_cmp` would tell apart.
+            latest.map_or(f64::NEG_INFINITY, |value| self.badness(value) + 0.0)
+        };
+        lines.sort_by(|a, b| badness(b).total_cmp(&badness(a)).then_with(|| a.name.cmp(&b.name)));
+    }
+
+    /// An expression that selects the worst series of `expression`.
+    fn ranking(self, expression: &str) -> String {
+        match self {
+            Order::Highest => format!("topk({WORST}, {expression})"),
+            Order::Lowest => format!("bottomk({WORST}, {expression})"),
+            Order::States(states) => {
+                let ranks = states.iter().map(|(state, _)| (state, self.badness(*state)));
+                let bad = ranks.filter(|(_, rank)| *rank > 0.0);
+                let bad: Vec<String> = bad
+                    .map(|(state, rank)| format!("(({expression}) == {state}) * 0 + {rank} or "))
+                    .collect();
+                format!("topk({WORST}, {}({expression}) * 0)", bad.concat())
+            }
+        }
+    }
+}
+
+/// Restricts the selectors of `expression` to the label values of its worst series, which `instant`
+/// finds by evaluating a ranking. Returns `None` if that could change the values of the series.
+pub(super) fn narrow(
+    expression: &str,
+    order: Order<'_>,
+    instant: impl FnOnce(&str) -> Option<Vec<InstantSample>>,
+) -> Option<String> {
+    let mut words = expression.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    if words.any(|word| CROSS_SERIES.contains(&word)) {
+        return None;
+    }
+    let worst = instant(&order.ranking(expression))?;
+    let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (name, value) in worst.iter().flat_map(|sample| sample.labels.iter()) {
+        values.entry(name).or_default().insert(value);
+    }
+    let is_common = |name: &str| worst.iter().all(|sample| sample.labels.get(name).is_some());
+    values.retain(|name, _| *name != METRIC_NAME && is_common(name));
+    // The empty alternative keeps operands that lack the label.
+    let matcher = |(name, values): (&&str, &BTreeSet<&str>)| {
+        let pattern: String =
+            values.iter().flat_map(|value| ["|".to_owned(), escape(value)]).collect();
+        format!("{name}=~{}", serde_json::Value::from(pattern))
+    };
+    let matchers: Vec<String> = values.iter().map(matcher).collect();
+    (!matchers.is_empty()).then(|| filtered(expression, &matchers.join(",")))
+}
+
+/// Escapes the metacharacters of regular expressions.
+fn escape(text: &str) -> String {
+    let escaped = |c: char| r"\.+*?()|[]{}^$".contains(c).then_some('\\').into_iter().chain([c]);
+    text.chars().flat_map(escaped).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use tachometer::query::{Labels, Query, Sample};
+
+    use super::*;
+
+    fn sample(group: &str) -> InstantSample {
+        let labels = Labels::new([(METRIC_NAME, "lag"), ("group", group)]);
+        InstantSample { labels, time_ms: 0, value: Sample::Float(1.0) }
+    }
+
+    #[test]
+    fn selectors_are_restricted_to_the_worst_labels() {
+        let worst = |ranking: &str| {
+            assert_eq!(ranking, "bottomk(12, a - b)");
+            Some(vec![sample("x.1"), sample("y\"")])
+        };
+        let narrowed = narrow("a - b", Order::Lowest, worst).unwrap();
+        assert_eq!(narrowed, r#"a{group=~"|x\\.1|y\""} - b{group=~"|x\\.1|y\""}"#);
+        Query::parse(&narrowed).unwrap();
+    }
+
+    #[test]
+    fn shares_of_a_total_are_not_restricted() {
+        assert_eq!(narrow("a / scalar(sum(a))", Order::Highest, |_| Some(vec![sample("x")])), None);
+    }
+}
