@@ -8,6 +8,7 @@ mod compare;
 mod configuration;
 mod fleet;
 mod generate;
+mod groups;
 mod hotstuff;
 mod inputs;
 mod open;

@@ -21,6 +21,7 @@ pub struct Browser {
     agent: ureq::Agent,
     /// The session's address.
     session: String,
+    patience: Duration,
     /// Nothing of another browser is in it.
     _profile: TempDir,
 }
@@ -39,7 +40,8 @@ impl Browser {
         let agent = config.timeout_global(Some(PATIENCE)).build().new_agent();
         let address = format!("http://127.0.0.1:{port}");
         // Ended by `drop` whatever happens from here on.
-        let mut browser = Self { driver, agent, session: String::new(), _profile: profile };
+        let mut browser =
+            Self { driver, agent, session: String::new(), patience: PATIENCE, _profile: profile };
         browser.wait("chromedriver", |browser| {
             browser.agent.get(format!("{address}/status")).call().is_ok().then_some(())
         });
@@ -59,6 +61,12 @@ impl Browser {
         let id = made["sessionId"].as_str().unwrap_or_else(|| panic!("no session: {made}"));
         browser.session = format!("{address}/session/{id}");
         browser
+    }
+
+    /// Sets how long [`wait`](Self::wait) waits.
+    pub fn with_patience(mut self, patience: Duration) -> Self {
+        self.patience = patience;
+        self
     }
 
     /// Sends a command; its `value`.
@@ -149,7 +157,7 @@ impl Browser {
 
     /// Waits until `look` finds something.
     pub fn wait<T>(&self, what: &str, mut look: impl FnMut(&Self) -> Option<T>) -> T {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + self.patience;
         loop {
             if let Some(found) = look(self) {
                 return found;
@@ -159,6 +167,11 @@ impl Browser {
             }
             std::thread::sleep(Duration::from_millis(50));
         }
+    }
+
+    /// Waits until the health card shows `status`.
+    pub fn wait_for_health(&self, status: &str) {
+        self.wait(status, |browser| browser.text("#health h2").filter(|text| text == status));
     }
 
     /// What is on the page, for a test that fails.

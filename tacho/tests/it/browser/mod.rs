@@ -5,8 +5,10 @@
 
 mod backend;
 mod driver;
+mod groups;
 mod happened;
 mod past;
+mod service;
 
 use std::path::PathBuf;
 use std::time::Duration;

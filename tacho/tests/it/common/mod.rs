@@ -1,5 +1,6 @@
 //! What the tests of a cluster share.
 
+pub mod broker;
 pub mod command;
 pub mod page;
 pub mod running;

@@ -3,6 +3,7 @@
 //! With `TOP_PICTURE=FILE` (an absolute path) the picture of `docs/` is drawn there on the way, of a minute's charts.
 
 mod picture;
+mod scale;
 mod terminal;
 
 use crate::common::running::{Cluster, rules};

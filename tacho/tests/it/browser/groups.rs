@@ -1,0 +1,87 @@
+//! The dashboard of a process with 1,000 Raft groups. All times are those of a manual clock.
+
+use std::time::Duration;
+
+use crate::browser::driver::{Browser, ENTER};
+use crate::browser::{TIMELINE, take_picture};
+use crate::common::broker::Broker;
+
+const LAG: &str = "[data-metric=raft_follower_lag_seconds]";
+const NODE: &str = ".alert[data-node='replica 3']";
+/// The height of a small laptop's browser window, in pixels.
+const FIRST_SCREEN: u32 = 600;
+
+/// The text of an element, if all of it is on the first screen.
+fn on_first_screen(browser: &Browser, selector: &str) -> Option<String> {
+    let script = format!(
+        "const element = document.querySelector({selector:?});
+         return element?.checkVisibility() && element.getBoundingClientRect().bottom + scrollY <= {FIRST_SCREEN}
+           ? element.textContent : null"
+    );
+    browser.run(&script).as_str().map(str::to_owned)
+}
+
+fn wait_for_first_entry(browser: &Browser, panel: &str, parts: &[&str]) {
+    browser.run(&format!("document.querySelector('{panel}').scrollIntoView()"));
+    browser.wait(&format!("{parts:?} first in {panel}"), |browser| {
+        let first = browser.text(&format!("{panel} .legend li"))?;
+        parts.iter().all(|part| first.contains(part)).then_some(())
+    });
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds() {
+    let mut broker = Broker::start(1_000);
+    // Unoptimized queries over this many series are slow on a busy machine.
+    let browser = Browser::start(1440, 1400).with_patience(Duration::from_secs(300));
+    browser.go(&broker.process.url());
+    browser.wait_for_health("healthy");
+    browser.wait("the first panel", |browser| browser.text(&format!("{TIMELINE} .legend li")));
+
+    broker.stop_node_3();
+    broker.run(3);
+    browser.wait_for_health("pending");
+    let pending = format!("{NODE}[data-kind=pending] .line");
+    let row = browser.wait("a pending row", |browser| on_first_screen(browser, &pending));
+    assert!(row.contains("pending") && row.contains("334 groups"), "{row}");
+
+    // The clock stands still from here on, so the page has nothing newer to show.
+    (0..4).for_each(|_| broker.run(3));
+    assert_eq!(broker.seconds_since_stop(), 15);
+    let firing = format!("{NODE}[data-kind=firing][data-alert=RaftFollowerSilent] .line");
+    let row = browser.wait("a firing row", |browser| on_first_screen(browser, &firing));
+    assert!(row.contains("replica 3") && row.contains("334 groups"), "{row}");
+    assert_eq!(browser.count(".alert"), 1);
+    browser.wait_for_health("critical");
+
+    wait_for_first_entry(&browser, TIMELINE, &["node 3", "none"]);
+    wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "follower 3", "8.8 min"]);
+    let portion = browser.text(&format!("{LAG} .portion"));
+    assert_eq!(portion.as_deref(), Some("The 8 highest of 668 series:"));
+    let height = browser.run("return document.documentElement.scrollHeight");
+    assert!(height.as_u64().is_some_and(|pixels| pixels < 3_000), "{height}");
+    take_picture(&browser, "groups.png");
+
+    // A search restricts the panels and the alerts to one group.
+    let search = |text: &str| {
+        browser.wait("the search box", |browser| on_first_screen(browser, "#group"));
+        browser.run("document.getElementById('group').focus(); document.activeElement.select()");
+        browser.press(&format!("{text}{ENTER}"));
+    };
+    let wait_for_heading = |text: &str| {
+        browser.wait(text, |browser| browser.text("#alerts h2").filter(|found| found == text));
+    };
+    search("333");
+    wait_for_heading("1 firing in orders/333");
+    wait_for_first_entry(&browser, LAG, &["follower 3", "15 s"]);
+    assert_eq!(browser.count(&format!("{LAG} .legend li")), 2);
+    take_picture(&browser, "groups-search.png");
+    search("orders/1");
+    wait_for_heading("No alerts in orders/1 (1 more in other groups)");
+    search("payments");
+    browser.wait("a message", |browser| {
+        let message = browser.run("return document.getElementById('group').validationMessage");
+        (message == "No group matches \"payments\".").then_some(())
+    });
+}

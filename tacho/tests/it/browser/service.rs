@@ -1,0 +1,69 @@
+//! The dashboard of a service that has neither bundles nor a health report.
+
+use tachometer::rules::RuleFile;
+use tachometer::{Counter, Gauge, Registry};
+use tachometer_engine::inside::{Level, Part};
+
+use crate::browser::driver::Browser;
+use crate::browser::take_picture;
+use crate::common::broker::Process;
+
+fn rules() -> RuleFile {
+    let rule = "{alert: QueueLong, expr: queue > 5, for: 10s, labels: {severity: critical}}";
+    RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rule}]}}]")).expect("rules")
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn static_metrics_are_charted_even_if_first_used_after_the_page_has_loaded() {
+    static ORDERS: Counter = Counter::new("orders_total", "Orders placed.");
+    static QUEUE: Gauge = Gauge::new("queue", "Orders that are waiting.");
+    let mut process = Process::start(Registry::global(), rules(), false);
+    let mut run = |record: fn()| {
+        for _ in 0..5 {
+            record();
+            process.advance(1);
+        }
+        process.url()
+    };
+    let browser = Browser::start(1440, 900);
+    let wait_for_figure = |metric: &str, figure: &str| {
+        let selector = format!("[data-metric={metric}]:has(canvas) .figure");
+        browser.wait(metric, |browser| browser.text(&selector).filter(|text| text == figure));
+    };
+    browser.go(&run(|| ORDERS.add(7)));
+    wait_for_figure("orders_total", "7/s");
+    run(|| QUEUE.set(3.0));
+    wait_for_figure("queue", "3");
+    take_picture(&browser, "static.png");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_page_is_only_healthy_while_nothing_is_pending_firing_degraded_or_unknown() {
+    let registry = Registry::new();
+    let queue = registry.gauge("queue", "Orders that are waiting.").expect("a gauge");
+    let mut process = Process::start(&registry, rules(), false);
+    process.advance(1);
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    for (length, seconds, status) in
+        [(1.0, 1, "healthy"), (9.0, 1, "pending"), (9.0, 10, "critical"), (1.0, 1, "healthy")]
+    {
+        queue.set(length);
+        process.advance(seconds);
+        browser.wait_for_health(status);
+    }
+
+    let condition = process.engine.handle().condition(Part::History, "the history has room again");
+    condition.raise(Level::Warn, format_args!("the history is full"));
+    process.advance(1);
+    browser.wait_for_health("degraded");
+    assert!(browser.text("#health").is_some_and(|text| text.contains("the history is full")));
+    drop(condition);
+    process.advance(1);
+    browser.wait_for_health("healthy");
+
+    process.stop_listening();
+    browser.wait_for_health("unknown");
+}

@@ -1,0 +1,58 @@
+//! Many real Raft groups: `tacho raft --groups`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tacho::raft::config::{ClusterConfig, LogKind};
+use tacho::raft::groups::Groups;
+use tacho::raft::nodes::Nodes;
+use tacho::timeline::Timeline;
+use tachometer::{Engine, ManualClock, Registry, Snapshot};
+
+use crate::common::command::{has_in_order, output_once, tacho};
+
+fn group_names(snapshot: &Snapshot) -> BTreeSet<String> {
+    let labels = snapshot.series().flat_map(|series| series.labels.iter());
+    labels.filter(|(name, _)| &**name == "group").map(|(_, value)| value.to_string()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replaced_group_leaves_no_series_and_its_successor_inherits_faults() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_800_000_000)));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("an engine");
+    let config = ClusterConfig { metrics: Some(registry), ..ClusterConfig::new(LogKind::Memory) };
+    let groups = Groups::start(config, 3).await.expect("the groups start");
+    let names = || {
+        // An ended series appears in one more snapshot.
+        engine.refresh();
+        engine.refresh();
+        Vec::from_iter(group_names(&engine.snapshot()))
+    };
+    assert_eq!(names(), ["demo/0", "demo/1", "demo/2"]);
+
+    groups.kill(2).await.expect("the node stops");
+    groups.replace_one(&Timeline::begin()).await.expect("a group is replaced");
+    assert_eq!(names(), ["demo/0", "demo/2", "demo/3"]);
+    for group in groups.members().all() {
+        assert!(group.metrics(2).await.is_none(), "{}", group.config().name());
+    }
+    groups.restart(2).await.expect("the node restarts");
+    for group in groups.members().all() {
+        assert!(group.metrics(2).await.is_some(), "{}", group.config().name());
+        group.client().put(1, [7; 16]).await.expect("the group commits");
+    }
+    groups.shutdown().await.expect("the groups stop");
+}
+
+#[test]
+fn a_run_with_groups_creates_and_removes_some_and_leaves_no_files() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut command =
+        tacho("raft --groups 4 --clients 4 --rate 200 --for 2m --listen off --folder");
+    let events = ["group demo/4 was created", "group demo/1 was removed", "led by 1:"];
+    let (output, out, err) =
+        output_once(command.arg(folder.path()), |err| has_in_order(err, &events));
+    assert!(output.status.success(), "{err}");
+    assert!(out.contains("4 clients, 4 groups, log on disk"), "{out}");
+    assert_eq!(std::fs::read_dir(folder.path()).expect("the folder exists").count(), 0);
+}

@@ -1,0 +1,51 @@
+//! `tacho top` for a process with many Raft groups, and for one without bundles.
+
+use tachometer::Registry;
+use tachometer::rules::RuleFile;
+
+use crate::common::broker::{Broker, Process};
+use crate::common::command::{output, tacho};
+
+fn screen(process: &Process) -> String {
+    let (output, out, err) = output(tacho("top --once --range 1m").arg(process.url()));
+    assert!(output.status.success(), "{err}");
+    out
+}
+
+/// The row below the title of a panel. It includes the row of the neighbouring panel.
+fn first_row<'a>(screen: &'a str, title: &str) -> &'a str {
+    let mut rows = screen.lines().skip_while(|row| !row.contains(&format!("╭ {title} ─")));
+    rows.nth(1).unwrap_or_else(|| panic!("{title} is missing in\n{screen}"))
+}
+
+#[test]
+fn a_stopped_node_has_one_row_and_the_worst_series_come_first() {
+    let mut broker = Broker::start(120);
+    broker.stop_node_3();
+    broker.run(3);
+    let text = screen(&broker.process);
+    assert!(text.lines().next().is_some_and(|row| row.contains(" pending ")), "{text}");
+
+    broker.run(6);
+    let text = screen(&broker.process);
+    let rows: Vec<&str> = text.lines().filter(|row| row.starts_with("firing")).collect();
+    assert!(matches!(rows[..], [row] if row.contains("replica 3 (40 groups)")), "{text}");
+    let lag = first_row(&text, "Follower lag");
+    assert!(lag.contains(Broker::WORST_GROUP) && lag.contains("526 s"), "{text}");
+    assert!(text.contains("… and 76 more"), "{text}");
+    assert!(first_row(&text, "Role").contains("none"), "{text}");
+}
+
+#[test]
+fn a_service_without_bundles_has_panels() {
+    let registry = Registry::new();
+    let orders = registry.counter("orders_total", "Orders placed.").expect("a counter");
+    let rules = RuleFile::parse("rules.yml", "groups: []").expect("rules");
+    let mut process = Process::start(&registry, rules, true);
+    for _ in 0..10 {
+        orders.add(7);
+        process.advance(1);
+    }
+    let text = screen(&process);
+    assert!(first_row(&text, "orders_total").contains("7/s"), "{text}");
+}
