@@ -77,8 +77,16 @@ impl Shown {
         let vital = self.engine.vital();
         let well = matches!(vital, Vital::Running | Vital::ByHand);
         let why = vital.why(self.engine.interval());
+        let degraded = self.engine.degradations();
+        let status = match well {
+            true if degraded.is_empty() => "healthy",
+            true => "degraded",
+            false => "failing",
+        };
+        let degraded = degraded.iter().map(|one| object(|out| out.field("what", &*one.what)));
         Json::of(object(|out| {
-            out.field("status", if well { "healthy" } else { "failing" })
+            out.field("status", status)
+                .field("degraded", list(degraded))
                 .field("state", vital.state())
                 .field("why", why.as_deref())
         }))
