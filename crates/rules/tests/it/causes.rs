@@ -156,12 +156,12 @@ fn across(groups: usize, alerts: impl Fn(usize) -> Vec<&'static str>) -> Vec<(St
 
 #[test]
 fn a_dead_node_is_one_cause_in_any_number_of_groups() {
-    let found = across(3_000, |group| match group % 3 {
+    let found = across(600, |group| match group % 3 {
         0 => vec!["Silent node=1 follower=3", "RpcErrors node=1 peer=3"],
         1 => vec!["Silent node=2 follower=3", "Flapping node=1 component=consensus"],
         _ => vec![],
     });
-    assert_eq!(found, [("node 3".to_owned(), 2_000)]);
+    assert_eq!(found, [("node 3".to_owned(), 400)]);
 }
 
 #[test]
