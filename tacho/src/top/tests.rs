@@ -108,7 +108,7 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
     let mut view = view();
     view.health.status = "healthy".into();
     assert_eq!(view.status(), "warning", "a process without a health report ignores its alerts");
-    view.health.ready = Some(true);
+    view.health.rules = Some(serde::de::IgnoredAny);
     assert_eq!(view.status(), "healthy", "the alert is silenced");
     (view.alerts[0].state, view.alerts[0].has_pending) = ("pending".into(), true);
     assert_eq!(view.status(), "pending");

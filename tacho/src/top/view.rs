@@ -46,8 +46,8 @@ pub struct Health {
     pub components: Vec<Component>,
     /// The ways in which monitoring itself is impaired.
     pub degraded: Vec<Degradation>,
-    /// Only present if the process derives its status from alerts and checks.
-    pub ready: Option<bool>,
+    /// Only present if the status takes the alerts into account.
+    pub rules: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -66,7 +66,7 @@ impl View {
         let is_problem = |alert: &&Alert| {
             alert.state == "firing" && !["none", "info"].contains(&&*alert.severity)
         };
-        match self.alerts.iter().find(is_problem).filter(|_| health.ready.is_none()) {
+        match self.alerts.iter().find(is_problem).filter(|_| health.rules.is_none()) {
             Some(alert) if ["page", "critical"].contains(&&*alert.severity) => "critical",
             Some(_) => "warning",
             None if self.alerts_error.is_some() || health.is_stale() => "unknown",

@@ -15,9 +15,9 @@ function verdict({ health, causes }, isCurrent) {
   }
   if (!isCurrent) return ["unknown", "There is no current data."];
   if (!causes) return ["unknown", "The alerts cannot be read."];
-  // Only a full health report, which has `ready`, takes alerts and their silences into account.
+  // Only a health report that observes the rules takes alerts and their silences into account. It never sees those of a backend.
   const firing = causes.filter(({ state, severity }) => state === "firing" && !["none", "info"].includes(severity));
-  if (health.ready === undefined && firing.length) {
+  if (!health.rules && firing.length) {
     const isCritical = firing.some(({ severity }) => ["page", "critical"].includes(severity));
     return [isCritical ? "critical" : "warning", `${counted(total(firing, "firing"), "alert")} firing.`];
   }
