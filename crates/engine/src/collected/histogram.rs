@@ -77,7 +77,12 @@ impl Grid {
             return None;
         }
         let counts = per_bucket(buckets.iter().map(|bucket| bucket.1), *count)?;
-        let sum = (sum * unit.divisor() as f64).round() as u128;
+        let exact = sum * unit.divisor() as f64;
+        // Rounding to whole units must not change the sum by more than a billionth of it.
+        if unit == Unit::None && (exact.round() - exact).abs() > exact * 1e-9 {
+            return None;
+        }
+        let sum = exact.round() as u128;
         let continued = last.and_then(|last| {
             let before = per_bucket(last.cumulative(&self.bounds).iter().copied(), last.count())?;
             let added = counts.iter().zip(before).map(|(now, before)| now.checked_sub(before));

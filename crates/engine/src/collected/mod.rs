@@ -65,6 +65,9 @@ pub struct Collected {
     table: Table,
     /// The families that need more than the default form.
     forms: HashMap<String, Form>,
+    /// Whether a summary whose name ends in `sum` or `count` has that sample under its own name, as in
+    /// `metrics-exporter-prometheus`.
+    pub(crate) omits_repeated_suffixes: bool,
 }
 
 /// How a family is stored. It only ever moves down this list, because each change restarts its series.
@@ -81,7 +84,11 @@ enum Form {
 impl Collected {
     /// Creates an empty set in `registry`, which it does not keep alive.
     pub fn new(registry: &Registry) -> Collected {
-        Collected { table: Table::new(registry), forms: HashMap::new() }
+        Collected {
+            table: Table::new(registry),
+            forms: HashMap::new(),
+            omits_repeated_suffixes: false,
+        }
     }
 
     /// Replaces all series by those of `families`, and returns an error for each series that was left out.
@@ -102,7 +109,7 @@ impl Collected {
                 }
                 _ => counter_form(family, least),
             };
-            put_scalars(&mut update, family, form);
+            put_scalars(&mut update, family, form, self.omits_repeated_suffixes);
             if form != Form::Native {
                 self.forms.insert(family.name.clone(), form);
             }
@@ -141,7 +148,7 @@ fn counter_form(family: &CollectedFamily, least: Form) -> Form {
     }
 }
 
-fn put_scalars(update: &mut Update<'_>, family: &CollectedFamily, form: Form) {
+fn put_scalars(update: &mut Update<'_>, family: &CollectedFamily, form: Form, omits: bool) {
     let plain = |suffix, kind| family.definition(suffix, kind, Unit::None);
     let counter = match form {
         Form::Native => plain("", Kind::Counter),
@@ -150,7 +157,11 @@ fn put_scalars(update: &mut Update<'_>, family: &CollectedFamily, form: Form) {
     };
     let (gauge, bucket) = (plain("", Kind::Gauge), plain("_bucket", Kind::Counter));
     let quantile = Definition { buckets: SUMMARY, ..gauge.clone() };
-    let totals = (plain("_sum", Kind::Gauge), plain("_count", Kind::Counter));
+    let total = |suffix: &'static str, kind| match omits && family.name.ends_with(&suffix[1..]) {
+        true => quantile.clone(),
+        false => plain(suffix, kind),
+    };
+    let totals = (total("_sum", Kind::Gauge), total("_count", Kind::Counter));
     for (labels, value) in &family.series {
         let with = |name: &str, value| [&labels[..], &[(name.to_owned(), value)]].concat();
         let (sum, count) = match value {

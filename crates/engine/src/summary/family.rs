@@ -20,8 +20,14 @@ const SLICES: u32 = 3;
 /// How a distribution is exported.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Exported {
-    /// As a summary. An empty window has the given value for each quantile, or else NaN.
-    Summary(SummarySettings, Option<f64>),
+    /// As a summary.
+    Summary {
+        /// Its quantiles and window.
+        settings: SummarySettings,
+        /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0 instead of NaN, and a name
+        /// that ends in `sum` or `count` does not get that suffix again.
+        like_exporter: bool,
+    },
     /// As a histogram with exact counts at these ascending bounds.
     Histogram(Arc<[f64]>),
 }
@@ -35,11 +41,15 @@ pub struct Distributions {
     precision: Precision,
     expire_after: Option<Duration>,
     scope: LabelPairs,
-    /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-    now: AtomicU64,
+    time: Arc<SnapshotTime>,
     hooked: Once,
     state: Mutex<State>,
 }
+
+/// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
+// Apart from the family, which a sweep must not be the last to hold: dropping it waits for the snapshot.
+#[derive(Debug)]
+struct SnapshotTime(AtomicU64);
 
 const NEVER: u64 = u64::MAX;
 
@@ -108,6 +118,12 @@ impl Distributions {
         expire_after: Option<Duration>,
     ) -> Result<Arc<Distributions>, Error> {
         Definition::new(name, help, Kind::Gauge, Unit::None).check()?;
+        let collected = || {
+            let mut collected = Collected::new(registry);
+            collected.omits_repeated_suffixes =
+                matches!(exported, Exported::Summary { like_exporter: true, .. });
+            collected
+        };
         let family = registry.attached(name, || Distributions {
             name: name.to_owned(),
             help: help.to_owned(),
@@ -115,11 +131,11 @@ impl Distributions {
             precision: registry.precision_of(Kind::Histogram, name, None),
             expire_after,
             scope: registry.constant_labels().to_vec(),
-            now: AtomicU64::new(NEVER),
+            time: Arc::new(SnapshotTime(AtomicU64::new(NEVER))),
             hooked: Once::new(),
             state: Mutex::new(State {
                 series: BTreeMap::new(),
-                collected: Collected::new(registry),
+                collected: collected(),
                 is_stale: false,
                 conflict: registry.condition(Part::Engine, format!("{name} is exported again")),
             }),
@@ -130,7 +146,7 @@ impl Distributions {
         }
         family.hooked.call_once(|| {
             registry.before_snapshots_of(&family, Distributions::collect);
-            let sweep: Arc<dyn Sweep> = family.clone();
+            let sweep: Arc<dyn Sweep> = family.time.clone();
             registry.sweep_by(Arc::downgrade(&sweep));
         });
         Ok(family)
@@ -158,7 +174,7 @@ impl Distributions {
             return Ok(None);
         }
         let (cells, reserved) = match &self.exported {
-            Exported::Summary(..) => (Cells::Sketch(Sketch::new(self.precision)), "quantile"),
+            Exported::Summary { .. } => (Cells::Sketch(Sketch::new(self.precision)), "quantile"),
             Exported::Histogram(bounds) => {
                 let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
                 (Cells::Buckets(bounds.clone(), counts), "le")
@@ -187,7 +203,7 @@ impl Distributions {
 
     fn collect(&self) {
         // Relaxed: a time that publishes nothing else.
-        let now = Some(self.now.load(Relaxed)).filter(|now| *now != NEVER);
+        let now = Some(self.time.0.load(Relaxed)).filter(|now| *now != NEVER);
         let state = &mut *self.lock();
         let State { series, is_stale, .. } = state;
         series.retain(|_, series| {
@@ -210,7 +226,7 @@ impl Distributions {
         // Until the time is known, the series stays dirty, so that its values are dated by the next snapshot.
         let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
         let mut has_changed = is_dirty;
-        if let (Cells::Sketch(sketch), Exported::Summary(settings, _)) =
+        if let (Cells::Sketch(sketch), Exported::Summary { settings, .. }) =
             (&recorded.cells, &self.exported)
         {
             has_changed |= now.is_some_and(|now| series.window.expire(now, settings.window));
@@ -238,10 +254,11 @@ impl Distributions {
     fn value(&self, series: &Series) -> CollectedValue {
         let sum = || f64::from_bits(series.recorded.sum.load(SeqCst));
         match (&series.recorded.cells, &self.exported) {
-            (Cells::Sketch(sketch), Exported::Summary(settings, empty)) => {
+            (Cells::Sketch(sketch), Exported::Summary { settings, like_exporter }) => {
                 let values = series.window.quantiles(sketch, &settings.quantiles);
                 let values = values.into_iter().flatten();
-                let values = values.chain(std::iter::repeat(empty.unwrap_or(f64::NAN)));
+                let values =
+                    values.chain(std::iter::repeat(if *like_exporter { 0.0 } else { f64::NAN }));
                 let quantiles = settings.quantiles.iter().copied().zip(values).collect();
                 CollectedValue::Summary { quantiles, sum: sum(), count: series.count }
             }
@@ -272,9 +289,9 @@ impl Distributions {
     }
 }
 
-impl Sweep for Distributions {
+impl Sweep for SnapshotTime {
     fn sweep(&self, generation: &Generation<'_>) {
-        // Relaxed: see `collect`.
-        self.now.store(generation.now.as_nanos() as u64, Relaxed);
+        // Relaxed: see `Distributions::collect`.
+        self.0.store(generation.now.as_nanos() as u64, Relaxed);
     }
 }

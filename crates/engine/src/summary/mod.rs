@@ -125,7 +125,7 @@ impl Registry {
         settings: SummarySettings,
     ) -> Result<Summary, Error> {
         settings.check()?;
-        let exported = Exported::Summary(settings, None);
+        let exported = Exported::Summary { settings, like_exporter: false };
         let family = Distributions::register(self, (name, help), exported, None)?;
         let (summary, _) = family.series(Vec::new(), usize::MAX)?.expect("there is no limit");
         Ok(summary)

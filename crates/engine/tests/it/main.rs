@@ -34,6 +34,7 @@ mod removal;
 mod safety;
 mod shapes;
 mod stragglers;
+mod summaries;
 mod unregister;
 
 use test_support::counting::Counting;

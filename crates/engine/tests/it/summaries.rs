@@ -1,0 +1,47 @@
+//! Summaries: their quantiles, their window, and their lines on a text page.
+
+use std::time::Duration;
+use tachometer::{ManualClock, Registry, SummarySettings};
+use test_support::{by_hand, by_hand_with, page_of};
+
+#[test]
+fn a_summary_is_one_family_on_the_page() {
+    let registry = Registry::new();
+    let settings = SummarySettings::new().quantiles(&[0.0, 0.5, 1.0]);
+    let scope = registry.scope([("peer", "a")]).unwrap();
+    let summary = scope.summary("skew", "Skew.", settings.clone()).unwrap();
+    assert!([-2.5, 0.0, 25e9].into_iter().all(|value| summary.record(value)));
+    assert!(!summary.record(f64::NAN) && !summary.record(f64::INFINITY));
+    registry.gauge("skew_limit", "Limit.").unwrap().set(1.0);
+    let expected = "# HELP skew Skew.\n# TYPE skew summary\n\
+        skew{peer=\"a\",quantile=\"0\"} -2.5\nskew{peer=\"a\",quantile=\"0.5\"} 0\n\
+        skew{peer=\"a\",quantile=\"1\"} 25000000000\n\
+        skew_sum{peer=\"a\"} 24999999997.5\nskew_count{peer=\"a\"} 3\n\
+        # HELP skew_limit Limit.\n# TYPE skew_limit gauge\nskew_limit 1\n";
+    assert_eq!(page_of(&by_hand(&registry)), expected);
+    assert!(scope.summary("skew", "Skew.", settings).is_ok());
+    assert!(scope.summary("skew", "Skew.", SummarySettings::new()).is_err());
+    assert!(registry.summary("a b", "", SummarySettings::new()).is_err());
+}
+
+#[test]
+fn no_value_is_lost_to_snapshots_and_the_window_empties() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let summary = registry.summary("size", "Size.", SummarySettings::new()).unwrap();
+    let engine = by_hand_with(&registry, &clock);
+    std::thread::scope(|scope| {
+        let record = || (1..=10_000).for_each(|n| assert!(summary.record(n.into())));
+        let threads = [scope.spawn(record), scope.spawn(record)];
+        while !threads.iter().all(|thread| thread.is_finished()) {
+            engine.refresh();
+        }
+    });
+    let now = engine.refresh();
+    assert_eq!((now.counter("size_count"), now.gauge("size_sum")), (Ok(20_000), Ok(100_010_000.0)));
+    let p90 = || engine.refresh().gauge_with("size", &[("quantile", "0.9")]).unwrap();
+    assert!((p90() - 9_000.0).abs() < 36.0, "{}", p90());
+    clock.advance(Duration::from_secs(60));
+    engine.refresh();
+    assert!(p90().is_nan());
+    assert_eq!(engine.refresh().counter("size_count"), Ok(20_000));
+}
