@@ -30,7 +30,7 @@
 //! | a budget of processor time | queries wait, then rules are evaluated and histories get rows less often, each at least every [`LONGEST_STEP`] | `/stats`, `tachometer_processor_seconds_total` |
 //! | [`MAX_REJECTED`] refused static handles | further ones share the last entry | `tachometer_rejected_registrations` |
 //! | [`METRICS_THREAD_HANDLES`] that a thread remembers (feature `metrics`) | the macro finds the handle in the recorder's own table: slower | nowhere |
-//! | [`MAX_OPENRAFT_MARKS`] along a log (feature `openraft`) | each stands for twice the time: ages and weights within it are less exact | nowhere: nothing is lost |
+//! | [`MAX_OPENRAFT_MARKS`] along a log (features `openraft` and `raft`) | each stands for twice the time: ages and weights within it are less exact | nowhere: nothing is lost |
 //! | [`MAX_CONFIG_BYTES`] of a configuration file | it is refused | the error |
 //! | [`MAX_SECRET_BYTES`] of a file with a secret, [`MAX_PEM_BYTES`] of a PEM file | it is refused | the error |
 //! | [`MIN_DECODED_BYTES`] plus [`MAX_INPUT_EXPANSION`] times its size, at most [`MAX_DECODED_BYTES`], of memory for a backend's response | it is refused | `tachometer_backend_calls_total`, the error |

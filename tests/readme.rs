@@ -11,9 +11,10 @@ fn read(path: impl AsRef<Path>) -> String {
 #[test]
 fn lines_that_are_not_compiled_are_those_of_examples() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut examples: Vec<String> = ["ways_in.rs", "openraft/main.rs", "ways_out.rs"]
-        .map(|name| read(root.join("examples").join(name)))
-        .into();
+    let mut examples: Vec<String> =
+        ["ways_in.rs", "openraft/main.rs", "other_libraries.rs", "raft/cluster.rs", "ways_out.rs"]
+            .map(|name| read(root.join("examples").join(name)))
+            .into();
     examples.push(read(root.join("crates/monitor/src/lib.rs")).replace("///", ""));
     let known: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();

@@ -9,24 +9,29 @@
 //! | `metrics` | Updates from the macros of the `metrics` crate |
 //! | `tracing` | Spans and events of the `tracing` crate, through a `tracing_subscriber` layer |
 //! | `opentelemetry`, `opentelemetry-bound` | Instruments of the OpenTelemetry API, including bound instruments |
-//! | `tower`, `axum` | Requests to HTTP services, through a `tower` layer |
-//! | `openraft` | The network, log, state machine and metrics of an `openraft` node |
+//! | `tower`, `axum`, `tonic` | Requests to HTTP and gRPC services, through a `tower` layer |
+//! | `openraft`, `openraft-base` | The network, log, state machine and metrics of an `openraft` node |
+//! | `raft` | The `Ready` loop of a node of tikv's `raft` |
 //! | `tokio` | The workers and tasks of a tokio runtime |
 
 #![deny(unsafe_code)]
 
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod cache;
+#[cfg(any(feature = "openraft-base", feature = "raft"))]
+mod consensus;
 #[cfg(feature = "metrics")]
 pub mod metrics;
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod names;
-#[cfg(feature = "openraft")]
+#[cfg(feature = "openraft-base")]
 pub mod openraft;
 #[cfg(feature = "opentelemetry")]
 pub mod opentelemetry;
 #[cfg(feature = "process")]
 pub mod process;
+#[cfg(feature = "raft")]
+pub mod raft;
 #[cfg(feature = "tokio")]
 pub mod tokio;
 #[cfg(feature = "tower")]

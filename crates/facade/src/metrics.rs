@@ -17,6 +17,9 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
+//! To replace `metrics-exporter-prometheus` without changing any series, see [`PrometheusCompat`].
+//! The rest of this page describes the default mode.
+//!
 //! # Metric types
 //!
 //! | `metrics` | tachometer |
@@ -64,11 +67,16 @@
 //! [`prepare_thread`](tachometer_engine::prepare_thread). Using a new series, or one beyond the
 //! limit, takes a lock.
 
+mod compat;
+mod distributions;
 mod handle;
 mod table;
 
+pub use compat::{Matcher, PrometheusCompat};
+
 use super::cache::Cache;
 use super::names::{Measure, Names, clean_labels};
+use distributions::CompatHistograms;
 use handle::{Handle, Refused};
 use metrics::{Key, KeyName, Label, Metadata, SharedString, Unit};
 use std::collections::HashMap;
@@ -96,6 +104,8 @@ struct Series {
     counters: Shelf<Counter>,
     gauges: Shelf<Gauge>,
     histograms: Shelf<Histogram>,
+    /// If set, it takes the place of `histograms`.
+    compat: OnceLock<CompatHistograms>,
 }
 
 /// The handles of one type of metric.
@@ -127,16 +137,35 @@ impl Recorder {
             counters: Shelf::new(),
             gauges: Shelf::new(),
             histograms: Shelf::new(),
+            compat: OnceLock::new(),
         };
         // Relaxed: only unique.
         Ok(Recorder { id: IDS.fetch_add(1, Ordering::Relaxed), series: Arc::new(series) })
     }
 
     /// Sets the maximum number of series per metric. The default is
-    /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT).
+    /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
     pub fn limit(self, series: usize) -> Self {
         self.series.names.set_limit(series);
         self
+    }
+
+    /// Exports the series of `metrics-exporter-prometheus`, so that existing dashboards keep
+    /// working. See [`PrometheusCompat`].
+    ///
+    /// # Errors
+    /// Returns an error if a setting is invalid, or if the recorder has been used or this method has
+    /// been called before.
+    pub fn prometheus_compat(self, settings: PrometheusCompat) -> Result<Self, Error> {
+        settings.check()?;
+        let Series { names, counters, gauges, histograms, compat, .. } = &*self.series;
+        let is_used = counters.cache.len() + gauges.cache.len() + histograms.cache.len() > 0;
+        if is_used || compat.set(CompatHistograms::new(settings)).is_err() {
+            let reason = "set it once, before the first metric is recorded".to_owned();
+            return Err(Error::InvalidSetting { setting: "prometheus_compat", reason });
+        }
+        names.name_like_exporter();
+        Ok(self)
     }
 
     /// Expires counters and histograms that have not been updated for `idle`, measured by the
@@ -194,7 +223,7 @@ impl Recorder {
         })
     }
 
-    /// The handle of `key`; `None` if its name has another type.
+    /// The handle of `key`; `None` if its name has another type, or if it is a histogram in `compat`.
     #[inline(always)]
     fn handle<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<Arc<Handle<M>>> {
         table::find(self.id, key).or_else(|| self.learn(shelf, key))
@@ -204,6 +233,9 @@ impl Recorder {
     #[cold]
     #[inline(never)]
     fn learn<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<Arc<Handle<M>>> {
+        if M::KIND == Kind::Histogram && self.series.compat.get().is_some() {
+            return None;
+        }
         let known = shelf.cache.with(key.get_hash(), |other| other == key, Arc::clone);
         let (handle, overflow) = match known {
             Some(handle) => (handle, false),
@@ -217,6 +249,11 @@ impl Recorder {
 }
 
 impl Series {
+    #[inline(never)]
+    fn compat_histogram(&self, key: &Key) -> Option<metrics::Histogram> {
+        self.compat.get()?.find(&self.names, key, self.idle.get().copied())
+    }
+
     /// Finds or makes the handle of `key`. Also returns whether it is the overflow series.
     fn make<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<(Arc<Handle<M>>, bool)> {
         let mut kept = shelf.kept.lock().unwrap_or_else(PoisonError::into_inner);
@@ -282,12 +319,13 @@ impl Sweep for Series {
         let Some(&idle) = self.idle.get() else { return };
         self.counters.sweep(idle, generation);
         self.histograms.sweep(idle, generation);
+        self.compat.get().into_iter().for_each(CompatHistograms::sweep);
     }
 }
 
 /// The methods of one type of metric. Only histograms make use of a unit.
 macro_rules! methods {
-    ($describe:ident $register:ident $metric:ident $shelf:ident) => {
+    ($describe:ident $register:ident $metric:ident $shelf:ident $($otherwise:ident)?) => {
         fn $describe(&self, name: KeyName, unit: Option<Unit>, help: SharedString) {
             let names = &self.series.names;
             names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure));
@@ -298,6 +336,9 @@ macro_rules! methods {
             match self.handle(&self.series.$shelf, key) {
                 Some(handle) => metrics::$metric::from_arc(handle),
                 None => {
+                    $(if let Some(other) = self.series.$otherwise(key) {
+                        return other;
+                    })?
                     let conflict = self.series.names.refused.conflict.clone();
                     metrics::$metric::from_arc(Arc::new(Refused(conflict)))
                 }
@@ -309,7 +350,7 @@ macro_rules! methods {
 impl metrics::Recorder for Recorder {
     methods! { describe_counter register_counter Counter counters }
     methods! { describe_gauge register_gauge Gauge gauges }
-    methods! { describe_histogram register_histogram Histogram histograms }
+    methods! { describe_histogram register_histogram Histogram histograms compat_histogram }
 }
 
 fn measure(unit: Unit) -> Measure {

@@ -8,9 +8,9 @@
 )]
 
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tachometer_engine::inside::HeldSlot;
+use tachometer_engine::inside::{HeldSlot, Level, tell};
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
 };
@@ -95,7 +95,10 @@ pub(crate) struct Refused {
 pub(crate) struct Names {
     /// Weak, as the registry keeps what observes instruments, which has this.
     pub(crate) registry: WeakRegistry,
+    /// [`UNSET`] leaves it to the registry's settings.
     limit: AtomicUsize,
+    /// Whether names are sanitized by [`exporter_name`], and are one metric if they then collide.
+    like_exporter: AtomicBool,
     /// Whether names that differ in case alone are one, as those of OpenTelemetry are.
     any_case: bool,
     pub(crate) refused: Refused,
@@ -103,8 +106,12 @@ pub(crate) struct Names {
     table: Arc<Mutex<Table>>,
 }
 
+const UNSET: usize = usize::MAX;
+
 #[derive(Debug, Default)]
 struct Table {
+    /// The bounds that were requested for histograms, in recorded units.
+    bounds: HashMap<String, Vec<f64>>,
     described: HashMap<(Kind, String), (String, Option<Measure>)>,
     names: HashMap<String, Name>,
     taken: HashSet<String>,
@@ -124,6 +131,7 @@ struct Name {
     help: String,
     kind: Kind,
     measure: Measure,
+    buckets: Buckets,
 }
 
 /// A series that was found or made.
@@ -150,18 +158,38 @@ impl Names {
             value: refused("value")?,
         };
         let table = registry.attached(facade, Mutex::default);
-        let (registry, limit) = (registry.downgrade(), AtomicUsize::new(DEFAULT_FAMILY_LIMIT));
+        let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET));
         let any_case = facade == "opentelemetry";
-        Ok(Names { registry, limit, any_case, refused, table })
+        Ok(Names {
+            registry,
+            limit,
+            like_exporter: AtomicBool::new(false),
+            any_case,
+            refused,
+            table,
+        })
     }
 
     pub(crate) fn set_limit(&self, series: usize) {
         // Relaxed, here and where it is read: the number publishes nothing else.
-        self.limit.store(series, Ordering::Relaxed);
+        self.limit.store(series.min(UNSET - 1), Ordering::Relaxed);
     }
 
     pub(crate) fn limit(&self) -> usize {
-        self.limit.load(Ordering::Relaxed)
+        match self.limit.load(Ordering::Relaxed) {
+            UNSET => self.registry.upgrade().map_or(DEFAULT_FAMILY_LIMIT, |it| it.family_limit()),
+            limit => limit,
+        }
+    }
+
+    /// Gives metrics the names that `metrics-exporter-prometheus` gives them.
+    pub(crate) fn name_like_exporter(&self) {
+        // Relaxed, here and where it is read: it publishes nothing else.
+        self.like_exporter.store(true, Ordering::Relaxed);
+    }
+
+    fn is_like_exporter(&self) -> bool {
+        self.like_exporter.load(Ordering::Relaxed)
     }
 
     /// Whether a cache of one metric's series that has `entries` entries should keep `made`.
@@ -171,7 +199,11 @@ impl Names {
 
     /// What the tables know a name by.
     pub(crate) fn key(&self, name: &str) -> String {
-        if self.any_case { name.to_ascii_lowercase() } else { name.to_owned() }
+        match name {
+            _ if self.any_case => name.to_ascii_lowercase(),
+            _ if self.is_like_exporter() => exporter_name(name),
+            _ => name.to_owned(),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Table> {
@@ -182,6 +214,19 @@ impl Names {
     pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, measure: Option<Measure>) {
         let help = cut(help, MAX_HELP_BYTES).to_owned();
         self.lock().described.insert((kind, self.key(name)), (help, measure));
+    }
+
+    /// Keeps the bounds of a histogram until its first use. They are in the caller's unit, which `measure` describes.
+    pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], measure: Measure) {
+        let scaled = bounds.iter().map(|bound| bound * measure.scale).collect();
+        self.lock().bounds.insert(self.key(name), scaled);
+    }
+
+    /// The description of a metric, or else its name.
+    pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
+        let described = self.lock().described.get(&(kind, self.key(name))).cloned();
+        let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
+        help.unwrap_or_else(|| cut(name, MAX_HELP_BYTES).to_owned())
     }
 
     /// Whether [`Names::describe`] was called for a metric.
@@ -210,12 +255,12 @@ impl Names {
     ) -> Option<Made<HeldSlot>> {
         let registry = self.registry.upgrade()?;
         let (mut table, key) = (self.lock(), self.key(name));
-        let new = table.known(kind, name, &key)?;
+        let new = table.known(kind, if self.is_like_exporter() { &key } else { name }, &key)?;
         let (labels, series) = (clean_labels(kind, labels), table.series.get(&key));
         let is_known = series.is_some_and(|series| series.contains(&labels));
         let overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
         let unit = if kind == Kind::Histogram { new.measure.unit } else { Unit::None };
-        let builder = registry.metric(&new.exported, &new.help).unit(unit);
+        let builder = registry.metric(&new.exported, &new.help).unit(unit).buckets(new.buckets);
         let builder = match overflow {
             true => builder.label("overflow", "true"),
             false => labels.iter().fold(builder, |b, (key, value)| b.label(key, value)),
@@ -301,8 +346,35 @@ impl Table {
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
         let help = cut(&help, MAX_HELP_BYTES).to_owned();
-        Name { exported, help, kind, measure }
+        let buckets = self.bounds.get(key).filter(|_| kind == Kind::Histogram);
+        let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, measure.unit));
+        Name { exported, help, kind, measure, buckets }
     }
+}
+
+/// The buckets for `bounds` in recorded units. Negative bounds are left out, because no value can be below them.
+fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
+    let is_kept = |bound: &&f64| !(**bound < 0.0 || **bound == f64::INFINITY);
+    let exported = |bound: &f64| {
+        // Removes the rounding error of scaling, which would show in the `le` label.
+        let rounded = format!("{:.14e}", bound / unit.divisor() as f64);
+        rounded.parse().unwrap_or(f64::NAN)
+    };
+    let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(exported).collect();
+    let buckets = Buckets::computed(&bounds);
+    buckets.check(name).map(|()| buckets).unwrap_or_else(|error| {
+        tell(Level::Warn, format_args!("{error}; using the default bounds"));
+        Buckets::Auto
+    })
+}
+
+/// A metric name as `metrics-exporter-prometheus` sanitizes it: a leading digit is replaced too.
+pub(crate) fn exporter_name(raw: &str) -> String {
+    let mut name = clean_name(raw, true);
+    if raw.starts_with(|first: char| first.is_ascii_digit()) {
+        name.remove(1);
+    }
+    name
 }
 
 /// `name` without the unit at its end, which the engine's own replaces.

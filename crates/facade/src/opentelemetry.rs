@@ -29,9 +29,10 @@
 //! | Observable `u64` counter | [`Counter`], which resets when the observed value decreases |
 //! | Any other observable instrument | [`Gauge`] |
 //!
-//! Explicit bucket boundaries are not needed and are ignored. The callbacks of observable
-//! instruments run before each snapshot, and the snapshot contains only the series that they
-//! observed.
+//! A histogram is exported with the bounds of `with_boundaries`, converted to its exported unit.
+//! Negative bounds are left out, and invalid ones are replaced by the default with a warning. The
+//! callbacks of observable instruments run before each snapshot, and the snapshot contains only the
+//! series that they observed.
 //!
 //! # Names and labels
 //!
@@ -111,7 +112,7 @@ impl MeterProvider {
     }
 
     /// Sets the maximum number of series per metric. The default is
-    /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT).
+    /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
     pub fn limit(self, series: usize) -> Self {
         self.instruments.names.set_limit(series);
         self
@@ -304,6 +305,7 @@ struct InstrumentKey {
     /// Its unit, and the bits of its scale.
     measure: Option<(Unit, u64)>,
     has_help: bool,
+    has_bounds: bool,
 }
 
 impl Instruments {
@@ -313,6 +315,7 @@ impl Instruments {
         name: Cow<'static, str>,
         help: Option<Cow<'static, str>>,
         unit: Option<Cow<'static, str>>,
+        bounds: Option<Vec<f64>>,
         (record, otherwise): (F, Measure),
     ) -> Arc<Instrument<M, F>> {
         let measure = unit.as_deref().and_then(measure);
@@ -321,13 +324,15 @@ impl Instruments {
             name,
             measure: measure.map(|measure| (measure.unit, measure.scale.to_bits())),
             has_help: help.is_some(),
+            has_bounds: bounds.is_some(),
         };
         let make = || {
             let (names, name) = (self.names.clone(), key.name.clone());
+            let recorded = measure.unwrap_or_else(|| Measure::of(&name, otherwise));
+            bounds.iter().for_each(|bounds| names.set_bounds(&name, bounds, recorded));
             // Building it by its name alone keeps an earlier description.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
-                let measure = measure.unwrap_or_else(|| Measure::of(&name, otherwise));
-                names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(measure));
+                names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(recorded));
             }
             let instrument: Arc<dyn Any + Send + Sync> =
                 Arc::new(Instrument::<M, F> { names, name, measure, series: Cache::new(), record });
@@ -341,11 +346,12 @@ impl Instruments {
 
 /// Each method of the API with its handle, its builder, the metric and how that is recorded.
 macro_rules! instruments {
-    ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $measure:ident;)*) => { $(
+    ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $measure:ident $(, $bounds:ident)?;)*) => { $(
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
-            let $builder { name, description, unit, .. } = builder;
+            let $builder { name, description, unit, $($bounds,)? .. } = builder;
+            let bounds = None$(.or($bounds))?;
             let how = ($record, Measure::$measure);
-            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, how))
+            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, how))
         }
     )* };
 }
@@ -376,8 +382,8 @@ impl InstrumentProvider for Instruments {
         u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), PLAIN;
         i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), PLAIN;
         f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), PLAIN;
-        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, whole, PLAIN;
-        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, float, FRACTION;
+        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, whole, PLAIN, boundaries;
+        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, float, FRACTION, boundaries;
     }
 
     observed! {

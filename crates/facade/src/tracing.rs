@@ -102,7 +102,7 @@ impl Builder {
         /// Sets whether to count events by target as well as by level. Off by default.
         targets(wanted: bool) => targets;
         /// Sets the maximum number of series per metric. The default is
-        /// [`DEFAULT_FAMILY_LIMIT`](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT).
+        /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
         limit(series: usize) => limit;
         /// Sets whether to record exemplars from the `trace_id` and `span_id` fields of a span, or
         /// of its nearest ancestor that has both. Off by default.

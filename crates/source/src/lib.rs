@@ -13,6 +13,8 @@
 //!
 //! [`Sources`] polls multiple sources concurrently, each with its own interval and timeout.
 //!
+//! For the registry of another metrics library in the same process, use [`include`](fn@include).
+//!
 //! ```
 //! use std::time::Duration;
 //! use tachometer::source::{PollSettings, Sample, SampleKind, Samples, Sources, from_fn};
@@ -116,6 +118,7 @@ mod flat;
 mod format;
 mod host;
 mod http;
+mod include;
 mod json;
 mod mapping;
 mod own;
@@ -137,6 +140,7 @@ pub use command::CommandSource;
 pub use error::SourceError;
 pub use format::PageFormat;
 pub use host::HostSource;
+pub use include::include;
 pub use json::{JsonSource, JsonSourceBuilder};
 pub use mapping::{Mapping, MetricMapping};
 pub use page::{PageSource, PageSourceBuilder};

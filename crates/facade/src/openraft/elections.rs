@@ -4,7 +4,8 @@
 //! the node's own uncommitted vote starts a campaign, its own committed vote wins it, and any other vote loses it. That is exact.
 
 use super::contents::Contents;
-use super::shared::{ProbeState, locked, number};
+use super::shared::{ProbeState, number};
+use crate::consensus::locked;
 use openraft::{LeaderId, RaftTypeConfig, Vote};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};

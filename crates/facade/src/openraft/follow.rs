@@ -1,8 +1,9 @@
 //! Reads a node's metrics channel before each snapshot and sets the gauges. Waiting for changes would cost more: there is one for every entry.
 
 use super::contents::Contents;
-use super::members::Peer;
-use super::shared::{NO_LEADER, ProbeState, locked, number};
+use super::shared::{ProbeState, number};
+use crate::consensus::member::{Follower, Peer};
+use crate::consensus::{NO_LEADER, locked};
 use openraft::metrics::RaftMetrics as Seen;
 use openraft::{LogId, Membership, NodeId, Raft, RaftTypeConfig, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,11 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
-use tachometer_engine::Stamp;
 use tachometer_engine::inside::unix_now;
-
-/// A follower that lacks no more entries than this is in step.
-const IN_STEP_ENTRIES: u64 = 1_000;
 
 /// A peer that has not answered its leader for this time, and for so many heartbeats, counts as down.
 const SILENCE: Duration = Duration::from_secs(1);
@@ -22,16 +19,6 @@ const SILENT_HEARTBEATS: u32 = 5;
 
 type SeenOf<C> = Seen<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
 type MembershipOf<C> = Membership<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
-
-struct Follower {
-    /// `None` until it first answered this leader.
-    matched: Option<u64>,
-    lag_entries: u64,
-    /// The first entry that it lacks or will lack.
-    first_missing: u64,
-    /// The time of its append, or of the oldest one after it in the log.
-    appended_at: Option<Stamp>,
-}
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     /// Follows `raft` until it stops, or another is followed.
@@ -134,16 +121,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         let last = seen.last_log_index.unwrap_or(0);
         let (marks, reign) = (locked(&self.marks), self.reign(seen.current_term, last));
         let follower = |matched: Option<&LogId<C::NodeId>>| {
-            let has = reign.has(matched.map(|id| id.index), silence);
-            let lag_entries = last.saturating_sub(has.unwrap_or(0));
-            let first_missing = has.map_or(0, |has| has + 1);
-            let appended_at = (lag_entries > 0).then(|| marks.appended_at(first_missing)).flatten();
-            Follower {
-                matched: matched.map(|id| id.index),
-                lag_entries,
-                first_missing,
-                appended_at,
-            }
+            let matched = matched.map(|id| id.index);
+            Follower::new(matched, reign.has(matched, silence), last, &marks)
         };
         let others = replication.iter().filter(|(id, _)| **id != self.node);
         Some(others.map(|(id, matched)| (id.clone(), follower(matched.as_ref()))).collect())
@@ -161,27 +140,14 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
                 None => 0,
             };
             let membership = seen.membership_config.membership();
-            let is_in_step = |f: &&Follower| f.lag_entries <= IN_STEP_ENTRIES;
-            let in_step = 1 + followers.values().filter(is_in_step).count();
+            let in_step = 1 + followers.values().filter(|f| f.is_in_step()).count();
             (quorum_index(membership.get_joint_config(), matched), in_step)
         });
         self.metrics.isr_size.set(in_step as f64);
         self.metrics.last_quorum_acked_index.set(acked as f64);
         let unix = unix_now().as_secs_f64();
         for (id, member) in self.members.all() {
-            let Some(peer) = member.peer.get() else { continue };
-            let (metrics, follower) = (&peer.metrics, followers.get(&id));
-            metrics.lag_entries.set(follower.map_or(0, |f| f.lag_entries) as f64);
-            let lag = follower.map(|f| peer.lag(f.first_missing, f.appended_at));
-            metrics.lag_seconds.set(lag.unwrap_or_default().as_secs_f64());
-            if follower.is_none() {
-                peer.led_by_another();
-            }
-            let matched = follower.and_then(|f| f.matched);
-            metrics.matched_index.set(matched.unwrap_or(0) as f64);
-            peer.matched(matched);
-            let silent_for = follower.and_then(|_| peer.silent_for());
-            metrics.last_heartbeat.set(silent_for.map_or(0.0, |time| unix - time.as_secs_f64()));
+            member.peer.get().into_iter().for_each(|peer| peer.show(followers.get(&id), unix));
         }
     }
 }

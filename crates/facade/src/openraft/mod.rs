@@ -14,6 +14,7 @@
 //! |---|---|
 //! | [`ProbedLog`], which wraps `RaftLogStorage` | Elections, leader changes, appends, purges, the commit index and the log size. Elections are counted from saved votes, so the count is exact even when openraft's metrics channel coalesces updates |
 //! | [`ProbedStateMachine`], which wraps `RaftStateMachine` | Commit latency, batch sizes, applied entries, membership changes, and Raft snapshots taken, received and installed |
+//! | [`ProbedStorage`], which wraps `RaftStorage` | The same as the two above, for a node without openraft's `storage-v2` feature. Enable `openraft-base` instead of `openraft` |
 //! | [`ProbedNetwork`], which wraps `RaftNetworkFactory` | RPCs by peer, with their results, errors and durations; entries and bytes sent; votes granted; Raft snapshots sent |
 //! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
 //! | [`Probe::follow`] | Gauges, updated before each metrics snapshot: the values of `Raft::metrics`, and follower lag in entries and seconds |
@@ -51,21 +52,29 @@ macro_rules! debug_as {
 mod contents;
 mod elections;
 mod follow;
+mod hooks;
+#[cfg(feature = "openraft")]
 mod log;
-mod marks;
 mod members;
 mod network;
 mod node;
 mod shared;
+#[cfg(feature = "openraft")]
 mod state_machine;
+mod storage;
 mod watch;
 
 pub use contents::{Commit, Contents, Plain};
-pub use log::{AppendTimer, Appending, ProbedLog};
+pub use hooks::{AppendTimer, Appending, ProbedSnapshotBuilder};
+#[cfg(feature = "openraft")]
+pub use log::ProbedLog;
 pub use network::{ProbedLink, ProbedNetwork};
 pub use node::ProbedRaft;
-pub use state_machine::{ProbedSnapshotBuilder, ProbedStateMachine};
+#[cfg(feature = "openraft")]
+pub use state_machine::ProbedStateMachine;
+pub use storage::ProbedStorage;
 
+use hooks::{LogHooks, MachineHooks};
 use openraft::{Raft, RaftTypeConfig};
 use shared::ProbeState;
 use std::fmt;
@@ -161,8 +170,16 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     }
 
     /// Wraps a log to record its appends, votes and purges.
+    #[cfg(feature = "openraft")]
     pub fn log<L>(&self, log: L) -> ProbedLog<C, L, K> {
-        ProbedLog::new(log, self.shared.clone())
+        ProbedLog { log, hooks: LogHooks::new(self.shared.clone()) }
+    }
+
+    /// Wraps a `RaftStorage`, which is both the log and the state machine. Pass the result to
+    /// openraft's `Adaptor::new`.
+    pub fn storage<S>(&self, storage: S) -> ProbedStorage<C, S, K> {
+        let (log, machine) = (self.shared.clone(), self.shared.clone());
+        ProbedStorage { storage, log: LogHooks::new(log), machine: MachineHooks::new(machine) }
     }
 
     /// Returns a timer for a log that makes entries durable after `append` has returned. See
@@ -173,9 +190,9 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     }
 
     /// Wraps a state machine to record applied entries and Raft snapshots.
+    #[cfg(feature = "openraft")]
     pub fn state_machine<M>(&self, machine: M) -> ProbedStateMachine<C, M, K> {
-        let (shared, sampler) = (self.shared.clone(), Sampler::one_in(SAMPLE_EVERY));
-        ProbedStateMachine { machine, shared, sampler }
+        ProbedStateMachine { machine, hooks: MachineHooks::new(self.shared.clone()) }
     }
 
     /// Tracks the metrics of `raft` until it stops, and returns a wrapper to use in its place.

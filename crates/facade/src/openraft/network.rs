@@ -4,8 +4,8 @@
 
 use super::SAMPLE_EVERY;
 use super::contents::Contents;
-use super::members::{Member, Peer};
 use super::shared::ProbeState;
+use crate::consensus::member::{Member, Peer};
 use openraft::error::{
     Fatal, InstallSnapshotError, RPCError, RaftError, ReplicationClosed, StreamingError,
 };

@@ -13,7 +13,7 @@ use std::fmt;
 use std::future::Future;
 use std::ops::Deref;
 use std::sync::Arc;
-use tachometer_catalogue::raft::{Outcome, Rejection, SnapshotTrigger};
+use tachometer_catalogue::raft::{Outcome, RaftMetrics, Rejection, SnapshotTrigger};
 
 type JoinError<C> = <<C as RaftTypeConfig>::AsyncRuntime as AsyncRuntime>::JoinError;
 type Receiver<C> = <<C as RaftTypeConfig>::Responder as Responder<C>>::Receiver;
@@ -58,6 +58,9 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
 
     /// Calls [`Raft::client_write`], and counts the proposed commands by outcome.
     ///
+    /// If the future is dropped before it completes, as after a timeout, they count as errors, even
+    /// if the entry is committed later.
+    ///
     /// # Errors
     /// Returns the error of the wrapped call.
     pub async fn client_write<E>(
@@ -72,9 +75,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             return self.raft.client_write(data).await;
         };
         let commands = shared.contents.proposed(&data);
+        let mut write = Write { metrics: &shared.metrics, commands, outcome: Outcome::Error };
         let response = self.raft.client_write(data).await;
-        let outcome = if response.is_ok() { Outcome::Ok } else { Outcome::Error };
-        shared.metrics.proposals.at(outcome).add(commands);
+        if response.is_ok() {
+            write.outcome = Outcome::Ok;
+        }
         response
     }
 
@@ -102,6 +107,19 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             shared.stopped();
         }
         ended
+    }
+}
+
+/// A write in progress. It is counted when it is dropped, so that a cancelled write is counted too.
+struct Write<'a> {
+    metrics: &'a RaftMetrics,
+    commands: u64,
+    outcome: Outcome,
+}
+
+impl Drop for Write<'_> {
+    fn drop(&mut self) {
+        self.metrics.proposals.at(self.outcome).add(self.commands);
     }
 }
 

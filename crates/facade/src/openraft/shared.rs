@@ -2,13 +2,15 @@
 
 use super::contents::Contents;
 use super::elections::Elections;
-use super::marks::Marks;
-use super::members::{Members, Peer};
+use super::members::Members;
 use super::watch::Followed;
+use crate::consensus::marks::Marks;
+use crate::consensus::member::Peer;
+use crate::consensus::{NO_LEADER, locked};
 use openraft::{Membership, RaftTypeConfig};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics, SnapshotTrigger};
 use tachometer_engine::{Collector, LabelEnum as _, Registry, Stamp};
@@ -182,17 +184,9 @@ fn ids<C: RaftTypeConfig>(membership: &Membership<C::NodeId, C::Node>) -> BTreeS
     membership.nodes().map(|(id, _)| id.clone()).collect()
 }
 
-/// The value of `current_leader` if there is none.
-pub(super) const NO_LEADER: f64 = -1.0;
-
 /// A node's id as a gauge's value; an id that is no number shows as 0.
 pub(super) fn number(id: &impl ToString) -> f64 {
     id.to_string().parse().unwrap_or(0.0)
-}
-
-/// Locks, also after a panic of the host: these are statistics.
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

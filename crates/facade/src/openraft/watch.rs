@@ -7,7 +7,7 @@
 //! A dependency's features are not visible to `cfg`. They are visible to the type system: `dyn Watch` is `Send + Sync` exactly when
 //! openraft requires that of ids.
 
-use super::shared::locked;
+use crate::consensus::locked;
 use openraft::{AsyncRuntime, OptionalSend, OptionalSync};
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, Weak};

@@ -1,11 +1,15 @@
 //! Integration tests of `tachometer-facade`.
 
 mod allocations;
+mod bodies;
+mod grpc;
 mod metrics;
+mod metrics_compat;
 mod metrics_idle;
 mod openraft;
 mod opentelemetry;
 mod process;
+mod raft;
 mod repeated;
 mod tokio;
 mod tower;

@@ -275,3 +275,31 @@ fn a_registry_that_nobody_has_any_more_is_freed() {
         assert_eq!(Arc::strong_count(&alive), 1);
     }
 }
+
+#[test]
+fn boundaries_are_exported_in_the_exported_unit() {
+    use opentelemetry::metrics::MeterProvider as _;
+    let registry = tachometer::Registry::new();
+    let settings = tachometer::RegistrySettings::new().family_limit(2).buckets_of("forced", &[7.0]);
+    registry.configure(settings).unwrap();
+    let provider = tachometer::facade::opentelemetry::MeterProvider::new(&registry).unwrap();
+    let meter = provider.meter("store");
+    let bounds_of = |name: &'static str, unit: &'static str, bounds: &[f64]| {
+        let builder = meter.f64_histogram(name).with_unit(unit).with_boundaries(bounds.to_vec());
+        builder.build().record(90.0, &[]);
+        let now = test_support::by_hand(&registry).refresh();
+        let series = now.series().find(|series| series.definition.name.starts_with(name)).unwrap();
+        series.definition.buckets.bounds(series.definition.unit)
+    };
+    assert_eq!(bounds_of("compaction", "s", &[30.0, 120.0, 600.0]), [30.0, 120.0, 600.0]);
+    assert_eq!(bounds_of("wait", "ms", &[0.0, 0.007, 1.1, 250.0]), [0.0, 7e-6, 0.0011, 0.25]);
+    assert_eq!(bounds_of("size", "KiBy", &[1.0, 4.0]), [1_024.0, 4_096.0]);
+    assert_eq!(bounds_of("score", "", &[-5.0, 0.5, f64::INFINITY]), [0.5]);
+    assert_eq!(bounds_of("unsorted", "s", &[2.0, 1.0]), tachometer::Buckets::LATENCY);
+    assert_eq!(bounds_of("forced", "", &[1.0]), [7.0]);
+    let rows = meter.u64_histogram("rows").with_boundaries(vec![1e6]).build();
+    (0..3).for_each(|n| rows.record(5, &[opentelemetry::KeyValue::new("table", n)]));
+    let page = test_support::page_of(&test_support::by_hand(&registry));
+    assert!(page.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{page}");
+    assert!(page.contains("rows_count{overflow=\"true\"} 1\n"), "{page}");
+}

@@ -7,6 +7,7 @@ mod empty_labels;
 mod formats;
 mod host;
 mod hostile;
+mod include;
 mod mapping;
 mod pages;
 mod real;

@@ -5,8 +5,10 @@ mod follow;
 #[path = "../../../../../examples/openraft/network.rs"]
 mod network;
 mod start;
+mod storage;
 #[path = "../../../../../examples/openraft/store.rs"]
 mod store;
+mod writes;
 
 use network::{Node, Switchboard};
 use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};

@@ -1,6 +1,6 @@
 //! Remembers when entries of the log were appended, and their bytes, in bounded memory.
 //!
-//! Openraft reports how many entries a follower lacks. The marks add how old these are, the size of the log, and the time from append
+//! A Raft library reports how many entries a follower lacks. The marks add how old these are, the size of the log, and the time from append
 //! to commit. A mark stands for all entries that were appended within an interval, the grain. At
 //! [`MAX_OPENRAFT_MARKS`](tachometer_limits::MAX_OPENRAFT_MARKS) the grain is doubled, and neighbouring marks are joined.
 //!
@@ -16,7 +16,7 @@ use tachometer_limits::MAX_OPENRAFT_MARKS;
 const FIRST_GRAIN_NS: u64 = 1_000_000;
 
 #[derive(Debug)]
-pub(super) struct Marks {
+pub(crate) struct Marks {
     list: VecDeque<Mark>,
     grain_ns: u64,
     /// The entries that the process found, and when.

@@ -16,12 +16,13 @@
 //!
 //! | Series | Meaning |
 //! |---|---|
-//! | `http_requests_total{method, route, status}` | Completed requests; `status="error"` if the service returned an error instead of a response |
-//! | `http_request_duration_seconds{method, route, status}` | The time from the call until the response head is ready, recorded in nanoseconds |
-//! | `http_requests_in_flight` | Requests that have started and not finished |
-//! | `http_requests_dropped_total{method, route, reason}` | Futures dropped before they completed: `reason="cancelled"` after a client disconnect or a timeout, `reason="panicked"` after a panic |
+//! | `http_requests_total{method, route, status}` | Completed requests; `status="error"` if the service returned an error instead of a response, or if the body failed or ended before its `Content-Length` |
+//! | `http_request_duration_seconds{method, route, status}` | The time from the call until the request ends, recorded in nanoseconds. A dropped request has its reason as the status |
+//! | `http_requests_in_flight` | Requests that have started and not ended |
+//! | `http_requests_dropped_total{method, route, reason}` | Requests whose future or body was dropped before it completed: `reason="cancelled"` after a client disconnect or a timeout, `reason="panicked"` after a panic |
+//! | `http_grpc_responses_total{route, code}` | Completed gRPC calls by the name of their status code, such as `UNAVAILABLE` |
 //!
-//! The raw path is never used as a label. A request without a route template has
+//! The raw path is not used as a label. A request without a route template has
 //! `route="unmatched"`, and a non-standard method has `method="other"`. Templates beyond the
 //! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
 //! `overflow="true"`.
@@ -33,22 +34,41 @@
 //! [`HttpLayer::event_store`] and [`HttpLayer::control_plane`] record into the catalogue's bundles,
 //! under those bundles' metric names.
 //!
+//! # Bodies
+//!
+//! A request ends with its response body. [`HttpLayer`] follows axum's body type with the `axum`
+//! feature, and tonic's with the `tonic` feature. For any other type, use
+//! [`HttpLayer::follow_bodies`]; otherwise the request ends when the response head is ready. A
+//! body that is dropped without having been read counts with the status of its response.
+//!
+//! # gRPC
+//!
+//! The layer reads `grpc-status` from the headers and the trailers. The `status` label is the HTTP
+//! equivalent of the code, such as 503 for `UNAVAILABLE` and 404 for `NOT_FOUND`, so an alert on
+//! `status=~"5.."` covers gRPC too. A gRPC response that ends without a status counts as `UNKNOWN`.
+//! [`HttpLayer::grpc_routes`] labels calls with their method.
+//!
 //! # Cost
 //!
 //! A request costs two clock reads, an allocation for the route template, and lookups of about ten
-//! nanoseconds each. Exemplars add the parsing of a header and a few nanoseconds for recording.
+//! nanoseconds each. Following a boxed body adds one allocation. Exemplars add the parsing of a
+//! header and a few nanoseconds for recording.
+
+mod body;
+#[cfg(any(feature = "axum", feature = "tonic"))]
+mod boxed;
+mod grpc;
+mod request;
+mod service;
+
+pub use body::{BodyFuture, BodyLayer, BodyService, FollowedBody};
+pub use service::{HttpFuture, HttpService};
 
 use super::TraceContext;
-use http::{Extensions, HeaderMap, Method, Request, Response};
-use pin_project_lite::pin_project;
-use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
+use http::{Extensions, HeaderMap};
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
-use std::time::{Duration, Instant};
 use tachometer_catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
-use tachometer_engine::{Counter, Error, Family, Histogram, Lookup, Registry, Unit, UpDownCounter};
+use tachometer_engine::{Counter, Error, Family, Histogram, Registry, Unit, UpDownCounter};
 
 /// A function that finds a request's route template in its extensions.
 pub type RouteOf = for<'a> fn(&'a Extensions) -> Option<&'a str>;
@@ -74,6 +94,7 @@ pub struct HttpLayer {
     metrics: Arc<HttpMetrics>,
     route: RouteOf,
     trace: Option<TraceOf>,
+    grpc_routes: bool,
 }
 
 tachometer_engine::debug! { HttpLayer {} }
@@ -84,6 +105,7 @@ struct HttpMetrics {
     durations: Durations,
     in_flight: Option<UpDownCounter>,
     dropped: Family<Counter, 3>,
+    grpc: Option<Family<Counter, 2>>,
 }
 
 #[derive(Clone)]
@@ -100,17 +122,19 @@ impl HttpLayer {
     /// definition, or if there are too many series.
     pub fn new(registry: &Registry) -> Result<HttpLayer, Error> {
         let keys = ["method", "route", "status"];
-        let durations = "From the call to the head of the response.";
+        let durations = "From the call to the end of the response.";
         let durations = registry.metric("http_request_duration_seconds", durations);
         let in_flight = "Requests begun and not ended.";
         let in_flight = registry.up_down_counter("http_requests_in_flight", in_flight)?;
         let dropped = "Requests whose future was dropped before it answered.";
         let dropped = registry.metric("http_requests_dropped_total", dropped);
+        let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
         Ok(Self::of(HttpMetrics {
             requests: registry.metric("http_requests_total", "Requests answered.").family(keys)?,
             durations: Durations::ByStatus(durations.unit(Unit::Nanoseconds).family(keys)?),
             in_flight: Some(in_flight),
             dropped: dropped.family(["method", "route", "reason"])?,
+            grpc: Some(grpc.family(["route", "code"])?),
         }))
     }
 
@@ -138,6 +162,7 @@ impl HttpLayer {
             durations: Durations::ByRoute(durations.clone()),
             in_flight: None,
             dropped: requests.clone(),
+            grpc: None,
         })
     }
 
@@ -161,13 +186,30 @@ impl HttpLayer {
     }
 
     fn of(metrics: HttpMetrics) -> HttpLayer {
-        HttpLayer { metrics: Arc::new(metrics), route: default_route, trace: None }
+        HttpLayer {
+            metrics: Arc::new(metrics),
+            route: default_route,
+            trace: None,
+            grpc_routes: false,
+        }
+    }
+
+    /// Returns a layer that follows response bodies of any type to their end. It changes the body
+    /// type `B` to [`FollowedBody<B>`]. See [Bodies](self#bodies).
+    pub fn follow_bodies(self) -> BodyLayer {
+        BodyLayer(self)
     }
 
     tachometer_engine::setters! {
         /// Sets the function that finds a request's route template. It must return values from a
         /// fixed set, because each value creates series.
         route(route: RouteOf) => route;
+        /// Uses the path of a gRPC call, `/package.Service/Method`, as its route if it has no
+        /// template. Off by default.
+        ///
+        /// Calls that end with `UNIMPLEMENTED` stay `unmatched`. If calls can fail before they are
+        /// routed, such as in authentication, clients can create series up to the family limit.
+        grpc_routes(enabled: bool) => grpc_routes;
         /// Records each request's duration with its trace as an
         /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.
         ///
@@ -192,148 +234,4 @@ fn default_route(extensions: &Extensions) -> Option<&str> {
 #[cfg(not(feature = "axum"))]
 fn default_route(_: &Extensions) -> Option<&str> {
     None
-}
-
-fn method_of(method: &Method) -> &'static str {
-    match *method {
-        Method::GET => "GET",
-        Method::HEAD => "HEAD",
-        Method::POST => "POST",
-        Method::PUT => "PUT",
-        Method::PATCH => "PATCH",
-        Method::DELETE => "DELETE",
-        Method::OPTIONS => "OPTIONS",
-        Method::CONNECT => "CONNECT",
-        Method::TRACE => "TRACE",
-        _ => "other",
-    }
-}
-
-impl<S> tower_layer::Layer<S> for HttpLayer {
-    type Service = HttpService<S>;
-
-    fn layer(&self, inner: S) -> HttpService<S> {
-        HttpService { inner, layer: self.clone() }
-    }
-}
-
-/// A service wrapped by [`HttpLayer`].
-#[derive(Clone, Debug)]
-pub struct HttpService<S> {
-    inner: S,
-    layer: HttpLayer,
-}
-
-impl<S, B, R> tower_service::Service<Request<B>> for HttpService<S>
-where
-    S: tower_service::Service<Request<B>, Response = Response<R>>,
-{
-    type Response = S::Response;
-    type Error = S::Error;
-    type Future = HttpFuture<S::Future>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
-    }
-
-    fn call(&mut self, request: Request<B>) -> Self::Future {
-        let route = (self.layer.route)(request.extensions()).unwrap_or("unmatched").into();
-        let trace = self.layer.trace.and_then(|of| of(request.headers(), request.extensions()));
-        let metrics = self.layer.metrics.clone();
-        metrics.in_flight.iter().for_each(UpDownCounter::inc);
-        let (method, began) = (method_of(request.method()), Instant::now());
-        // Inside a call of the service, until it has returned.
-        let mut open = Open { metrics, method, route, trace, began, phase: Phase::Inside };
-        let inner = self.inner.call(request);
-        open.phase = Phase::Waiting;
-        HttpFuture { inner, open }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Phase {
-    /// The service's own code runs: to be dropped now is to be unwound.
-    Inside,
-    Waiting,
-    Answered,
-}
-
-/// A request in flight. What ends it, ends here.
-struct Open {
-    metrics: Arc<HttpMetrics>,
-    method: &'static str,
-    route: Box<str>,
-    trace: Option<TraceContext>,
-    began: Instant,
-    phase: Phase,
-}
-
-impl Open {
-    fn answered(&mut self, status: &str) {
-        let labels = [self.method, &self.route, status];
-        let took = self.began.elapsed();
-        match &self.metrics.durations {
-            Durations::ByStatus(durations) => self.record(durations.at(labels), took),
-            Durations::ByRoute(durations) => {
-                self.record(durations.at([self.method, &self.route]), took);
-            }
-        }
-        self.metrics.requests.at(labels).inc();
-        self.phase = Phase::Answered;
-        self.metrics.in_flight.iter().for_each(UpDownCounter::dec);
-    }
-
-    fn record<const N: usize>(&self, durations: Lookup<'_, Histogram, N>, took: Duration) {
-        match self.trace.and_then(TraceContext::exemplar) {
-            Some((trace, span)) => durations.record_duration_with_exemplar(took, trace, span),
-            None => durations.record_duration(took),
-        }
-    }
-}
-
-impl Drop for Open {
-    fn drop(&mut self) {
-        let reason = match self.phase {
-            Phase::Answered => return,
-            Phase::Inside => "panicked",
-            Phase::Waiting => "cancelled",
-        };
-        self.metrics.dropped.at([self.method, &self.route, reason]).inc();
-        self.metrics.in_flight.iter().for_each(UpDownCounter::dec);
-    }
-}
-
-pin_project! {
-    /// The response future of an [`HttpService`].
-    pub struct HttpFuture<F> {
-        #[pin]
-        inner: F,
-        open: Open,
-    }
-}
-
-impl<F> fmt::Debug for HttpFuture<F> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HttpFuture").field("state", &self.open.phase).finish_non_exhaustive()
-    }
-}
-
-impl<F, R, E> Future for HttpFuture<F>
-where
-    F: Future<Output = Result<Response<R>, E>>,
-{
-    type Output = F::Output;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        let this = self.project();
-        this.open.phase = Phase::Inside;
-        let polled = this.inner.poll(context);
-        this.open.phase = Phase::Waiting;
-        let result = ready!(polled);
-        match &result {
-            Ok(response) => this.open.answered(response.status().as_str()),
-            Err(_) => this.open.answered("error"),
-        }
-        Poll::Ready(result)
-    }
 }

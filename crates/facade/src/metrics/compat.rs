@@ -1,0 +1,112 @@
+//! The settings with which the recorder exports the series of `metrics-exporter-prometheus`.
+
+use crate::names::exporter_name;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tachometer_engine::inside::Exported;
+use tachometer_engine::{Error, SummarySettings};
+
+/// Makes a [`Recorder`](super::Recorder) export the series of `metrics-exporter-prometheus`.
+///
+/// ```
+/// use tachometer::Registry;
+/// use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
+/// let settings = PrometheusCompat::new()
+///     .buckets_for(Matcher::Suffix("_gas".into()), &[1e6, 1e7, 1e8]);
+/// let recorder = Recorder::new(&Registry::new())?.prometheus_compat(settings)?;
+/// # let _ = recorder;
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// The defaults are those of the exporter:
+///
+/// - Names are only sanitized. Units change neither names nor values.
+/// - A histogram is a [summary](tachometer_engine::Summary), with the quantiles 0, 0.5, 0.9, 0.95,
+///   0.99, 0.999 and 1 over one minute. They are 0 while that window is empty. If its name ends
+///   in `sum` or `count`, that sample has the bare name instead of a second suffix.
+/// - A histogram that has buckets is exported with exact counts at their bounds.
+/// - Values can be negative or of any size. NaN and infinite values are rejected.
+///
+/// Label names, series limits and rejected updates are as in the [default mode](super), and a
+/// summary's own `quantile` label becomes `exported_quantile`. Histograms are recorded in atomics
+/// that all threads share, so they are slower than in the default mode.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct PrometheusCompat {
+    summaries: SummarySettings,
+    buckets: Option<Arc<[f64]>>,
+    by_name: BTreeMap<Matcher, Arc<[f64]>>,
+}
+
+/// Selects metrics by name. If several match, a full name wins over a prefix and a prefix over a
+/// suffix, and otherwise the first in alphabetical order wins, as in `metrics-exporter-prometheus`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Matcher {
+    /// The whole name.
+    Full(String),
+    /// The beginning of the name.
+    Prefix(String),
+    /// The end of the name.
+    Suffix(String),
+}
+
+impl PrometheusCompat {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Exports all histograms with these bounds instead of as summaries, like the exporter's
+    /// `set_buckets`.
+    pub fn buckets(mut self, bounds: &[f64]) -> Self {
+        self.buckets = Some(finite(bounds));
+        self
+    }
+
+    /// Exports the histograms that match with these bounds, like the exporter's
+    /// `set_buckets_for_metric`. The registry's
+    /// [`buckets_of`](tachometer_engine::RegistrySettings::buckets_of) takes precedence.
+    pub fn buckets_for(mut self, mut matcher: Matcher, bounds: &[f64]) -> Self {
+        let (Matcher::Full(text) | Matcher::Prefix(text) | Matcher::Suffix(text)) = &mut matcher;
+        if !text.is_empty() {
+            *text = exporter_name(text);
+        }
+        self.by_name.insert(matcher, finite(bounds));
+        self
+    }
+
+    tachometer_engine::setters! {
+        /// Sets the quantiles and the window of summaries.
+        summaries(settings: SummarySettings) => summaries;
+    }
+
+    pub(super) fn check(&self) -> Result<(), Error> {
+        for bounds in self.by_name.values().chain(&self.buckets) {
+            let is_valid = bounds.iter().all(|bound| bound.is_finite());
+            if bounds.is_empty() || !is_valid || !bounds.is_sorted_by(|a, b| a < b) {
+                let reason = format!("{bounds:?} is not a list of finite, ascending numbers");
+                return Err(Error::InvalidSetting { setting: "buckets", reason });
+            }
+        }
+        self.summaries.check()
+    }
+
+    /// How the histogram with the sanitized `name` is exported.
+    pub(super) fn exported(&self, name: &str) -> Exported {
+        let matching = self.by_name.iter().find(|(matcher, _)| match matcher {
+            Matcher::Full(full) => name == full,
+            Matcher::Prefix(prefix) => name.starts_with(prefix),
+            Matcher::Suffix(suffix) => name.ends_with(suffix),
+        });
+        match matching.map(|(_, bounds)| bounds).or(self.buckets.as_ref()) {
+            Some(bounds) => Exported::Histogram(bounds.clone()),
+            None => Exported::Summary { settings: self.summaries.clone(), like_exporter: true },
+        }
+    }
+}
+
+/// `bounds` without a final `+Inf`, which is always exported.
+fn finite(bounds: &[f64]) -> Arc<[f64]> {
+    bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds).into()
+}

@@ -1,0 +1,104 @@
+//! The histograms of a recorder that exports the series of `metrics-exporter-prometheus`.
+
+use super::PrometheusCompat;
+use crate::cache::Cache;
+use crate::names::{Names, clean_labels};
+use metrics::{HistogramFn, Key};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tachometer_engine::inside::{Distributions, Exported};
+use tachometer_engine::{Counter, Kind, Summary, Unit};
+
+/// How many cached keys each series may have on average. Labels in another order, or with empty values, make another key.
+const SPELLINGS: usize = 8;
+
+#[derive(Debug)]
+pub(super) struct CompatHistograms {
+    settings: PrometheusCompat,
+    cache: Cache<Key, Arc<Handle>>,
+    /// The entries of `cache`, and whether each created its series. Locked to add one.
+    cached: Mutex<Vec<(Key, Arc<Handle>, bool)>>,
+}
+
+#[derive(Debug)]
+struct Handle {
+    series: Summary,
+    refused: Counter,
+}
+
+impl CompatHistograms {
+    pub(super) fn new(settings: PrometheusCompat) -> Self {
+        CompatHistograms { settings, cache: Cache::new(), cached: Mutex::default() }
+    }
+
+    /// The histogram of `key`, or `None` if it cannot be registered.
+    pub(super) fn find(
+        &self,
+        names: &Names,
+        key: &Key,
+        idle: Option<Duration>,
+    ) -> Option<metrics::Histogram> {
+        let handle = self.known(key).or_else(|| self.make(names, key, idle))?;
+        Some(metrics::Histogram::from_arc(handle))
+    }
+
+    fn known(&self, key: &Key) -> Option<Arc<Handle>> {
+        self.cache.with(key.get_hash(), |other| other == key, Arc::clone)
+    }
+
+    #[cold]
+    fn make(&self, names: &Names, key: &Key, idle: Option<Duration>) -> Option<Arc<Handle>> {
+        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = self.known(key) {
+            return Some(known);
+        }
+        let (registry, name) = (names.registry.upgrade()?, names.key(key.name()));
+        let exported = match registry.buckets_of(&name) {
+            Some(buckets) => Exported::Histogram(buckets.bounds(Unit::None).into()),
+            None => self.settings.exported(&name),
+        };
+        let is_summary = matches!(exported, Exported::Summary { .. });
+        let labels = key.labels().map(|label| match label.key() {
+            "quantile" if is_summary => ("exported_quantile", label.value()),
+            other => (other, label.value()),
+        });
+        let labels = clean_labels(if is_summary { Kind::Gauge } else { Kind::Histogram }, labels);
+        let help = names.help(Kind::Histogram, key.name());
+        let family = Distributions::register(&registry, (&name, &help), exported, idle).ok()?;
+        let handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
+        let Some((series, is_new)) = family.series(labels, names.limit()).ok()? else {
+            names.refused.limit.inc();
+            let overflow = vec![("overflow".to_owned(), "true".to_owned())];
+            return family.series(overflow, usize::MAX).ok()?.map(|(series, _)| handle(series));
+        };
+        let handle = handle(series);
+        let series = || cached.iter().filter(|(.., is_new)| *is_new).count();
+        if is_new || cached.len() < (series() + 1) * SPELLINGS {
+            let key = key.to_retained();
+            self.cache.insert(key.get_hash(), key.clone(), handle.clone());
+            cached.push((key, handle.clone(), is_new));
+        }
+        Some(handle)
+    }
+
+    /// Drops the cached handles of expired series, so that the engine can free them.
+    pub(super) fn sweep(&self) {
+        // The owner of the lock may be waiting for the snapshot that calls this.
+        let Ok(mut cached) = self.cached.try_lock() else { return };
+        for (key, ..) in cached.extract_if(.., |(_, handle, _)| handle.series.is_expired()) {
+            self.cache.remove(key.get_hash(), &key);
+        }
+    }
+}
+
+impl HistogramFn for Handle {
+    fn record(&self, value: f64) {
+        self.record_many(value, 1);
+    }
+
+    fn record_many(&self, value: f64, count: usize) {
+        if !self.series.record_n(value, count as u64) {
+            self.refused.add(count as u64);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Records the metrics of a node of tikv's `raft` 0.7 in [`RaftMetrics`].
+//!
+//! Wrap the `RawNode` once. The wrapper has the same methods, so the `Ready` loop stays as it is:
+//!
+//! ```
+//! use raft::{Config, RawNode, storage::MemStorage};
+//! use tachometer::{Registry, facade::raft::Probe};
+//! # let logger = slog::Logger::root(slog::Discard, slog::o!());
+//! # let registry = Registry::new();
+//! let storage = MemStorage::new_with_conf_state(([1], []));
+//! let probe = Probe::register(&registry.scope([("group", "orders/0")])?)?;
+//! let mut node = probe.follow(RawNode::new(&Config::new(1), storage, &logger)?);
+//! node.campaign()?;
+//! let ready = node.ready();
+//! # let _ = ready;
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! `examples/raft` runs three nodes. Each method records the following:
+//!
+//! | Method of [`ProbedNode`] | Records |
+//! |---|---|
+//! | `tick` | All gauges, and requests and proposals that have timed out |
+//! | `step`, `campaign` | Elections, leader changes, responses with their round-trip times, and requests received and rejected |
+//! | `propose`, `propose_conf_change` | Proposals |
+//! | `ready` | Requests and bytes sent, the size of the log, commits with their latency, and Raft snapshots received |
+//! | `advance` and its parts | The time until entries are persisted, and the time until they are applied |
+//! | `apply_conf_change` | Membership changes |
+//! | `report_unreachable`, `report_snapshot` | Failed requests, and Raft snapshots sent |
+//! | [`snapshot_created`](ProbedNode::snapshot_created), which `RawNode` does not have | Raft snapshots taken |
+//!
+//! Calls that bypass the wrapper, such as `node.raft.step(message)` or those of a function that
+//! takes `&mut RawNode`, are not recorded, except in the gauges.
+//!
+//! # Outcomes
+//!
+//! `raft` sends one-way messages and does not report what became of a proposal, so the adapter
+//! derives both outcomes:
+//!
+//! - A request succeeds when its response is stepped. It fails when the application reports the
+//!   peer as unreachable, or when an election timeout passes without a response.
+//! - A proposal is counted by the leader that appends it, including one that a follower forwarded.
+//!   It succeeds when it is committed. It fails if another entry replaces it, if it is not committed
+//!   within the [proposal timeout](Probe::proposal_timeout), or if the node is dropped. A proposal
+//!   that `raft` refuses fails on the node that refused it.
+//!
+//! The log append and apply durations run from `ready` until the application reports the work as
+//! done. If the loop reports both with one call of `advance`, each includes the other.
+
+mod node;
+mod observer;
+mod proposals;
+mod requests;
+
+pub use node::ProbedNode;
+
+use observer::{Kept, Observer};
+use raft::{RawNode, Storage};
+use std::sync::{Arc, Mutex};
+use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_engine::{Error, Registry};
+
+/// The metrics of one node. See the [module documentation](self).
+///
+/// A probe can be reused after its node restarts. Clones refer to the same probe.
+#[derive(Clone)]
+#[must_use = "nothing is recorded until it follows a node"]
+pub struct Probe {
+    metrics: RaftMetrics,
+    proposal_timeout: Option<u64>,
+    kept: Arc<Mutex<Kept>>,
+}
+
+tachometer_engine::debug! { Probe { proposal_timeout } }
+
+impl Probe {
+    /// Creates a probe and registers its series in `registry`.
+    ///
+    /// If the process has several nodes, give each a [scope](Registry::scope), such as one with its
+    /// group as a constant label.
+    ///
+    /// # Errors
+    /// See [`RaftMetrics::register`].
+    pub fn register(registry: &Registry) -> Result<Probe, Error> {
+        let metrics = RaftMetrics::register(registry)?;
+        metrics.current_leader.set(crate::consensus::NO_LEADER);
+        Ok(Probe { metrics, proposal_timeout: None, kept: Arc::default() })
+    }
+
+    tachometer_engine::setters! {
+        /// Sets the number of ticks after which an uncommitted proposal counts as an error, even if
+        /// it is committed later. Set it to the timeout of your clients. The default is five
+        /// election timeouts.
+        proposal_timeout(ticks: u64) => proposal_timeout;
+    }
+
+    /// Returns the metric handles, so that the application can record what the adapter does not.
+    pub fn metrics(&self) -> &RaftMetrics {
+        &self.metrics
+    }
+
+    /// Unregisters the probe's series, for example when its group moves to another node. They end
+    /// as described for [`Registry::unregister`]. Register a new probe if the group returns.
+    pub fn unregister(&self) {
+        self.metrics.unregister();
+    }
+
+    /// Returns a wrapper to use in place of `node`. The node counts as running until the wrapper is
+    /// dropped.
+    pub fn follow<T: Storage>(&self, mut node: RawNode<T>) -> ProbedNode<T> {
+        let observer = Observer::new(self.clone(), &mut node.raft);
+        ProbedNode { node, observer }
+    }
+}

@@ -1,0 +1,178 @@
+//! Wraps `RawNode`.
+
+use super::observer::Observer;
+use raft::eraftpb::{ConfState, Message, MessageType};
+use raft::{LightReady, RawNode, Ready, Result, SnapshotStatus, Storage};
+use raft_proto::ConfChangeI;
+use std::fmt;
+use std::ops::{Deref, DerefMut};
+use std::time::Duration;
+use tachometer_catalogue::raft::SnapshotTrigger;
+
+/// A wrapper around `RawNode` that records its metrics. Created by
+/// [`Probe::follow`](super::Probe::follow).
+///
+/// Each method calls the method of `RawNode` that has its name, and returns its result. The other
+/// methods and the `raft` field are available through `Deref`.
+pub struct ProbedNode<T: Storage> {
+    pub(super) node: RawNode<T>,
+    pub(super) observer: Observer,
+}
+
+impl<T: Storage> ProbedNode<T> {
+    /// Advances the logical clock by one tick, and updates the gauges.
+    pub fn tick(&mut self) -> bool {
+        let has_ready = self.node.tick();
+        self.observer.ticked(&mut self.node.raft);
+        has_ready
+    }
+
+    /// Starts an election.
+    pub fn campaign(&mut self) -> Result<()> {
+        let result = self.node.campaign();
+        self.observer.changed(&mut self.node.raft);
+        result
+    }
+
+    /// Handles a message from a peer.
+    pub fn step(&mut self, message: Message) -> Result<()> {
+        if message.get_msg_type() == MessageType::MsgPropose {
+            let entries = message.get_entries().len() as u64;
+            return self.proposing(entries, |node| node.step(message));
+        }
+        self.observer.received(&self.node.raft, &message);
+        let result = self.node.step(message);
+        self.observer.changed(&mut self.node.raft);
+        result
+    }
+
+    /// Proposes an entry.
+    pub fn propose(&mut self, context: Vec<u8>, data: Vec<u8>) -> Result<()> {
+        self.proposing(1, |node| node.propose(context, data))
+    }
+
+    /// Proposes a change of the membership.
+    pub fn propose_conf_change(
+        &mut self,
+        context: Vec<u8>,
+        change: impl ConfChangeI,
+    ) -> Result<()> {
+        self.proposing(1, |node| node.propose_conf_change(context, change))
+    }
+
+    fn proposing(
+        &mut self,
+        entries: u64,
+        propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
+    ) -> Result<()> {
+        let before = self.node.raft.raft_log.last_index();
+        let result = propose(&mut self.node);
+        match result {
+            Ok(()) => self.observer.proposed(&self.node.raft, before),
+            Err(_) => self.observer.refused(entries),
+        }
+        result
+    }
+
+    /// Applies a committed change of the membership.
+    pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
+        let result = self.node.apply_conf_change(change);
+        self.observer.reconfigured(&mut self.node.raft);
+        result
+    }
+
+    /// Returns the work that the application has to do.
+    pub fn ready(&mut self) -> Ready {
+        let ready = self.node.ready();
+        self.observer.ready(&mut self.node.raft, &ready);
+        ready
+    }
+
+    /// Reports that `ready` is persisted and its committed entries are applied.
+    pub fn advance(&mut self, ready: Ready) -> LightReady {
+        self.observer.persisted(ready.number());
+        let light = self.node.advance(ready);
+        self.observer.applied(self.node.raft.raft_log.applied);
+        self.observer.light_ready(&self.node.raft, &light);
+        light
+    }
+
+    /// Reports that `ready` is persisted.
+    pub fn advance_append(&mut self, ready: Ready) -> LightReady {
+        self.observer.persisted(ready.number());
+        let light = self.node.advance_append(ready);
+        self.observer.light_ready(&self.node.raft, &light);
+        light
+    }
+
+    /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
+    pub fn on_persist_ready(&mut self, number: u64) {
+        self.observer.persisted(number);
+        self.node.on_persist_ready(number);
+    }
+
+    /// Reports that all committed entries that were handed out are applied.
+    pub fn advance_apply(&mut self) {
+        self.node.advance_apply();
+        self.observer.applied(self.node.raft.raft_log.applied);
+    }
+
+    /// Reports that the entries up to the index `applied` are applied.
+    pub fn advance_apply_to(&mut self, applied: u64) {
+        self.node.advance_apply_to(applied);
+        self.observer.applied(self.node.raft.raft_log.applied);
+    }
+
+    /// Reports that the last message to the peer `id` could not be sent.
+    pub fn report_unreachable(&mut self, id: u64) {
+        self.observer.unreachable(id);
+        self.node.report_unreachable(id);
+    }
+
+    /// Reports the result of sending a Raft snapshot to the peer `id`.
+    pub fn report_snapshot(&mut self, id: u64, status: SnapshotStatus) {
+        self.observer.snapshot_sent(id, status);
+        self.node.report_snapshot(id, status);
+    }
+
+    /// Records that the application has taken a Raft snapshot of the entries up to `index`. `raft`
+    /// itself does not know when that happens.
+    pub fn snapshot_created(
+        &mut self,
+        trigger: SnapshotTrigger,
+        index: u64,
+        bytes: u64,
+        took: Duration,
+    ) {
+        let metrics = self.observer.metrics();
+        metrics.snapshot_index.set(index as f64);
+        metrics.snapshots_created.at(trigger).inc();
+        metrics.snapshot_size.record(bytes);
+        metrics.snapshot_create_duration.record_duration(took);
+    }
+
+    /// Returns the wrapped node, which then counts as stopped.
+    pub fn into_inner(self) -> RawNode<T> {
+        self.node
+    }
+}
+
+impl<T: Storage> Deref for ProbedNode<T> {
+    type Target = RawNode<T>;
+
+    fn deref(&self) -> &RawNode<T> {
+        &self.node
+    }
+}
+
+impl<T: Storage> DerefMut for ProbedNode<T> {
+    fn deref_mut(&mut self) -> &mut RawNode<T> {
+        &mut self.node
+    }
+}
+
+impl<T: Storage> fmt::Debug for ProbedNode<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ProbedNode").field("id", &self.node.raft.id).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,375 @@
+//! Derives the events of a node from the messages, `Ready`s and changes of state that pass through its wrapper.
+
+mod gauges;
+
+use super::Probe;
+use super::proposals::Proposals;
+use super::requests::Requests;
+use crate::consensus::locked;
+use crate::consensus::marks::Marks;
+use crate::consensus::member::{Member, Peer};
+use raft::eraftpb::{Entry, Message, MessageType};
+use raft::util::entry_approximate_size;
+use raft::{INVALID_ID, LightReady, Raft, Ready, SnapshotStatus, StateRole, Storage};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+use tachometer_catalogue::raft::{
+    ConfigChange, Direction, ElectionResult, Outcome, RaftMetrics, Rejection, Rpc, RpcError,
+};
+use tachometer_engine::Stamp;
+
+/// The default proposal timeout, in election timeouts.
+const PROPOSAL_TIMEOUTS: u64 = 5;
+
+/// How many batches are timed while they wait to be applied.
+const MAX_UNAPPLIED_BATCHES: usize = 1_024;
+
+/// What a probe keeps while its node restarts.
+#[derive(Default)]
+pub(super) struct Kept {
+    /// The last entry that was counted as committed.
+    counted: Option<u64>,
+    contacts: BTreeMap<u64, Contact>,
+}
+
+/// This node or another one.
+struct Contact {
+    member: Member,
+    requests: Requests,
+    /// The tick of its last message.
+    heard: Option<u64>,
+}
+
+impl Contact {
+    fn peer(&mut self, metrics: &RaftMetrics, id: u64) -> (&Peer, &mut Requests) {
+        (self.member.peer(metrics, &id), &mut self.requests)
+    }
+}
+
+struct Campaign {
+    term: u64,
+    voters: BTreeSet<u64>,
+    started: Stamp,
+}
+
+/// A `Ready` that is not persisted yet.
+struct Unpersisted {
+    number: u64,
+    since: Stamp,
+    has_snapshot: bool,
+}
+
+pub(super) struct Observer {
+    probe: Probe,
+    id: u64,
+    tick: u64,
+    contacts: BTreeMap<u64, Contact>,
+    members: BTreeSet<u64>,
+    /// The term, role and leader that were last seen.
+    state: (u64, StateRole, u64),
+    /// The last leader that was known, with its term.
+    leader: Option<(u64, u64)>,
+    campaign: Option<Campaign>,
+    /// While this node leads: the tick at which it began to, and its last entry before that.
+    reign: Option<(u64, u64)>,
+    marks: Marks,
+    proposals: Proposals,
+    /// The entries that this node appended as the leader and that are not committed yet, with the time of their proposal.
+    uncommitted: VecDeque<(Range<u64>, Stamp)>,
+    /// The time of the first proposal that is not in a `Ready` yet.
+    proposed_at: Option<Stamp>,
+    counted: u64,
+    purged: u64,
+    unpersisted: VecDeque<Unpersisted>,
+    /// The last index of each batch of committed entries that is not applied yet, and when it was handed out.
+    unapplied: VecDeque<(u64, Stamp)>,
+}
+
+fn members_of<T: Storage>(raft: &Raft<T>) -> BTreeSet<u64> {
+    raft.prs().iter().map(|(id, _)| *id).collect()
+}
+
+fn bytes_of(entries: &[Entry]) -> u64 {
+    entries.iter().map(|entry| entry_approximate_size(entry) as u64).sum()
+}
+
+/// The contact `id`, whose series are registered if it is new.
+fn contact<'a>(
+    contacts: &'a mut BTreeMap<u64, Contact>,
+    metrics: &RaftMetrics,
+    id: u64,
+) -> &'a mut Contact {
+    contacts.entry(id).or_insert_with(|| Contact {
+        member: Member::new(metrics, &id.to_string()),
+        requests: Requests::default(),
+        heard: None,
+    })
+}
+
+impl Observer {
+    pub(super) fn new<T: Storage>(probe: Probe, raft: &mut Raft<T>) -> Observer {
+        let Kept { counted, contacts } = std::mem::take(&mut *locked(&probe.kept));
+        let (first, last) = (raft.raft_log.first_index(), raft.raft_log.last_index());
+        let mut observer = Observer {
+            probe,
+            id: raft.id,
+            tick: 0,
+            contacts,
+            members: members_of(raft),
+            state: (raft.term, StateRole::Follower, INVALID_ID),
+            leader: None,
+            campaign: None,
+            reign: None,
+            marks: Marks::of_log(first..last + 1, size_of::<Entry>() as u64, Stamp::now()),
+            proposals: Proposals::default(),
+            uncommitted: VecDeque::new(),
+            proposed_at: None,
+            counted: counted.unwrap_or(last),
+            purged: first - 1,
+            unpersisted: VecDeque::new(),
+            unapplied: VecDeque::new(),
+        };
+        observer.changed(raft);
+        observer.show(raft);
+        observer
+    }
+
+    pub(super) fn metrics(&self) -> &RaftMetrics {
+        &self.probe.metrics
+    }
+
+    pub(super) fn ticked<T: Storage>(&mut self, raft: &mut Raft<T>) {
+        self.tick += 1;
+        self.changed(raft);
+        self.count_commits(raft);
+        let (metrics, timeout) = (&self.probe.metrics, raft.election_timeout() as u64);
+        let patience = self.probe.proposal_timeout.unwrap_or(PROPOSAL_TIMEOUTS * timeout);
+        self.proposals.expire(metrics, self.tick.saturating_sub(patience));
+        for Contact { member, requests, .. } in self.contacts.values_mut() {
+            if let Some(peer) = member.peer.get() {
+                requests.expire(&peer.metrics, self.tick.saturating_sub(timeout));
+            }
+        }
+        self.show(raft);
+    }
+
+    /// Records elections and leader changes. Called after everything that can cause one.
+    pub(super) fn changed<T: Storage>(&mut self, raft: &mut Raft<T>) {
+        let (term, role, leader) = (raft.term, raft.state, raft.leader_id);
+        if std::mem::replace(&mut self.state, (term, role, leader)) == (term, role, leader) {
+            return;
+        }
+        let has_stood = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
+        self.end_campaign(term, role);
+        if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_stood {
+            let voters = BTreeSet::from([self.id]);
+            self.campaign = Some(Campaign { term, voters, started: Stamp::now() });
+            self.metrics().votes_received.set(1.0);
+            // A sole voter wins within the call that starts its campaign.
+            self.end_campaign(term, role);
+        }
+        if leader != INVALID_ID && self.leader.replace((term, leader)) != Some((term, leader)) {
+            self.metrics().leader_changes.inc();
+        }
+        let before = raft.raft_log.last_index().saturating_sub(1);
+        self.reign = (role == StateRole::Leader).then_some((self.tick, before));
+        self.uncommitted.clear();
+        self.show(raft);
+    }
+
+    /// Ends the campaign, unless the node is still its candidate.
+    fn end_campaign(&mut self, term: u64, role: StateRole) {
+        let is_over = |it: &mut Campaign| (it.term, StateRole::Candidate) != (term, role);
+        let Some(campaign) = self.campaign.take_if(is_over) else { return };
+        let is_won = (campaign.term, StateRole::Leader) == (term, role);
+        let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
+        let group = tachometer_engine::group();
+        group.add(self.metrics().elections.at(result), 1);
+        group.record(&self.metrics().election_duration, campaign.started.elapsed_ns());
+    }
+
+    /// Called before `message` is stepped.
+    pub(super) fn received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
+        let (metrics, kind, from) = (&self.probe.metrics, message.get_msg_type(), message.from);
+        let is_append = matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat);
+        if is_append && message.term != 0 && message.term < raft.term {
+            metrics.append_entries_rejected.at(Rejection::StaleTerm).inc();
+        }
+        // A node that has just joined hears from its leader before it knows any member.
+        let is_known = self.contacts.contains_key(&from) || is_append && message.term >= raft.term;
+        if !is_known || from == self.id {
+            return;
+        }
+        let contact = contact(&mut self.contacts, metrics, from);
+        contact.heard = Some(self.tick);
+        let (peer, requests) = contact.peer(metrics, from);
+        if is_append {
+            return peer.metrics.append_entries_received.inc();
+        }
+        peer.answered_now();
+        requests.received(message, metrics, &peer.metrics);
+        if let Some(campaign) = &mut self.campaign
+            && kind == MessageType::MsgRequestVoteResponse
+            && (message.term, message.reject) == (campaign.term, false)
+        {
+            campaign.voters.insert(from);
+            metrics.votes_received.set(campaign.voters.len() as f64);
+        }
+    }
+
+    /// Called after `raft` accepted a proposal, with the last index before it. A follower has only forwarded it.
+    pub(super) fn proposed<T: Storage>(&mut self, raft: &Raft<T>, before: u64) {
+        let last = raft.raft_log.last_index();
+        if last > before {
+            self.proposals.add(before + 1..last + 1, raft.term, self.tick);
+            self.proposed_at.get_or_insert_with(Stamp::now);
+        }
+    }
+
+    pub(super) fn refused(&self, entries: u64) {
+        self.metrics().proposals.at(Outcome::Error).add(entries);
+    }
+
+    pub(super) fn reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
+        let (now, changes) = (members_of(raft), &self.probe.metrics.config_changes);
+        changes.at(ConfigChange::AddNode).add(now.difference(&self.members).count() as u64);
+        changes.at(ConfigChange::RemoveNode).add(self.members.difference(&now).count() as u64);
+        self.members = now;
+        self.changed(raft);
+        self.show(raft);
+    }
+
+    pub(super) fn ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
+        self.changed(raft);
+        let (now, entries) = (Stamp::now(), ready.entries());
+        let has_snapshot = !ready.snapshot().is_empty();
+        if has_snapshot {
+            let index = ready.snapshot().get_metadata().index;
+            (self.marks, self.purged) = (Marks::default(), index);
+            self.metrics().snapshot_index.set(index as f64);
+            self.reconfigured(raft);
+        }
+        let proposed_at = self.proposed_at.take().unwrap_or(now);
+        if let Some(first) = entries.first() {
+            self.marks.truncate(first.index);
+            self.marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
+            if raft.state == StateRole::Leader {
+                let indexes = first.index..first.index + entries.len() as u64;
+                self.uncommitted.push_back((indexes, proposed_at));
+            }
+        }
+        if has_snapshot || !entries.is_empty() {
+            let number = ready.number();
+            self.unpersisted.push_back(Unpersisted { number, since: now, has_snapshot });
+        }
+        self.sent(ready.messages(), now);
+        self.sent(ready.persisted_messages(), now);
+        self.handed_out(raft, ready.committed_entries(), now);
+    }
+
+    pub(super) fn light_ready<T: Storage>(&mut self, raft: &Raft<T>, light: &LightReady) {
+        let now = Stamp::now();
+        self.sent(light.messages(), now);
+        self.handed_out(raft, light.committed_entries(), now);
+    }
+
+    fn sent(&mut self, messages: &[Message], now: Stamp) {
+        let metrics = &self.probe.metrics;
+        for message in messages {
+            let kind = message.get_msg_type();
+            if kind == MessageType::MsgAppendResponse && message.reject {
+                metrics.append_entries_rejected.at(Rejection::LogInconsistency).inc();
+            }
+            let Some(contact) = self.contacts.get_mut(&message.to) else { continue };
+            let (peer, requests) = contact.peer(metrics, message.to);
+            if matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat) {
+                peer.metrics.append_entries_sent.inc();
+                peer.metrics.append_entries_sent_bytes.add(bytes_of(message.get_entries()));
+            }
+            requests.sent(message, self.tick, now);
+        }
+    }
+
+    /// Records committed entries that the application is given to apply.
+    fn handed_out<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry], now: Stamp) {
+        self.count_commits(raft);
+        let (Some(last), metrics) = (entries.last(), &self.probe.metrics) else { return };
+        // An application that never reports what it has applied must not make this grow.
+        if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
+            self.unapplied.push_back((last.index, now));
+        }
+        // Only the leader records commits, so that each is counted once.
+        if raft.state == StateRole::Leader {
+            metrics.commit_batch.record(entries.len() as u64);
+        }
+    }
+
+    fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
+        let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
+        metrics.entries_committed.add(log.committed.saturating_sub(self.counted));
+        self.counted = self.counted.max(log.committed);
+        self.proposals.committed(metrics, log.committed, |index| log.term(index).ok());
+        while let Some((indexes, since)) = self.uncommitted.front_mut()
+            && indexes.start <= log.committed
+        {
+            let end = indexes.end.min(log.committed + 1);
+            metrics.commit_latency.record_n(since.elapsed_ns(), end - indexes.start);
+            indexes.start = end;
+            if indexes.is_empty() {
+                self.uncommitted.pop_front();
+            }
+        }
+    }
+
+    /// Called when the `Ready`s up to `number` are persisted.
+    pub(super) fn persisted(&mut self, number: u64) {
+        let metrics = &self.probe.metrics;
+        let done = self.unpersisted.partition_point(|ready| ready.number <= number);
+        for ready in self.unpersisted.drain(..done) {
+            let took = ready.since.elapsed_ns();
+            if ready.has_snapshot {
+                metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
+                metrics.snapshot_apply_duration.record(took);
+            } else {
+                metrics.log_append_duration.record(took);
+            }
+        }
+    }
+
+    /// Called when the entries up to `index` are applied.
+    pub(super) fn applied(&mut self, index: u64) {
+        let done = self.unapplied.partition_point(|(last, _)| *last <= index);
+        for (_, since) in self.unapplied.drain(..done) {
+            self.probe.metrics.apply_duration.record(since.elapsed_ns());
+        }
+    }
+
+    pub(super) fn unreachable(&mut self, id: u64) {
+        if let Some(contact) = self.contacts.get_mut(&id).filter(|_| id != self.id) {
+            let (peer, requests) = contact.peer(&self.probe.metrics, id);
+            requests.unreachable(&peer.metrics);
+        }
+    }
+
+    pub(super) fn snapshot_sent(&mut self, id: u64, status: SnapshotStatus) {
+        let (metrics, is_ok) = (&self.probe.metrics, status == SnapshotStatus::Finish);
+        let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
+        metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();
+        if let Some(contact) = self.contacts.get_mut(&id) {
+            let counters = contact.peer(metrics, id).0.metrics.requests(Rpc::InstallSnapshot);
+            if is_ok { counters.ok.inc() } else { counters.failed(RpcError::Other) }
+        }
+    }
+}
+
+impl Drop for Observer {
+    fn drop(&mut self) {
+        self.proposals.expire(&self.probe.metrics, u64::MAX);
+        self.show_stopped();
+        let mut contacts = std::mem::take(&mut self.contacts);
+        for contact in contacts.values_mut() {
+            (contact.requests, contact.heard) = (Requests::default(), None);
+        }
+        *locked(&self.probe.kept) = Kept { counted: Some(self.counted), contacts };
+    }
+}

@@ -1,0 +1,55 @@
+//! Finds out what became of the proposals that this node appended as the leader.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use tachometer_catalogue::raft::{Outcome, RaftMetrics};
+
+/// The proposals without an outcome, oldest first.
+#[derive(Default)]
+pub(super) struct Proposals(VecDeque<Batch>);
+
+/// Consecutive entries that were proposed in one term and tick.
+struct Batch {
+    indexes: Range<u64>,
+    term: u64,
+    tick: u64,
+}
+
+impl Proposals {
+    pub(super) fn add(&mut self, indexes: Range<u64>, term: u64, tick: u64) {
+        match self.0.back_mut() {
+            Some(last)
+                if (last.indexes.end, last.term, last.tick) == (indexes.start, term, tick) =>
+            {
+                last.indexes.end = indexes.end;
+            }
+            _ => self.0.push_back(Batch { indexes, term, tick }),
+        }
+    }
+
+    /// Settles the proposals up to the commit index. `term_of` returns the term of an entry that is still in the log.
+    pub(super) fn committed(
+        &mut self,
+        metrics: &RaftMetrics,
+        commit: u64,
+        term_of: impl Fn(u64) -> Option<u64>,
+    ) {
+        self.0.retain_mut(|Batch { indexes, term, .. }| {
+            let settled = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
+            // An entry that was replaced takes all later ones with it.
+            let last_kept = settled.clone().rev().find(|index| term_of(*index) == Some(*term));
+            let kept_end = last_kept.map_or(settled.start, |index| index + 1);
+            metrics.proposals.at(Outcome::Ok).add(kept_end - settled.start);
+            metrics.proposals.at(Outcome::Error).add(settled.end - kept_end);
+            indexes.start = settled.end;
+            !indexes.is_empty()
+        });
+    }
+
+    /// Counts the proposals that were made before `tick` as errors.
+    pub(super) fn expire(&mut self, metrics: &RaftMetrics, tick: u64) {
+        let expired = self.0.partition_point(|batch| batch.tick < tick);
+        let entries = self.0.drain(..expired).map(|batch| batch.indexes.end - batch.indexes.start);
+        metrics.proposals.at(Outcome::Error).add(entries.sum());
+    }
+}

@@ -1,0 +1,148 @@
+//! Follows a response body of any type to its end.
+
+use super::HttpLayer;
+use super::request::{Open, Phase, Streaming};
+use super::service::HttpFuture;
+use bytes::Buf as _;
+use http::{Request, Response};
+use http_body::{Body, Frame, SizeHint};
+use pin_project_lite::pin_project;
+use std::fmt;
+use std::future::Future;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+/// An [`HttpLayer`] that wraps each response body in a [`FollowedBody`]. Created by
+/// [`HttpLayer::follow_bodies`].
+#[derive(Clone, Debug)]
+pub struct BodyLayer(pub(super) HttpLayer);
+
+impl<S> tower_layer::Layer<S> for BodyLayer {
+    type Service = BodyService<S>;
+
+    fn layer(&self, inner: S) -> BodyService<S> {
+        BodyService { inner, layer: self.0.clone() }
+    }
+}
+
+/// A service wrapped by [`BodyLayer`].
+#[derive(Clone, Debug)]
+pub struct BodyService<S> {
+    inner: S,
+    layer: HttpLayer,
+}
+
+impl<S, B, R> tower_service::Service<Request<B>> for BodyService<S>
+where
+    S: tower_service::Service<Request<B>, Response = Response<R>>,
+    R: Body,
+{
+    type Response = Response<FollowedBody<R>>;
+    type Error = S::Error;
+    type Future = BodyFuture<S::Future>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<B>) -> Self::Future {
+        let open = Open::begin(&self.layer, &request);
+        BodyFuture { head: HttpFuture::new(self.inner.call(request), open) }
+    }
+}
+
+pin_project! {
+    /// The response future of a [`BodyService`].
+    pub struct BodyFuture<F> {
+        #[pin]
+        head: HttpFuture<F>,
+    }
+}
+
+impl<F> fmt::Debug for BodyFuture<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("BodyFuture").field(&self.head).finish()
+    }
+}
+
+impl<F, R, E> Future for BodyFuture<F>
+where
+    F: Future<Output = Result<Response<R>, E>>,
+    R: Body,
+{
+    type Output = Result<Response<FollowedBody<R>>, E>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let (response, open) = ready!(self.project().head.poll_head(context))?;
+        let streaming = open.and_then(|open| open.follow(&response));
+        Poll::Ready(Ok(response.map(|inner| FollowedBody { inner, streaming })))
+    }
+}
+
+pin_project! {
+    /// A response body that records its request when it ends, fails or is dropped.
+    pub struct FollowedBody<B> {
+        #[pin]
+        inner: B,
+        streaming: Option<Streaming>,
+    }
+}
+
+impl<B> FollowedBody<B> {
+    #[cfg(any(feature = "axum", feature = "tonic"))]
+    pub(super) fn new(inner: B, streaming: Streaming) -> Self {
+        FollowedBody { inner, streaming: Some(streaming) }
+    }
+}
+
+impl<B: Default> Default for FollowedBody<B> {
+    fn default() -> Self {
+        FollowedBody { inner: B::default(), streaming: None }
+    }
+}
+
+impl<B> fmt::Debug for FollowedBody<B> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FollowedBody").finish_non_exhaustive()
+    }
+}
+
+impl<B: Body> Body for FollowedBody<B> {
+    type Data = B::Data;
+    type Error = B::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
+        let mut this = self.project();
+        let Some(streaming) = this.streaming else { return this.inner.poll_frame(context) };
+        streaming.open.phase = Phase::Inside;
+        let polled = this.inner.as_mut().poll_frame(context);
+        streaming.open.phase = Phase::Waiting;
+        match &polled {
+            Poll::Pending => return polled,
+            Poll::Ready(None) => streaming.end(None),
+            Poll::Ready(Some(Err(_))) => streaming.open.end("error"),
+            Poll::Ready(Some(Ok(frame))) => {
+                if let Some(data) = frame.data_ref()
+                    && !streaming.read(data.remaining())
+                    && !this.inner.is_end_stream()
+                {
+                    return polled;
+                }
+                streaming.end(frame.trailers_ref());
+            }
+        }
+        *this.streaming = None;
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.inner.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.inner.size_hint()
+    }
+}

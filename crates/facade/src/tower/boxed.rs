@@ -1,0 +1,116 @@
+//! Follows the boxed bodies of axum and tonic without changing the type of the response.
+//!
+//! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot wrap bodies in general. It can
+//! wrap these two, and box the wrapper again.
+
+use super::body::FollowedBody;
+use super::request::Open;
+use http::Response;
+use std::any::TypeId;
+use std::task::Context;
+
+/// Follows the body of `response` if it has a known type. Otherwise returns `open`.
+#[cfg_attr(not(feature = "axum"), allow(unused_variables))]
+pub(super) fn follow<R>(
+    mut response: Response<R>,
+    mut open: Option<Open>,
+    context: &mut Context<'_>,
+) -> (Response<R>, Option<Open>) {
+    #[cfg(feature = "axum")]
+    if let Some(response) = cast(&mut response)
+        && let Some(open) = open.take()
+    {
+        of_axum::follow(response, open, context);
+    }
+    #[cfg(feature = "tonic")]
+    if let Some(response) = cast::<R, tonic::body::Body>(&mut response)
+        && let Some(streaming) = open.take().and_then(|open| open.follow(response))
+    {
+        let body = FollowedBody::new(std::mem::take(response.body_mut()), streaming);
+        *response.body_mut() = tonic::body::Body::new(body);
+    }
+    (response, open)
+}
+
+/// A type in whose name no lifetime appears. [`cast`] is only sound for these.
+trait WithoutLifetimes: 'static {}
+#[cfg(feature = "axum")]
+impl WithoutLifetimes for axum::body::Body {}
+#[cfg(feature = "tonic")]
+impl WithoutLifetimes for tonic::body::Body {}
+
+/// Like `Any::downcast_mut`, which would require `R: 'static` of every caller.
+#[allow(unsafe_code)]
+fn cast<R, B: WithoutLifetimes>(response: &mut Response<R>) -> Option<&mut Response<B>> {
+    (typeid::of::<R>() == TypeId::of::<B>()).then(|| {
+        // SAFETY: equal ids mean that `R` and `B` differ at most in lifetimes. `B` has none, so they are the same type.
+        unsafe { &mut *std::ptr::from_mut(response).cast::<Response<B>>() }
+    })
+}
+
+#[cfg(feature = "axum")]
+mod of_axum {
+    use super::{Context, FollowedBody, Open, Response};
+    use axum::BoxError;
+    use axum::body::{Body, Bytes};
+    use http_body::{Body as _, Frame, SizeHint};
+    use std::pin::Pin;
+    use std::task::Poll;
+
+    /// A body that is already in memory cannot fail, so its request ends at once. To recognize one, the first frame of a body of
+    /// known size is read ahead.
+    pub(super) fn follow(response: &mut Response<Body>, open: Open, context: &mut Context<'_>) {
+        let Some(mut streaming) = open.follow(response) else { return };
+        let rest = std::mem::take(response.body_mut());
+        let mut body = ReadAhead { first: None, size: rest.size_hint(), rest };
+        if body.size.exact().is_some() {
+            body.first = Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
+        }
+        *response.body_mut() = match body.data() {
+            Some(data) if body.rest.is_end_stream() => {
+                streaming.read(data.len());
+                streaming.end(None);
+                Body::from(data.clone())
+            }
+            _ => Body::new(FollowedBody::new(body, streaming)),
+        };
+    }
+
+    type Polled<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
+
+    struct ReadAhead {
+        first: Option<Polled<axum::Error>>,
+        /// The size including `first`.
+        size: SizeHint,
+        rest: Body,
+    }
+
+    impl ReadAhead {
+        fn data(&self) -> Option<&Bytes> {
+            match &self.first {
+                Some(Poll::Ready(Some(Ok(frame)))) => frame.data_ref(),
+                _ => None,
+            }
+        }
+    }
+
+    impl http_body::Body for ReadAhead {
+        type Data = Bytes;
+        // `Body::new` wraps it again, so readers get the error that they would without the layer.
+        type Error = BoxError;
+
+        fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled<BoxError> {
+            let first = self.first.take();
+            let polled = first.unwrap_or_else(|| Pin::new(&mut self.rest).poll_frame(context));
+            polled.map_err(axum::Error::into_inner)
+        }
+
+        fn is_end_stream(&self) -> bool {
+            self.first.is_none() && self.rest.is_end_stream()
+        }
+
+        fn size_hint(&self) -> SizeHint {
+            if self.first.is_some() { self.size.clone() } else { self.rest.size_hint() }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Reads the status of a gRPC call.
+
+use http::HeaderMap;
+use http::header::CONTENT_TYPE;
+
+/// The name of each code, and the HTTP status that `google.rpc.Code` gives as its equivalent.
+const CODES: [(&str, &str); 17] = [
+    ("OK", "200"),
+    ("CANCELLED", "499"),
+    ("UNKNOWN", "500"),
+    ("INVALID_ARGUMENT", "400"),
+    ("DEADLINE_EXCEEDED", "504"),
+    ("NOT_FOUND", "404"),
+    ("ALREADY_EXISTS", "409"),
+    ("PERMISSION_DENIED", "403"),
+    ("RESOURCE_EXHAUSTED", "429"),
+    ("FAILED_PRECONDITION", "400"),
+    ("ABORTED", "409"),
+    ("OUT_OF_RANGE", "400"),
+    ("UNIMPLEMENTED", "501"),
+    ("INTERNAL", "500"),
+    ("UNAVAILABLE", "503"),
+    ("DATA_LOSS", "500"),
+    ("UNAUTHENTICATED", "401"),
+];
+
+/// An index in [`CODES`].
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Code(usize);
+
+impl Code {
+    pub(super) const UNKNOWN: Code = Code(2);
+    pub(super) const UNIMPLEMENTED: Code = Code(12);
+
+    /// The `grpc-status` of headers or trailers. A value that is not a known code means `UNKNOWN`.
+    pub(super) fn of(headers: &HeaderMap) -> Option<Code> {
+        let number = headers.get("grpc-status")?.to_str().ok().and_then(|text| text.parse().ok());
+        Some(number.filter(|number| *number < CODES.len()).map_or(Code::UNKNOWN, Code))
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        CODES[self.0].0
+    }
+
+    pub(super) fn http_status(self) -> &'static str {
+        CODES[self.0].1
+    }
+}
+
+/// Whether the content type is gRPC. gRPC-Web is not: it has its trailers inside the body.
+pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
+    let rest =
+        headers.get(CONTENT_TYPE).and_then(|it| it.as_bytes().strip_prefix(b"application/grpc"));
+    matches!(rest, Some([] | [b'+' | b';', ..]))
+}

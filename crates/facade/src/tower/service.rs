@@ -1,0 +1,102 @@
+//! The service that keeps the response type of the one it wraps.
+
+use super::HttpLayer;
+use super::request::{Open, Phase};
+use http::{Request, Response};
+use pin_project_lite::pin_project;
+use std::fmt;
+use std::future::Future;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+impl<S> tower_layer::Layer<S> for HttpLayer {
+    type Service = HttpService<S>;
+
+    fn layer(&self, inner: S) -> HttpService<S> {
+        HttpService { inner, layer: self.clone() }
+    }
+}
+
+/// A service wrapped by [`HttpLayer`].
+#[derive(Clone, Debug)]
+pub struct HttpService<S> {
+    inner: S,
+    layer: HttpLayer,
+}
+
+impl<S, B, R> tower_service::Service<Request<B>> for HttpService<S>
+where
+    S: tower_service::Service<Request<B>, Response = Response<R>>,
+{
+    type Response = S::Response;
+    type Error = S::Error;
+    type Future = HttpFuture<S::Future>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<B>) -> Self::Future {
+        let open = Open::begin(&self.layer, &request);
+        HttpFuture::new(self.inner.call(request), open)
+    }
+}
+
+pin_project! {
+    /// The response future of an [`HttpService`].
+    pub struct HttpFuture<F> {
+        #[pin]
+        inner: F,
+        open: Option<Open>,
+    }
+}
+
+impl<F> HttpFuture<F> {
+    pub(super) fn new(inner: F, mut open: Open) -> Self {
+        open.phase = Phase::Waiting;
+        HttpFuture { inner, open: Some(open) }
+    }
+
+    /// Waits for the head of the response. An error ends the request.
+    pub(super) fn poll_head<T, E>(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Result<(T, Option<Open>), E>>
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let this = self.project();
+        this.open.iter_mut().for_each(|open| open.phase = Phase::Inside);
+        let polled = this.inner.poll(context);
+        this.open.iter_mut().for_each(|open| open.phase = Phase::Waiting);
+        let (result, mut open) = (ready!(polled), this.open.take());
+        if result.is_err() {
+            open.iter_mut().for_each(|open| open.end("error"));
+        }
+        Poll::Ready(result.map(|response| (response, open)))
+    }
+}
+
+impl<F> fmt::Debug for HttpFuture<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = self.open.as_ref().map_or(Phase::Ended, |open| open.phase);
+        f.debug_struct("HttpFuture").field("state", &state).finish_non_exhaustive()
+    }
+}
+
+impl<F, R, E> Future for HttpFuture<F>
+where
+    F: Future<Output = Result<Response<R>, E>>,
+{
+    type Output = F::Output;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let (response, open) = ready!(self.poll_head(context))?;
+        #[cfg(any(feature = "axum", feature = "tonic"))]
+        let (response, open) = super::boxed::follow(response, open, context);
+        if let Some(mut open) = open {
+            open.end_at_head(&response);
+        }
+        Poll::Ready(Ok(response))
+    }
+}

@@ -1,0 +1,41 @@
+//! Writes that their client gives up on.
+
+use super::LIMIT;
+use super::network::Switchboard;
+use super::store::{Log, Machine, Types};
+use openraft::{Config, Raft};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::Registry;
+use tachometer::facade::openraft::Probe;
+use test_support::by_hand;
+
+#[tokio::test]
+async fn writes_that_time_out_are_errors() {
+    let (registry, board, mut nodes) = (Registry::new(), Switchboard::default(), Vec::new());
+    let engine = by_hand(&registry);
+    for id in 1..=2 {
+        let scope = registry.scope([("replica", id.to_string())]).unwrap();
+        let probe = Probe::<Types>::register(&scope, id).unwrap();
+        // Only the first node campaigns, so it stays the leader.
+        let config = Arc::new(Config { enable_elect: id == 1, ..Config::default() });
+        let (network, log) = (probe.network(board.of(id)), probe.log(Log::default()));
+        let raft = Raft::new(id, config, network, log, Machine::default()).await.unwrap();
+        nodes.push(probe.follow(raft));
+        board.ports().nodes.extend(nodes.last().map(|node| (id, node.clone())));
+    }
+    nodes[0].initialize(BTreeMap::from([(1, ()), (2, ())])).await.unwrap();
+    nodes[0].wait(Some(LIMIT)).current_leader(1, "elected").await.unwrap();
+    nodes[0].client_write(1).await.unwrap();
+    board.ports().isolated.insert(1);
+    for number in 0..20 {
+        let write = tokio::time::timeout(Duration::from_millis(1), nodes[0].client_write(number));
+        assert!(write.await.is_err(), "there is no quorum");
+    }
+    // Never polled, so never proposed.
+    drop(nodes[0].client_write(0));
+    let now = engine.refresh();
+    let count = |result| now.counter_with("raft_proposals_total", &[("result", result)]);
+    assert_eq!((count("ok"), count("error")), (Ok(1), Ok(20)));
+}

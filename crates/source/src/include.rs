@@ -1,0 +1,110 @@
+//! Includes the registry of another metrics library in each snapshot.
+
+use super::flat::valid_name;
+use super::format::{PageFormat, read};
+use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
+use std::fmt::Display;
+use std::sync::{Mutex, PoisonError};
+use tachometer_engine::Registry;
+use tachometer_engine::inside::{CollectedFamily, CollectedValue, Level, Publisher, tell};
+
+/// Includes the metrics of another library in each snapshot of `registry`.
+///
+/// `encode` appends them to a string, in the Prometheus text format or as OpenMetrics. That works
+/// with any version of `prometheus` and `prometheus-client`:
+///
+/// ```
+/// use prometheus_client::encoding::text::encode;
+/// use tachometer::{Registry, source};
+/// let registry = Registry::global();
+///
+/// source::include(registry, |page| {
+///     prometheus::TextEncoder::new().encode_utf8(&prometheus::gather(), page)
+/// });
+///
+/// let client = prometheus_client::registry::Registry::default();
+/// source::include(registry, move |page| encode(page, &client));
+/// ```
+///
+/// Unlike a [`Source`](crate::Source), `encode` is not polled. It is called just before each
+/// snapshot, for as long as the registry exists, so the values are current. The series keep their
+/// names and labels, and get only the labels of the registry's [scope](Registry::scope). There is
+/// no limit on their number.
+///
+/// | Type | In the snapshot |
+/// |---|---|
+/// | Counter | A counter. Once the metric has had a fraction, it is stored in billionths, or as a gauge if that would overflow |
+/// | Histogram | A histogram with the same bounds, counts and sum. One with negative bounds or values, or with bounds less than 0.1% apart, becomes its `_bucket`, `_sum` and `_count` series |
+/// | Summary | The same series as a [`Summary`](tachometer_engine::Summary) |
+/// | Any other | A gauge |
+///
+/// Exemplars and timestamps are left out. So is a series that is already in the registry, and a
+/// metric that cannot be parsed. If `encode` fails, the snapshot has none of its series. These
+/// three cases log a warning the first time.
+pub fn include<E: Display>(
+    registry: &Registry,
+    mut encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
+) {
+    let (publisher, mut has_warned) = (Publisher::new(registry), false);
+    let mut page = String::new();
+    let update = Mutex::new(move || {
+        page.clear();
+        let samples = encode(&mut page).map_err(|error| error.to_string());
+        let (families, problem) = match samples.and_then(|()| parse(&page)) {
+            Ok(samples) => {
+                let malformed = samples.malformed().next().map(ToString::to_string);
+                (samples.families.into_iter().map(family).collect(), malformed)
+            }
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        publisher.publish(&families);
+        if let Some(problem) = problem
+            && !std::mem::replace(&mut has_warned, true)
+        {
+            tell(
+                Level::Warn,
+                format_args!("series of an included registry are left out: {problem}"),
+            );
+        }
+    });
+    registry.before_snapshots(move || update.lock().unwrap_or_else(PoisonError::into_inner)());
+}
+
+fn parse(page: &str) -> Result<Samples, String> {
+    let is_open_metrics = page.trim_end().lines().next_back() == Some("# EOF");
+    let format = if is_open_metrics { PageFormat::OpenMetrics } else { PageFormat::Text };
+    read(format, page.as_bytes(), None).map_err(|error| error.to_string())
+}
+
+fn family(SampleFamily { name, kind, help, series, .. }: SampleFamily) -> CollectedFamily {
+    let convert = |Sample { mut labels, value, .. }| {
+        labels.iter_mut().for_each(|(name, _)| *name = valid_name(name, false));
+        // `prometheus-client` writes labels in the order of a map, which can change.
+        labels.sort_unstable();
+        Some((labels, collected(kind, value)?))
+    };
+    let series = series.into_iter().filter_map(convert).collect();
+    CollectedFamily { name: valid_name(&name, true), help, series }
+}
+
+fn collected(kind: SampleKind, value: SampleValue) -> Option<CollectedValue> {
+    Some(match value {
+        SampleValue::Number(value) if kind == SampleKind::Counter => CollectedValue::Counter(value),
+        SampleValue::Number(value) => CollectedValue::Gauge(value),
+        SampleValue::Classic(histogram) => {
+            let finite = histogram.buckets.into_iter().filter(|(bound, _)| *bound != f64::INFINITY);
+            CollectedValue::Histogram {
+                buckets: finite.map(|(bound, count)| (bound, count as u64)).collect(),
+                sum: histogram.sum.unwrap_or(f64::NAN),
+                count: histogram.count as u64,
+            }
+        }
+        SampleValue::Summary(summary) => CollectedValue::Summary {
+            quantiles: summary.quantiles,
+            sum: summary.sum.unwrap_or(f64::NAN),
+            count: summary.count.unwrap_or(0.0) as u64,
+        },
+        // The first two do not occur in text.
+        SampleValue::Hdr(_) | SampleValue::Native(_) | SampleValue::Malformed(_) => return None,
+    })
+}

@@ -1,0 +1,151 @@
+//! `include` with the real `prometheus` and `prometheus-client` crates: our page has the series of theirs.
+
+use prometheus::{CounterVec, Gauge, HistogramOpts, HistogramVec, IntCounter, Opts};
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::{counter, family::Family, gauge, histogram, info::Info};
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex};
+use tachometer::source::{self, PageFormat, SampleKind, SampleValue, Samples};
+use tachometer::{Engine, Registry};
+use test_support::{by_hand, page_of};
+
+type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
+
+/// Every series with its type, and with sums rounded to a billionth.
+fn series(format: PageFormat, page: &str) -> Vec<Series> {
+    let mut all = Vec::new();
+    for family in Samples::parse(format, page.as_bytes()).unwrap().families {
+        for mut sample in family.series {
+            match &mut sample.value {
+                SampleValue::Classic(it) => it.sum = it.sum.map(|sum| (sum * 1e9).round()),
+                SampleValue::Number(number) => *number = (*number * 1e9).round(),
+                _ => {}
+            }
+            sample.labels.sort();
+            let kind =
+                if family.kind == SampleKind::Info { SampleKind::Gauge } else { family.kind };
+            all.push((family.name.clone(), kind, sample.labels, sample.value));
+        }
+    }
+    all.sort_by(|a, b| (&a.0, &a.2).cmp(&(&b.0, &b.2)));
+    all
+}
+
+/// An engine that includes the text in the mutex, or fails to if there is none.
+fn including(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
+    let text = Arc::new(Mutex::new(Some("")));
+    let read = text.clone();
+    source::include(registry, move |page| {
+        read.lock().unwrap().map(|text| page.push_str(text)).ok_or("on purpose")
+    });
+    (by_hand(registry), text)
+}
+
+#[test]
+fn prometheus_keeps_its_types_and_buckets() {
+    let (theirs, registry) = (prometheus::Registry::new(), Registry::new());
+    let histogram = |name: &str, bounds: &[f64]| {
+        let options = HistogramOpts::new(name, "Help.").buckets(bounds.to_vec());
+        let histogram = HistogramVec::new(options, &["kind"]).unwrap();
+        theirs.register(Box::new(histogram.clone())).unwrap();
+        histogram
+    };
+    let latency = histogram("latency_seconds", &[1e-5, 0.25, 1.0, 1.004, 60.0]);
+    let sizes = histogram("size", &prometheus::exponential_buckets(1e3, 1e3, 5).unwrap());
+    let whole = IntCounter::new("jobs", "Help.").unwrap();
+    let float = CounterVec::new(Opts::new("power_total", "Help."), &["kind"]).unwrap();
+    let level = Gauge::new("level", "Help.").unwrap();
+    theirs.register(Box::new(whole.clone())).unwrap();
+    theirs.register(Box::new(float.clone())).unwrap();
+    theirs.register(Box::new(level.clone())).unwrap();
+    let gathered = theirs.clone();
+    let encoder = prometheus::TextEncoder::new;
+    source::include(&registry, move |page| encoder().encode_utf8(&gathered.gather(), page));
+    let engine = by_hand(&registry);
+    let values = [1.0, 1.002, 0.0, 1e-5, 0.3, 61.0, 0.25, 1.0041, 7200.0, 2e-6];
+    for (round, value) in values.into_iter().enumerate() {
+        let kind = [["a"], ["b \"\n"]][round % 2];
+        // Several buckets between two snapshots, too.
+        for value in &values[round / 2..=round] {
+            latency.with_label_values(&kind).observe(*value);
+        }
+        sizes.with_label_values(&kind).observe((value * 1e12).round());
+        float.with_label_values(&kind).inc_by(value);
+        whole.inc();
+        level.set(-value);
+        match round {
+            5 => latency.remove_label_values(&["a"]).unwrap(),
+            7 => whole.reset(),
+            _ => {}
+        }
+        let expected = encoder().encode_to_string(&theirs.gather()).unwrap();
+        let page = page_of(&engine);
+        assert_eq!(series(PageFormat::Text, &page), series(PageFormat::Text, &expected), "{page}");
+    }
+    assert_eq!(engine.refresh().counter("jobs"), Ok(2));
+}
+
+#[test]
+fn prometheus_client_keeps_its_types_and_buckets() {
+    let mut theirs = prometheus_client::registry::Registry::with_prefix("node");
+    let votes = Family::<Vec<(&str, &str)>, counter::Counter>::default();
+    let height = gauge::Gauge::<i64>::default();
+    let rounds = histogram::Histogram::new([0.0, 0.5, 1.0, 2.0]);
+    theirs.register("votes", "Votes", votes.clone());
+    theirs.register("height", "Height", height.clone());
+    theirs.register("round_seconds", "Rounds", rounds.clone());
+    theirs.register("build", "Build", Info::new(vec![("version", "1.2")]));
+    let (theirs, registry) = (Arc::new(theirs), Registry::new());
+    let encoded = theirs.clone();
+    source::include(&registry, move |page| encode(page, &encoded));
+    let engine = by_hand(&registry);
+    for value in [0.75, 1.002, 0.0, 9.0] {
+        votes.get_or_create(&vec![("step", "prevote"), ("from", "a")]).inc();
+        height.dec();
+        rounds.observe(value);
+        let mut expected = String::new();
+        encode(&mut expected, &theirs).unwrap();
+        let ours = series(PageFormat::Text, &page_of(&engine));
+        assert_eq!(ours, series(PageFormat::OpenMetrics, &expected));
+    }
+    let now = engine.refresh();
+    assert_eq!(now.counter("node_votes_total"), Ok(4));
+    // Values that arrive one per snapshot keep their position within their bucket.
+    let median = now.histogram("node_round_seconds").unwrap().quantile(0.5).unwrap();
+    assert!(median.abs_diff(750_000_000) < 6_000_000, "{median}");
+}
+
+#[test]
+fn what_engine_histograms_cannot_hold_keeps_its_series() {
+    let (engine, text) = including(&Registry::new());
+    *text.lock().unwrap() = Some(
+        "# TYPE score histogram\nscore_bucket{le=\"-10\"} 1\nscore_bucket{le=\"+Inf\"} 3\nscore_sum -7.5\nscore_count 3\n\
+         # TYPE stake counter\nstake 20000000000.5\n\
+         # TYPE wait summary\nwait{quantile=\"0.5\"} 4\nwait_sum 9\nwait_count 2\n",
+    );
+    let now = engine.refresh();
+    assert_eq!(now.counter_with("score_bucket", &[("le", "-10.0")]), Ok(1));
+    assert_eq!(now.counter_with("score_bucket", &[("le", "+Inf")]), Ok(3));
+    assert_eq!((now.gauge("score_sum"), now.counter("score_count")), (Ok(-7.5), Ok(3)));
+    assert_eq!(now.gauge("stake"), Ok(20_000_000_000.5));
+    let summary = "# TYPE wait summary\nwait{quantile=\"0.5\"} 4\nwait_sum 9\nwait_count 2\n";
+    assert!(page_of(&engine).ends_with(summary), "{}", page_of(&engine));
+}
+
+#[test]
+fn a_conflict_or_a_failure_costs_only_the_affected_series() {
+    let registry = Registry::new();
+    registry.counter("own_total", "Ours.").unwrap().add(5);
+    source::include(&registry.scope([("shard", "1")]).unwrap(), |page| {
+        page.push_str("other 1\n");
+        Ok::<_, Infallible>(())
+    });
+    let (engine, text) = including(&registry);
+    *text.lock().unwrap() = Some("# TYPE own_total counter\nown_total 9\nbroken{ 1\nlevel 2\n");
+    let now = engine.refresh();
+    assert_eq!((now.counter("own_total"), now.gauge("level")), (Ok(5), Ok(2.0)));
+    *text.lock().unwrap() = None;
+    let now = engine.refresh();
+    assert!(now.gauge("level").is_err(), "no stale value");
+    assert_eq!(now.gauge_with("other", &[("shard", "1")]), Ok(1.0));
+}
