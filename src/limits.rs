@@ -88,12 +88,12 @@
 //! | [`MAX_PUSH_RESPONSE_BYTES`] of a response's body | the rest is not read; the status stands | nowhere: nothing is lost |
 //! | [`MAX_PUSH_MESSAGE_BYTES`] of what a server says about points that it rejects | the rest of the message is cut off | nowhere: the points are counted |
 //! | [`DEFAULT_PUSH_FLUSH_LIMIT`] for the last flush | what is left is dropped, or stays in the spool's file | `tachometer_push_dropped_total{reason="shutdown"}`, and `Flush` |
-//! | [`DEFAULT_HISTORY_BYTES`] of a history, unless set (feature `history`) | the oldest block of the coarsest tier goes; new series are refused where names and labels take half | `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
+//! | [`DEFAULT_HISTORY_BYTES`] of a history, or a quarter of the control group's limit, unless set (feature `history`) | retention is shortened; series are refused once they take two thirds, and those that rules read have priority | health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
 //! | [`HISTORY_GAP`] between two generations of a history | in a longer gap rows do not age | [`Window::longest_gap`](crate::history::Window::longest_gap) |
 //! | [`HISTORY_PATIENCE`] to read what a history's directory has | readers have what is there by then | `tachometer_history_log_replay_seconds` |
-//! | [`DEFAULT_HISTORY_DISK_BYTES`] of a history's directory, unless set (feature `history`, as the next three) | the oldest segment of the coarsest tier is deleted, then of finer ones | `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
-//! | [`MAX_HISTORY_QUEUE_ROWS`], [`MAX_HISTORY_QUEUE_BYTES`] that wait for the disk | rows are not written until it has caught up | `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
-//! | [`MAX_HISTORY_RECORD_BYTES`] of one row | it is not written | `tachometer_history_log_dropped_rows_total{reason="failed"}` |
+//! | [`DEFAULT_HISTORY_DISK_BYTES`] of a history's directory, unless set (feature `history`, as the next three) | the oldest segment of the coarsest tier is deleted, then of finer ones | health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
+//! | [`MAX_HISTORY_QUEUE_ROWS`], [`MAX_HISTORY_QUEUE_BYTES`] that wait for the disk | rows are not written until it has caught up | health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
+//! | [`MAX_HISTORY_RECORD_BYTES`] of one row | it is not written | health, the log, `tachometer_history_log_dropped_rows_total{reason="failed"}` |
 //! | [`MAX_HISTORY_DAMAGE`] reports of damage | further damage is skipped without one | `tachometer_history_log_damaged_segments` |
 //! | [`MAX_QUERY_BYTES`], [`MAX_QUERY_OPERATIONS`], [`MAX_QUERY_DEPTH`], [`MAX_QUERY_REGEXES`], [`MAX_QUERY_REGEX_BYTES`] of a PromQL query (feature `promql`, as all of the following) | it is refused | the error |
 //! | [`DEFAULT_QUERY_TIME_LIMIT`], [`DEFAULT_QUERY_SAMPLES`], [`DEFAULT_QUERY_BYTES`] of memory for a request, over all of its parts | it ends with an error that says what to ask instead | the error |
@@ -102,8 +102,9 @@
 //! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] of a rule file (feature `rules`, as all of the following) | it is refused | the error |
 //! | [`MAX_RULE_FILES_EXPANDED_BYTES`] of all rule files of a configuration | the configuration is refused | the error |
 //! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] of a template's expansion | the text is the error, in its place | the text itself |
-//! | [`MAX_RULE_ALERTS`] of one alerting rule | as at its group's `limit`, the alerts that are there stay, new ones are left out, and the rule counts as failed | `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
-//! | [`MAX_RECORDED_SERIES`] of all rules together | further series are not kept for later rules; the caller still gets them | `Rules::dropped` |
+//! | [`MAX_RULE_ALERTS`] of one alerting rule | as at its group's `limit`, the alerts that are there stay, new ones are left out, and the rule counts as failed | health, the log, `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
+//! | [`MAX_RECORDED_SERIES`] of all rules together | further series are not kept for later rules; the caller still gets them | health, the log, `Rules::dropped` |
+//! | [`MAX_RECORDED_BYTES`] of all rules together | the oldest recorded samples are dropped, and then further series | health, the log |
 //! | [`MAX_ALERT_TIME`] of a threshold of alerts | it is refused | the error |
 //! | [`MAX_SILENCES`] | a further one is refused | the error |
 //! | [`RULE_OVERDUE_INTERVALS`] without a generation (features `rules` and `history`, as all of the following) | rules are evaluated at the clock's time, each interval | `tachometer_rule_overdue_evaluations_total` |

@@ -75,7 +75,11 @@ impl HistoryConfig {
     /// ```
     #[cfg(feature = "history")]
     pub fn builder(&self) -> HistoryBuilder {
-        let mut builder = History::builder().max_bytes(self.max_bytes).disk_bytes(self.disk_bytes);
+        let mut builder = History::builder().disk_bytes(self.disk_bytes);
+        // The builder's own default respects the control group's memory limit.
+        if self.max_bytes != DEFAULT_HISTORY_BYTES {
+            builder = builder.max_bytes(self.max_bytes);
+        }
         given!(builder: directory(&self.directory));
         self.tiers.iter().fold(builder, |builder, tier| builder.tier(tier.step.0, tier.span.0))
     }

@@ -89,6 +89,8 @@ struct Entry {
     /// The line that is logged when the problem ends.
     recovery: String,
     active: Option<Active>,
+    /// A problem that starts at a later time.
+    pending: Option<(Duration, String)>,
     /// When the problem last ended.
     ended: Option<Duration>,
     /// How long the problem must be absent before it ends.
@@ -174,6 +176,7 @@ impl Conditions {
                 part,
                 recovery,
                 active: None,
+                pending: None,
                 ended: None,
                 hold: Duration::ZERO,
                 persists: false,
@@ -187,10 +190,16 @@ impl Conditions {
 
     /// Ends the problems that are over and returns the others, oldest first.
     pub(crate) fn current(&self) -> Vec<Degradation> {
-        let now = self.clock.elapsed();
+        let moment = self.clock.now();
+        let now = moment.elapsed;
         let mut all: Vec<_> = self.change(|state, lines| {
             let active = state.entries.values_mut().filter_map(|entry| {
                 entry.expire(now, lines);
+                if let Some((_, what)) = entry.pending.take_if(|(at, _)| *at <= now)
+                    && entry.raise(what.clone(), moment, None)
+                {
+                    lines.push((Level::Warn, what));
+                }
                 let Active { what, since, .. } = entry.active.as_ref()?;
                 Some(Degradation { part: entry.part, what: what.clone(), since: *since })
             });
@@ -222,6 +231,12 @@ impl Condition {
         self.report(Some(level), what.to_string(), None);
     }
 
+    /// Like [`raise`](Condition::raise), but the problem starts only after `delay`.
+    pub fn raise_after(&self, delay: Duration, what: impl Display) {
+        let pending = (self.list.clock.elapsed().saturating_add(delay), what.to_string());
+        self.change(|entry, _| entry.pending = Some(pending));
+    }
+
     /// Reports an event, such as a dropped row. The problem ends once no event has occurred for
     /// [`DEGRADATION_QUIET`](crate::limits::DEGRADATION_QUIET).
     pub fn occurred(&self, level: Level, what: impl Display) {
@@ -244,8 +259,8 @@ impl Condition {
         });
     }
 
-    /// Keeps a problem after this condition is dropped, until the engine gets another condition with the same part and recovery
-    /// line.
+    /// Keeps a problem after this condition is dropped, unless or until the engine has another condition with the same part and
+    /// recovery line.
     pub fn persist(&self) {
         self.change(|entry, _| entry.persists = true);
     }
@@ -271,9 +286,14 @@ impl Condition {
 
 impl Drop for Condition {
     fn drop(&mut self) {
-        self.list.change(|state, _| match state.entries.get_mut(&self.id) {
-            Some(entry) if entry.persists && entry.active.is_some() => entry.is_orphan = true,
-            _ => drop(state.entries.remove(&self.id)),
+        self.list.change(|state, _| {
+            let Some(entry) = state.entries.remove(&self.id) else { return };
+            let replaces =
+                |other: &Entry| other.part == entry.part && other.recovery == entry.recovery;
+            let has_problem = entry.active.is_some() || entry.pending.is_some();
+            if entry.persists && has_problem && !state.entries.values().any(replaces) {
+                state.entries.insert(self.id, Entry { is_orphan: true, ..entry });
+            }
         });
     }
 }

@@ -68,6 +68,8 @@ pub mod inside {
     pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
     pub use crate::aggregate::subscribe::Subscriber;
     pub use crate::aggregate::time::{SystemClock, unix_now};
+    pub use crate::budget::allowance::Allowance;
+    pub use crate::budget::cgroup::within_cgroup;
     pub use crate::budget::memory::{Cache, Claim, Kept, Memory, Room, register_cache};
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
     pub use crate::collected::{Collected, CollectedFamily, CollectedValue, is_summary};

@@ -5,7 +5,7 @@
 
 use crate::column::Origin;
 use crate::log::Opened;
-use crate::store::Store;
+use crate::store::{Store, Zero};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tachometer_engine::inside::EngineHandle;
@@ -34,6 +34,8 @@ pub(crate) struct Beginning {
     pub(crate) latest: Option<Arc<Snapshot>>,
     /// Whether what the first generation has began with this engine.
     pub(crate) fresh: bool,
+    /// When they were zero, in that case.
+    pub(crate) zero: Zero,
     /// Whether the rows on the disk are of the same registry.
     pub(crate) same_run: bool,
 }
@@ -125,6 +127,8 @@ impl Held {
             self.lock().log = past.log.take();
             return;
         };
+        #[cfg(feature = "promql")]
+        (past.admission.interests = self.lock().admission.interests.for_another_store());
         past.begin(&beginning);
         loop {
             let mut store = self.lock();
@@ -141,7 +145,10 @@ impl Held {
             }
             let Some(mut store) = last else { continue };
             #[cfg(feature = "promql")]
-            (*self.known() = Default::default());
+            {
+                *self.known() = Default::default();
+                past.admission.interests = store.admission.interests.for_another_store();
+            }
             let before = std::mem::replace(&mut *store, past);
             drop(store);
             self.read.notify_all();
@@ -159,7 +166,7 @@ impl Held {
 impl Store {
     /// Begins with an engine, whose generations follow.
     pub(crate) fn begin(&mut self, beginning: &Beginning) {
-        let Beginning { now, latest, fresh, same_run } = beginning;
+        let Beginning { now, latest, fresh, zero, same_run } = beginning;
         if let Some(last) = self.replayed {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
@@ -173,6 +180,7 @@ impl Store {
         // What another process left ends before anything that this one counted.
         self.anew = if *same_run { Origin::Unknown } else { Origin::New };
         let first = if goes_on { Origin::New } else { Origin::Unknown };
+        self.zero = Some(*zero).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
         match latest {
             Some(latest) => self.append(latest, first),
             // What the engine before this one recorded has no time.

@@ -104,15 +104,29 @@
 //! classic histograms work unchanged. As in Prometheus, one query sees a histogram in only one of
 //! the two forms: the native form if the query selects it.
 //!
+//! `rate`, `increase` and `irate` also see the zero from which a counter or histogram of this
+//! process started, so its first increments count. Scraped series, and series that were counting
+//! before the history stored them, have no such zero.
+//!
 //! Float series recorded by a `RuleManager`, including `ALERTS`, are stored like the engine's own
 //! series, starting with the next snapshot.
 //!
 //! # Limits
 //!
-//! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, the oldest block of the coarsest
-//! tier is dropped (`tachometer_history_dropped_chunks_total`), and new series that do not fit are
-//! rejected (`tachometer_history_refused_series_total`). Queries (feature `promql`) use up to an
-//! additional 1/64 of the limit to cache the series of the metric names that they select.
+//! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
+//! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
+//!
+//! Series may take two thirds of the limit, at about 500 bytes each apart from their rows. Beyond
+//! that, series that have ended are removed and further series are refused
+//! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
+//! priority: they replace other series, and keep the range that the rules read for as long as
+//! anything else can be dropped. Refused series are admitted when there is room again.
+//!
+//! Shortened retention, refused series and failed writes are logged when they start and end, and
+//! appear in health reports.
+//!
+//! Queries (feature `promql`) cache labels and histogram windows in up to an additional 1/32 of the
+//! limit, or half of it while there are rules. The caches count towards the memory budget.
 //!
 //! # Examples
 //!
@@ -136,6 +150,7 @@
 //! ```
 
 mod column;
+mod conditions;
 mod held;
 mod last;
 mod log;
@@ -156,12 +171,15 @@ mod window;
 #[doc(hidden)]
 pub mod inside {
     pub use crate::own::declarations as own_declarations;
+    #[cfg(feature = "promql")]
+    pub use crate::promql::interest::{Interest, Priority};
 }
 
 pub use log::{Damage, Persistence};
 pub use settings::HistoryBuilder;
 pub use window::{Window, WindowSeries};
 
+use conditions::{Conditions, Status};
 use held::Held;
 use log::OnDisk;
 use own::OwnMetrics;
@@ -177,6 +195,7 @@ use tachometer_limits::HISTORY_PATIENCE;
 ///
 /// Clones share the same history, which stops when the last clone is dropped.
 #[derive(Clone, Debug)]
+#[must_use = "the history stops when its last clone is dropped"]
 pub struct History {
     shared: Arc<SharedStore>,
 }
@@ -185,6 +204,8 @@ pub struct History {
 struct SharedStore {
     held: Arc<Held>,
     own: OwnMetrics,
+    /// `None` if no engine adds to it.
+    conditions: Option<Conditions>,
     log: OnceLock<OnDisk>,
     /// What it may keep, and how often it takes a generation.
     claim: Claim,
@@ -210,7 +231,10 @@ impl Subscriber for SharedStore {
             log.queue.counts()
         });
         self.claim.hold(store.bytes());
-        self.own.appended(&store, before, (log, self.held.opened.get()), began.elapsed());
+        self.own.appended(&store, before, (log.clone(), self.held.opened.get()), began.elapsed());
+        let status = Status::of(&store);
+        drop(store);
+        self.conditions.iter().for_each(|conditions| conditions.report(status, log.as_ref()));
     }
 
     fn finish(&self, limit: Duration) {
@@ -227,7 +251,7 @@ impl History {
     fn at_rest(store: Store, claim: Claim) -> History {
         let (held, own) = (Arc::new(Held::new(store)), OwnMetrics::default());
         let (log, pace) = (OnceLock::new(), Pace::new(Work::History));
-        History { shared: Arc::new(SharedStore { held, own, log, claim, pace }) }
+        History { shared: Arc::new(SharedStore { held, own, conditions: None, log, claim, pace }) }
     }
 
     /// Returns a builder for a new history.
@@ -356,7 +380,7 @@ impl History {
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
         let shown = |time| since_1970(store.axis.shown(time));
-        store.kept().map(|(from, to)| (shown(from), shown(to)))
+        store.kept().map(|(from, to)| (shown(from.max(store.trimmed.unwrap_or(from))), shown(to)))
     }
 
     /// Waits until all snapshots taken so far are written and synced to disk, so that they survive

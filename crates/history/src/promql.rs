@@ -6,19 +6,22 @@
 
 mod classic;
 mod ends;
+pub(crate) mod interest;
 mod joined;
 pub(crate) mod known;
 pub(crate) mod recorded;
 pub(crate) mod windows;
+mod zeros;
 
 use crate::History;
 use crate::reading::{Reading, Total};
+use crate::store::series::Series as Stored;
 use joined::Joined;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::Kind;
 use tachometer_engine::inside::Gain;
-use tachometer_query::inside::take;
+use tachometer_query::inside::{counts_from_zero, take};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
     STALE, Sample, Series, Source,
@@ -29,6 +32,8 @@ use windows::Windows;
 struct Queried {
     labels: Labels,
     reading: Reading,
+    /// The times at which it has an additional sample of zero.
+    zeros: Vec<i64>,
     /// How many it had at each time, once somebody asks.
     counts: OnceLock<Vec<(i64, u64)>>,
     /// What windows came to, and how many bytes those may take.
@@ -36,8 +41,17 @@ struct Queried {
 }
 
 impl Queried {
-    fn new(labels: Labels, reading: Reading, windows: &(Arc<Windows>, usize)) -> Queried {
-        Queried { labels, reading, counts: OnceLock::new(), windows: windows.clone() }
+    fn new(
+        (series, labels): (&Stored, Labels),
+        reading: Reading,
+        windows: &(Arc<Windows>, usize),
+    ) -> Queried {
+        let zeros = if series.has_zeros() && counts_from_zero() { reading.zeros() } else { vec![] };
+        Queried { labels, reading, zeros, counts: OnceLock::new(), windows: windows.clone() }
+    }
+
+    fn zeros(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
+        self.zeros.iter().copied().filter(move |zero| (from_ms..=to_ms).contains(zero))
     }
 }
 
@@ -55,14 +69,17 @@ impl Source for History {
         for (series, labels) in self.shared.held.known().select(&store, matchers)? {
             let Some(reading) = store.read(series, &rows) else { continue };
             take(reading.heap())?;
-            found.push(Arc::new(Queried::new(labels, reading, &windows)));
+            found.push(Arc::new(Queried::new((series, labels), reading, &windows)));
         }
         if let Some(asked) = classic::Asked::of(matchers).filter(|_| found.is_empty()) {
             for (series, labels) in self.shared.held.known().select(&store, &asked.matchers)? {
                 let Some(reading) = store.read(series, &rows) else { continue };
                 if series.key.is_histogram() {
                     take(reading.heap())?;
-                    found.extend(asked.series(Queried::new(labels, reading, &windows), matchers)?);
+                    found.extend(
+                        asked
+                            .series(Queried::new((series, labels), reading, &windows), matchers)?,
+                    );
                 }
             }
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
@@ -84,17 +101,20 @@ impl Source for History {
         let mut found: Vec<(Labels, Ends)> = Vec::with_capacity(selected.len());
         let parts = rows.parts.iter().map(|part| (part, part.within(rows.after, i64::MAX)));
         let (parts, mut stretches) = (parts.collect::<Vec<_>>(), Vec::new());
+        let zeros = counts_from_zero().then_some(&rows);
         for (series, labels) in selected {
             if series.key.is_histogram() || found.last().is_some_and(|last| last.0 == labels) {
                 return Ok(None);
             }
-            found.extend(store.ends(series, &parts, &mut stretches).map(|ends| (labels, ends)));
+            found.extend(
+                store.ends(series, &parts, zeros, &mut stretches).map(|ends| (labels, ends)),
+            );
         }
         Ok(Some(found).filter(|found| !found.is_empty() || classic::Asked::of(matchers).is_none()))
     }
 
-    /// Supports only ranges that include the latest snapshot. Its values are stored contiguously,
-    /// so no column is read.
+    /// Supports only float series. The values of the latest snapshot are stored contiguously, so no
+    /// column is read for them.
     fn latest(
         &self,
         matchers: &[Matcher],
@@ -105,7 +125,8 @@ impl Source for History {
         // What another process showed is in columns alone.
         let last = store.axis.now().filter(|_| store.layout.id > 0);
         let Some(time_ms) = last.filter(|time| (from_ms..=to_ms).contains(time)) else {
-            return Ok(None);
+            drop(store);
+            return self.last_row(matchers, from_ms, to_ms);
         };
         let selected = self.shared.held.known().select(&store, matchers)?;
         let mut samples = Vec::with_capacity(selected.len());
@@ -173,6 +194,34 @@ impl Source for History {
     }
 }
 
+impl History {
+    /// [`Source::latest`] from the last row in a range. A series that this row does not have has ended.
+    fn last_row(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
+        let store = self.store();
+        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
+        let last = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms);
+        let Some(part) = last else { return Ok(None) };
+        let (parts, mut stretches) = ([(part, part.hi - 1..part.hi)], Vec::new());
+        let mut samples = Vec::new();
+        for (series, labels) in self.shared.held.known().select(&store, matchers)? {
+            if series.key.is_histogram() {
+                return Ok(None);
+            }
+            if let Some(Ends { last: (time_ms, value), .. }) =
+                store.ends(series, &parts, None, &mut stretches)
+            {
+                samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
+            }
+        }
+        Ok(Some(samples).filter(|all| !all.is_empty() || classic::Asked::of(matchers).is_none()))
+    }
+}
+
 impl Queried {
     /// Calls `each` with what a histogram had at each time, added up by `add`.
     fn each<T: Default>(
@@ -186,8 +235,12 @@ impl Queried {
         }
         let parts = &self.reading.rows.parts;
         let first = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
+        let mut zeros = self.zeros(from_ms, to_ms).peekable();
         self.reading.cumulative(first, add, |time, total| {
             if (from_ms..=to_ms).contains(&time) {
+                if let Some(zero) = zeros.next_if(|zero| *zero < time) {
+                    each(zero, &T::default());
+                }
                 each(time, total);
             }
         });
@@ -213,7 +266,13 @@ impl Series for Queried {
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let asked = |time: i64| (from_ms..=to_ms).contains(&time);
         let (key, mut there) = (&self.reading.key, false);
+        let mut zeros = self.zeros(from_ms, to_ms).filter(|_| !key.is_histogram()).peekable();
         self.reading.scalars(|time, value| {
+            if let Some(zero) = zeros.next_if(|zero| *zero < time && asked(time)) {
+                // It replaces a staleness marker at the same time.
+                out.pop_if(|last| last.0 == zero);
+                out.push((zero, 0.0));
+            }
             // A histogram has no numbers here, but it ends.
             let number = value.filter(|_| !key.is_histogram()).map(|value| key.exported(value));
             if asked(time) && (number.is_some() || there && value.is_none()) {
@@ -247,6 +306,8 @@ impl Series for Queried {
 
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
         let (first_ms, last_ms, samples) = self.seen(from_ms, to_ms)?;
+        let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
+        let samples = samples + self.zeros(from_ms, last_ms).count() as u64;
         if samples < 2 || !self.reading.key.is_histogram() {
             return None;
         }
@@ -263,6 +324,9 @@ impl Series for Queried {
     }
 
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {
+        if self.zeros.contains(&time_ms) {
+            return 0.0;
+        }
         self.reading.count_at(time_ms, enough.ceil() as u64) as f64
     }
 }

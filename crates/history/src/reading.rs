@@ -2,9 +2,9 @@
 
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
-use crate::store::Store;
 use crate::store::series::{Key, Series};
 use crate::store::tier::Part;
+use crate::store::{Store, Zero};
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::inside::{Gain, Parts, Sums, ends};
@@ -18,15 +18,18 @@ pub(crate) struct Rows {
     pub(crate) parts: Arc<[Part]>,
     /// Rows at or before this are there to go on from.
     pub(crate) after: i64,
+    /// When all series were zero, if these rows begin with the first row that the store ever had.
+    #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
+    pub(crate) start: Option<i64>,
 }
 
 /// One series' columns of a reading.
 #[derive(Clone, Debug)]
 pub(crate) struct Reading {
     pub(crate) key: Key,
-    /// Its number in the store.
+    /// See [`Series::serial`].
     #[cfg(feature = "promql")]
-    pub(crate) place: u32,
+    pub(crate) serial: u64,
     pub(crate) rows: Rows,
     /// One for each part of the rows.
     columns: Box<[Option<Chunk>]>,
@@ -37,6 +40,7 @@ pub(crate) struct Reading {
 impl Store {
     /// The rows behind `after` up to `to`, both as readers see them.
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
+        let after = self.trimmed.map_or(after, |trimmed| after.max(self.axis.shown(trimmed)));
         self.shown_rows(self.parts(self.axis.placed(after), self.axis.placed(to)), after)
     }
 
@@ -45,7 +49,11 @@ impl Store {
         for part in parts.iter_mut().filter(|_| self.axis.is_shifted()) {
             part.times = part.times.iter().map(|&time| self.axis.shown(time)).collect();
         }
-        Rows { parts: parts.into(), after }
+        let start = match (self.zero, parts.first()) {
+            (Some(Zero::At(start)), Some(Part { block: 0, .. })) => Some(start),
+            _ => None,
+        };
+        Rows { parts: parts.into(), after, start }
     }
 
     /// As [`Store::rows`], of the finest tier alone that reaches that far: evenly spaced, as extrapolation needs them.
@@ -74,7 +82,7 @@ impl Store {
             Reading {
                 key: series.key.clone(),
                 #[cfg(feature = "promql")]
-                place: series.place,
+                serial: series.serial,
                 rows: rows.clone(),
                 columns,
                 latest,

@@ -1,15 +1,16 @@
 //! The builder of a history: its settings, their limits, and the start.
 
+use crate::conditions::Conditions;
 use crate::held::{Beginning, Held, Waiting};
 use crate::log::{Directory, OnDisk, Place, Queue, look};
 use crate::own::OwnMetrics;
-use crate::store::Store;
 use crate::store::axis::millis;
+use crate::store::{Store, Zero};
 use crate::{History, SharedStore, last};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use tachometer_engine::inside::{Claim, Kept, Pace, Subscriber, Work};
+use tachometer_engine::inside::{Claim, Kept, Pace, Subscriber, Work, within_cgroup};
 use tachometer_engine::{Engine, Error};
 use tachometer_limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HISTORY_SPAN,
@@ -30,7 +31,7 @@ impl HistoryBuilder {
     pub(crate) fn new() -> Self {
         HistoryBuilder {
             tiers: Vec::new(),
-            max_bytes: DEFAULT_HISTORY_BYTES,
+            max_bytes: within_cgroup(DEFAULT_HISTORY_BYTES).max(MIN_HISTORY_BYTES),
             directory: None,
             disk_bytes: DEFAULT_HISTORY_DISK_BYTES,
         }
@@ -51,7 +52,8 @@ impl HistoryBuilder {
     }
 
     /// Sets the memory limit, in bytes. Defaults to
-    /// [`DEFAULT_HISTORY_BYTES`](tachometer_limits::DEFAULT_HISTORY_BYTES).
+    /// [`DEFAULT_HISTORY_BYTES`](tachometer_limits::DEFAULT_HISTORY_BYTES), or to a quarter of the
+    /// memory limit of the process's control group if that is less.
     pub fn max_bytes(mut self, bytes: usize) -> Self {
         self.max_bytes = bytes;
         self
@@ -97,7 +99,17 @@ impl HistoryBuilder {
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let found = directory.as_ref().and_then(|directory| directory.as_ref().ok());
         let same_run = found.is_some_and(|found| found.run() == Some(run));
+        let conditions = Conditions::new(&handle);
+        if let Some(Err(reason)) = &directory {
+            conditions.unopened(reason);
+        }
+        // A manual clock does not tell how long the registry existed before the engine.
+        let zero = match handle.is_by_hand() {
+            true => Zero::EngineStart,
+            false => Zero::At(millis(handle.now().unix.saturating_sub(engine.registry().age()))),
+        };
         let shared = Arc::new(SharedStore {
+            conditions: Some(conditions),
             held: Arc::new(Held::new(store)),
             own: OwnMetrics::register(engine.registry(), directory.is_some())?,
             log: OnceLock::new(),
@@ -108,7 +120,7 @@ impl HistoryBuilder {
         let subscriber: Weak<dyn Subscriber> = weak;
         handle.subscribe(subscriber, |latest, fresh| {
             let latest = latest.map(|_| handle.latest());
-            let beginning = Beginning { now: handle.now(), latest, fresh, same_run };
+            let beginning = Beginning { now: handle.now(), latest, fresh, zero, same_run };
             let mut store = shared.held.lock();
             store.begin(&beginning);
             let (engine, later) = (handle.clone(), Vec::new());
@@ -157,10 +169,20 @@ impl HistoryBuilder {
     /// Returns an error if no directory was set, or if the directory cannot be read, contains no
     /// history or contains a history from another version.
     pub fn open(self) -> Result<History, Error> {
+        self.open_with_progress(|_, _| {})
+    }
+
+    /// Like [`open`](Self::open), and calls `progress` after each row with the number of bytes read
+    /// so far and the total number of bytes.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`open`](Self::open).
+    pub fn open_with_progress(self, mut progress: impl FnMut(u64, u64)) -> Result<History, Error> {
         let reason = "none was set; name the one that a process keeps its history in".to_owned();
         let path = self.directory.ok_or(Error::InvalidSetting { setting: "directory", reason })?;
         let claim = Claim::new(Kept::History, self.max_bytes);
-        let (store, opened) = look(&path, claim.limit())?;
+        let (store, opened) = look(&path, claim.limit(), &mut progress)?;
         claim.hold(store.bytes());
         let history = History::at_rest(store, claim);
         let _ = history.shared.held.opened.set(opened);

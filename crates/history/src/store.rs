@@ -4,6 +4,7 @@
 //! first generation of the next step comes. If a series begins anew within a step (it expired and came back, a counter fell),
 //! the step gets an extra row before that, so every tier has what the series counted until then.
 
+mod admission;
 pub(crate) mod axis;
 mod bound;
 mod layouts;
@@ -19,16 +20,18 @@ use crate::held::Waiting;
 use crate::log::Log;
 #[cfg(feature = "promql")]
 use crate::promql::recorded::Recorded;
-use crate::store::axis::Axis;
+use crate::store::admission::Admission;
+use crate::store::axis::{Axis, millis};
 use crate::store::bound::Packing;
 use crate::store::series::{Current, Grown, Key, Series};
 use crate::store::tier::{Part, Tier};
 use std::collections::{HashMap, VecDeque};
 use std::hint::black_box;
 use std::sync::Arc;
+use std::time::Duration;
 use tachometer_engine::inside::{Gain, Gains, Layout};
 use tachometer_engine::{Kind, Snapshot};
-use tachometer_limits::{HISTORY_BLOCK_ROWS, HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
+use tachometer_limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 
 /// Where rows of a coarser tier come at least so many generations apart, a row's histograms wait and are compared over
 /// [`HISTORY_HELD_GENERATIONS`]; where they cannot wait, nothing is packed in a generation with such a row.
@@ -39,6 +42,10 @@ const BATCH: usize = 8;
 
 /// A row that is held is given before the next one comes.
 const _: () = assert!(PACE_OF_REST >= HISTORY_HELD_GENERATIONS.0 as u64);
+
+/// Staged rows take at most the memory limit divided by this number, unless there are only [`MIN_STAGED_ROWS`].
+const STAGED_DIVISOR: usize = 16;
+const MIN_STAGED_ROWS: usize = 2;
 
 /// Stands for a series that was refused.
 pub(crate) const REFUSED: u32 = u32::MAX;
@@ -56,6 +63,15 @@ pub(crate) struct Counts {
     pub(crate) refused: u64,
 }
 
+/// When the series of the first generation were zero.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Zero {
+    /// When the engine started, which the first generation tells.
+    EngineStart,
+    /// At this time, in milliseconds.
+    At(i64),
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Store {
     pub(crate) tiers: Vec<Tier>,
@@ -64,8 +80,20 @@ pub(crate) struct Store {
     pub(crate) by_key: HashMap<Key, u32, foldhash::fast::RandomState>,
     /// The layout of the last generation (its id is 0 before the first), and which series its scalars and histograms are.
     pub(crate) layout: Arc<Layout>,
+    /// The ID of each series in the order of the layout, or [`REFUSED`].
+    ids: Vec<u32>,
+    /// The admitted scalars by column, and the index of each in a snapshot.
     scalars: Vec<u32>,
+    sources: Vec<u32>,
+    /// By index in a snapshot.
     histograms: Vec<u32>,
+    /// The time of the last snapshot.
+    last_unix: Duration,
+    pub(crate) admission: Admission,
+    /// When all series of the first generation were zero, if that is known.
+    pub(crate) zero: Option<Zero>,
+    /// The time of the first row that the finest tier has of all series, if some have lost earlier rows.
+    pub(crate) trimmed: Option<i64>,
     /// What the last generation showed, side by side. [`Series::current`] gets it only when the layout changes.
     values: Vec<u64>,
     distributions: Vec<Current>,
@@ -123,7 +151,12 @@ impl Store {
         let time = self.axis.place(snapshot.moment());
         #[cfg(feature = "promql")]
         self.end_unheard(last, time);
-        let found = (columns.layout.id != self.layout.id).then(|| {
+        if let Some(Zero::EngineStart) = self.zero {
+            let first = columns.layout.series().next();
+            self.zero = first.map(|(_, series)| Zero::At(millis(series.created)));
+        }
+        let readmits = self.should_readmit();
+        let found = (readmits || columns.layout.id != self.layout.id).then(|| {
             self.tell();
             self.find(&columns.layout)
         });
@@ -145,16 +178,21 @@ impl Store {
         if let Some(found) = found {
             self.adopt(&columns.layout, found, origin);
         }
-        self.anew = Origin::New;
+        (self.anew, self.last_unix) = (Origin::New, snapshot.unix_time());
         self.take(snapshot);
         self.push_row(0, time, &columns.gains);
         let shown = self.tiers.iter().map(|tier| tier.shown).min().unwrap_or_default();
-        let Store { leaving, series, .. } = self;
+        let Store { leaving, series, columns: bytes, .. } = self;
         leaving.retain(|&id| {
-            series[id as usize].as_ref().is_some_and(|series| !series.live && series.seen > shown)
+            let series = series[id as usize].as_mut().filter(|series| !series.live);
+            let Some(series) = series else { return false };
+            if series.seen <= shown {
+                *bytes -= series.release();
+            }
+            series.seen > shown
         });
         for tier in 0..self.tiers.len() {
-            let rows = HISTORY_STAGED_ROWS as u64 * self.tiers[tier].pace;
+            let rows = self.staged_rows() as u64 * self.tiers[tier].pace;
             self.hand_out(tier, self.scalars.len().div_ceil(rows as usize));
             let (least, most) = HISTORY_HELD_GENERATIONS;
             let over = (self.tiers[tier].pace.saturating_sub(1) as usize).clamp(least, most);
@@ -164,8 +202,16 @@ impl Store {
         if !rare {
             self.pack();
         }
+        self.limit_ended();
         self.let_go(time);
         self.axis.forget(self.kept().map_or(time, |kept| kept.0));
+    }
+
+    /// How many rows of each tier may be staged.
+    fn staged_rows(&self) -> usize {
+        let row_bytes = size_of::<u64>() * self.scalars.len() * self.tiers.len();
+        let rows = self.max_bytes / STAGED_DIVISOR / row_bytes.max(1);
+        rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS)
     }
 
     /// Whether a counter fell, which an engine's own never do.
@@ -184,10 +230,9 @@ impl Store {
 
     /// The series of counters that fell since the last generation, whose layout was the same.
     fn fallen(&self, snapshot: &Snapshot) -> impl Iterator<Item = u32> {
-        let fell =
-            |at: &&u32| snapshot.columns().scalars[**at as usize] < self.values[**at as usize];
-        let series = self.counters.iter().filter(fell).map(|at| self.scalars[*at as usize]);
-        series.filter(|id| *id != REFUSED)
+        let now = &snapshot.columns().scalars;
+        let fell = |at: &usize| now[self.sources[*at] as usize] < self.values[*at];
+        self.counters.iter().map(|at| *at as usize).filter(fell).map(|at| self.scalars[at])
     }
 
     /// What all series show now.
@@ -202,31 +247,29 @@ impl Store {
             }
         }
         let now = &snapshot.columns().histograms;
-        self.values.copy_from_slice(&snapshot.columns().scalars);
+        for (value, &source) in self.values.iter_mut().zip(&self.sources) {
+            *value = snapshot.columns().scalars[source as usize];
+        }
         let same = |mine: &Current, now| matches!(mine, Current::Histogram(mine) if Arc::ptr_eq(mine, now));
-        self.distributions.truncate(now.len());
-        for (mine, now) in self.distributions.iter_mut().zip(now) {
-            if !same(mine, now) {
+        for ((mine, now), &id) in self.distributions.iter_mut().zip(now).zip(&self.histograms) {
+            if id != REFUSED && !same(mine, now) {
                 *mine = Current::Histogram(now.clone());
             }
         }
-        let more = &now[self.distributions.len()..];
-        self.distributions.extend(more.iter().cloned().map(Current::Histogram));
     }
 
     /// Adds a row to a tier, of what all series that it has not shown to the end show now, and gained, as far as that was told.
     /// Whether its histograms wait, to be given to their columns in this generation and the next.
     pub(crate) fn push_row(&mut self, tier: usize, time: i64, told: &Gains) -> bool {
         let (shown, ages_by) = (self.tiers[tier].shown, self.axis.recorded(time));
-        self.hand_out(tier, self.tiers[tier].staged.excess());
+        self.hand_out(tier, self.tiers[tier].staged.excess(self.staged_rows()));
         self.give(tier, usize::MAX);
         let row = self.tiers[tier].push(time);
         let pace = self.counts.generations.saturating_sub(shown).max(1);
         // A log has a row as a whole, and a block is closed with all that it has.
-        let holds = pace >= PACE_OF_REST
-            && self.tiers[tier].regular
-            && self.log.is_none()
-            && !self.tiers[tier].is_full();
+        let closes = self.tiers[tier].is_full(self.max_bytes);
+        let holds =
+            pace >= PACE_OF_REST && self.tiers[tier].regular && self.log.is_none() && !closes;
         let Store { scalars, histograms, values, distributions, .. } = self;
         let Store { leaving, series, gain, log, floats, tiers, .. } = self;
         #[cfg(feature = "promql")]
@@ -241,7 +284,7 @@ impl Store {
             if let Some(log) = log {
                 gain.clear();
                 let all = scalars.iter().zip(&*values).zip(&*floats);
-                for ((&id, &value), &float) in all.filter(|scalar| *scalar.0.0 != REFUSED) {
+                for ((&id, &value), &float) in all {
                     let known = || Some(&series.get(id as usize)?.as_ref()?.key);
                     let shown = (&Current::Scalar(value), float);
                     log.encoders[tier].show(id, known, shown, Some(Origin::Continues), gain);
@@ -295,10 +338,10 @@ impl Store {
         if let Some(log) = log {
             log.end(tier, ages_by);
         }
-        self.grew(grown);
+        self.appended(tier, grown);
         self.tiers[tier].pace = pace;
         self.tiers[tier].shown = self.counts.generations;
-        if self.tiers[tier].is_full() {
+        if closes {
             self.close(tier);
         }
         holds
@@ -315,7 +358,7 @@ impl Store {
                 grown.add(series.push(tier, row, &now, (gain, &Gains::default())).0);
             }
         }
-        self.grew(grown);
+        self.appended(tier, grown);
     }
 
     /// Gives the next so many columns of a tier the rows that wait for them.
@@ -331,6 +374,12 @@ impl Store {
             passed += 1;
         }
         staged.pass(passed);
+        self.appended(tier, grown);
+    }
+
+    /// Counts what new rows of a tier take.
+    pub(crate) fn appended(&mut self, tier: usize, grown: Grown) {
+        self.tiers[tier].open_bytes += grown.bytes;
         self.grew(grown);
     }
 
@@ -352,7 +401,7 @@ impl Store {
     /// Closes a tier's open block. Its columns are closed when the next row comes to them, or when they are packed.
     pub(crate) fn close(&mut self, tier: usize) {
         let block = self.tiers[tier].close();
-        let dense = self.tiers[tier].dense;
+        let (dense, rows) = (self.tiers[tier].dense, self.tiers[tier].rows_of(block));
         let work = |series: &Series| series.tracks[tier].head.work(dense);
         let work = if self.scalars.len() + self.histograms.len() == 0 {
             // While a log is read.
@@ -360,8 +409,7 @@ impl Store {
         } else {
             let histograms = self.histograms.iter();
             let histograms = histograms.filter_map(|id| self.series.get(*id as usize)?.as_ref());
-            scalars_work(HISTORY_BLOCK_ROWS, dense) * self.scalars.len()
-                + histograms.map(work).sum::<usize>()
+            scalars_work(rows, dense) * self.scalars.len() + histograms.map(work).sum::<usize>()
         };
         let work = work + Packing::VISIT * self.series.len();
         let generations = self.counts.generations - self.tiers[tier].closed_at;

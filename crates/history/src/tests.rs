@@ -170,7 +170,7 @@ fn histograms_that_wait_are_told_as_what_was_handed_out() {
         let mut parts = Vec::new();
         store.tiers[1].parts(1, 0, i64::MAX, true, &mut parts);
         parts.reverse();
-        let rows = Rows { parts: parts.into(), after: 0 };
+        let rows = Rows { parts: parts.into(), after: 0, start: None };
         let Some(newest) = store.tiers[1].newest() else { continue };
         let (_, last) =
             shown.iter().find(|(time, _)| *time == newest).expect("it was a generation");

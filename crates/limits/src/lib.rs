@@ -283,7 +283,7 @@ pub const MAX_HISTORY_TIERS: usize = 4;
 pub const MIN_HISTORY_STEP: Duration = Duration::from_millis(1);
 /// The maximum span of a history tier: ten years.
 pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// The default memory limit of a history.
+/// The default memory limit of a history, unless a quarter of the control group's limit is less.
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
 /// The lowest allowed memory limit of a history.
 pub const MIN_HISTORY_BYTES: usize = 64 << 10;
@@ -345,10 +345,6 @@ pub const HISTORY_SETTLING_ROWS: usize = 48;
 /// Generations over which the columns of a block that is too old leave a history.
 #[doc(hidden)]
 pub const HISTORY_AGING_GENERATIONS: usize = 32;
-/// The part of a history's bytes (one in so many) that it may take besides, to remember the series of names that queries ask for; and as
-/// much for what windows of histograms came to.
-#[doc(hidden)]
-pub const HISTORY_KNOWN_PART: usize = 64;
 /// The least work of a generation's packing, in bytes of numbers: small histories are packed within a few generations.
 #[doc(hidden)]
 pub const HISTORY_PACKING_WORK: usize = 4 << 10;
@@ -381,7 +377,10 @@ pub const MAX_TEMPLATE_STEPS: usize = 100_000;
 pub const MAX_RULE_ALERTS: usize = 10_000;
 /// The maximum number of series recorded by rules, including `ALERTS` and `ALERTS_FOR_STATE`, that
 /// are kept for later rules to read.
-pub const MAX_RECORDED_SERIES: usize = 100_000;
+pub const MAX_RECORDED_SERIES: usize = 500_000;
+/// The maximum memory for the series and samples that rules record. It is also limited to a quarter
+/// of the control group's memory limit, and by the memory budget.
+pub const MAX_RECORDED_BYTES: usize = 256 << 20;
 /// The default time for which the results of recording rules are kept for later rules to read.
 pub const DEFAULT_RECORDED_RETENTION: Duration = Duration::from_secs(3_600);
 /// How long a resolved alert is retained, as in Prometheus.

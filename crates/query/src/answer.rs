@@ -2,7 +2,7 @@
 
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
-use super::eval::{Evaluation, too_many_points};
+use super::eval::Evaluation;
 use super::form::{self, Form};
 use super::labels::Labels;
 use super::matcher::Matcher;
@@ -280,8 +280,7 @@ fn samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRan
     }
     let to = windows.end(evaluation.steps.start_ms);
     let from = evaluation.settings.oldest(to, windows.range_ms);
-    let (mut ranges, mut points) = (Vec::new(), 0);
-    for series in &windows.series {
+    let mut ranges = evaluation.collect(&windows.series, |evaluation, series| {
         let before = evaluation.request.bytes();
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(from, to, &mut floats);
@@ -290,14 +289,8 @@ fn samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRan
         }
         evaluation.loaded(before, &floats, &histograms)?;
         floats.retain(|(_, value)| !is_stale(*value));
-        points += floats.len() + histograms.len();
-        if points as u64 > evaluation.settings.max_points {
-            return Err(too_many_points(evaluation.settings.max_points));
-        }
-        if !floats.is_empty() || !histograms.is_empty() {
-            ranges.push(SampleRange { labels: series.labels().clone(), floats, histograms });
-        }
-    }
+        Ok(SampleRange { labels: series.labels().clone(), floats, histograms })
+    })?;
     ranges.sort_by(|a, b| a.labels.cmp(&b.labels));
     Ok(ranges)
 }

@@ -304,7 +304,7 @@ fn vectors(
         expr,
         many: &many,
         one: &one,
-        at: HashMap::new(),
+        at: HashMap::default(),
         lines: Vec::new(),
         matched: vec![0; count],
         inserted: HashSet::new(),
@@ -363,7 +363,7 @@ struct Results<'a> {
     expr: &'a Binary,
     many: &'a [Line],
     one: &'a [Line],
-    at: HashMap<(Option<usize>, Option<usize>), usize>,
+    at: HashMap<(Option<usize>, Option<usize>), usize, foldhash::fast::RandomState>,
     lines: Vec<Line>,
     /// By signature, the last step (plus one) with a match.
     matched: Vec<usize>,

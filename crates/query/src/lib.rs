@@ -102,6 +102,7 @@ mod notes;
 mod parse;
 mod plan;
 mod request;
+mod results;
 mod select;
 mod settings;
 mod source;
@@ -109,6 +110,7 @@ mod spelling;
 pub mod statistics;
 mod value;
 mod why;
+mod zero;
 
 pub use answer::{Answer, InstantSample, Query, SampleRange};
 pub use distribution::{Bucket, Distribution, Layout};
@@ -139,4 +141,5 @@ pub mod inside {
     pub use crate::plan::{At, Binary, Ends, Grouping, ManySide, Node, Op, Selector, Shift, Type};
     pub use crate::request::{Request, take};
     pub use crate::spelling::{nearest, suggestion};
+    pub use crate::zero::counts_from_zero;
 }

@@ -126,6 +126,17 @@ impl Request {
         self.bytes.set(before.saturating_add(kept));
     }
 
+    /// The number of samples that it has read.
+    pub(crate) fn samples(&self) -> u64 {
+        self.samples.get()
+    }
+
+    /// Returns to an earlier count of bytes and samples, to repeat the work since then.
+    pub(crate) fn rewind(&self, bytes: usize, samples: u64) {
+        self.bytes.set(bytes);
+        self.samples.set(samples);
+    }
+
     /// Counts samples that are read; fails if whoever asked has left.
     pub fn read(&self, samples: usize) -> Result<()> {
         self.check_asker()?;

@@ -53,42 +53,41 @@ impl Evaluation<'_> {
             return self.at_once(latest, times);
         }
         let last = last.saturating_add(beyond);
-        let mut lines = Vec::new();
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
-        for series in self.select(selector, from, last)? {
-            if self.needs == Needs::Numbers && series.content() == Content::Histograms {
-                self.has_left_out = true;
-                continue;
+        let selected = self.select(selector, from, last)?;
+        self.collect(&selected, |this, series| {
+            let labels = series.labels().clone();
+            if this.needs == Needs::Numbers && series.content() == Content::Histograms {
+                this.has_left_out = true;
+                return Ok(Line { labels, points: Vec::new() });
             }
-            let before = self.request.bytes();
+            let before = this.request.bytes();
             floats.clear();
             histograms.clear();
             series.floats(from, last, &mut floats);
             if series.content() != Content::Floats {
                 match looked.count {
                     1 if beyond == 0 => histograms.extend(series.latest_histogram(from, last)),
-                    _ if times || self.needs == Needs::Presence => {
+                    _ if times || this.needs == Needs::Presence => {
                         series.counts(from, last, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
                     }
                     _ => series.histograms(from, last, &mut histograms),
                 }
             }
-            self.loaded(before, &floats, &histograms)?;
-            let mut points = self.last_samples(&looked, offset, (&floats, &histograms), times);
+            this.loaded(before, &floats, &histograms)?;
+            let mut points = this.last_samples(&looked, offset, (&floats, &histograms), times);
             if selector.ends == Ends::Smoothed && !times {
                 floats.retain(|(_, value)| !is_stale(*value));
                 let of = (series.labels(), selector);
-                points = self.smoothed((&looked, offset), (&floats, &histograms), of, points);
+                points = this.smoothed((&looked, offset), (&floats, &histograms), of, points);
             }
-            self.worked(looked.count)?;
+            this.worked(looked.count)?;
             if fixed.is_some() {
-                points = repeated(&points, self.steps.count);
+                points = repeated(&points, this.steps.count);
             }
-            self.request.settle(before, 0)?;
-            self.keep(&mut lines, Line { labels: series.labels().clone(), points })?;
-        }
-        Ok(lines)
+            Ok(Line { labels, points })
+        })
     }
 
     /// Counts the samples of a series, read since there were `before` bytes.

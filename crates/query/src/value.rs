@@ -117,7 +117,9 @@ impl Line {
 pub(crate) struct Numbers {
     first: Vec<Labels>,
     /// All, once they are more than [`FEW`].
-    all: HashMap<Labels, usize>,
+    all: HashMap<Labels, usize, foldhash::fast::RandomState>,
+    /// The one that was added last, once they are more than [`FEW`].
+    last: Option<Labels>,
 }
 
 /// So many are compared one by one: texts that they share need not be read then, as they must be for a hash.
@@ -142,6 +144,10 @@ impl Numbers {
             let found = self.first.iter().rposition(|one| one.are_filtered(labels, &keep));
             return found.ok_or_else(|| labels.filtered(keep));
         }
+        // Series are sorted, so the members of a group are often adjacent.
+        if self.last.as_ref().is_some_and(|last| last.are_filtered(labels, &keep)) {
+            return Ok(self.all.len() - 1);
+        }
         let filtered = labels.filtered(keep);
         self.all.get(&filtered).copied().ok_or(filtered)
     }
@@ -155,6 +161,7 @@ impl Numbers {
         if self.all.is_empty() {
             self.all = self.first.iter().cloned().zip(0..).collect();
         }
+        self.last = Some(labels.clone());
         self.all.insert(labels, self.all.len());
         self.all.len() - 1
     }

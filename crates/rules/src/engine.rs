@@ -26,6 +26,9 @@ pub struct RuleSettings {
     /// How long recorded samples remain available to other rules; see
     /// [`DEFAULT_RECORDED_RETENTION`]. For a rule to look further back, the application must store
     /// the samples in [`Evaluation::recorded`](super::Evaluation::recorded).
+    ///
+    /// The retention is shortened if the samples exceed
+    /// [`MAX_RECORDED_BYTES`](tachometer_limits::MAX_RECORDED_BYTES) or the memory budget.
     pub recorded_retention: Duration,
     /// The value of `$externalLabels` in templates.
     pub external_labels: Labels,
@@ -319,7 +322,7 @@ impl Rules {
         for labels in removed.ended(groups) {
             out.record(recorded, labels, now_ms, Sample::Float(STALE));
         }
-        recorded.write().expire(now_ms.saturating_sub(millis(settings.recorded_retention)));
+        recorded.write().expire(now_ms, millis(settings.recorded_retention));
         self.look_for_metrics(now_ms, source);
         out
     }
@@ -353,7 +356,7 @@ impl Rules {
     /// rules.
     ///
     /// A sample is dropped if its series would exceed
-    /// [`MAX_RECORDED_SERIES`](tachometer_limits::MAX_RECORDED_SERIES), or if it is not newer than
+    /// [`MAX_RECORDED_SERIES`](tachometer_limits::MAX_RECORDED_SERIES) or the memory limit, or if it is not newer than
     /// the last sample of its series. The latter happens when the clock goes backwards or two rules
     /// record the same series.
     pub fn dropped(&self) -> u64 {

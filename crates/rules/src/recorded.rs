@@ -1,9 +1,13 @@
 //! The series that rules record, in memory for later rules and for queries: [`Overlay`] lays them over another source.
 
+pub(crate) mod retention;
+
+use retention::Reach;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Deref;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tachometer_engine::inside::Allowance;
 use tachometer_limits::MAX_RECORDED_SERIES;
 use tachometer_query::{
     Answer, Distribution, Ends, InstantSample, Labels, Matcher, Query, QueryError, Sample, Series,
@@ -67,8 +71,18 @@ pub struct Recorded(Arc<RwLock<Kept>>);
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
     /// By the metric's name: nearly all queries ask for one, and mostly for one that no rule records.
-    series: HashMap<Box<str>, HashMap<Labels, Arc<RecordedSeries>>>,
+    series: HashMap<Box<str>, HashMap<Labels, Arc<RecordedSeries>, foldhash::fast::RandomState>>,
     pub(crate) dropped: u64,
+    /// How often a limit has refused a series or shortened the retention.
+    pub(crate) losses: u64,
+    pub(crate) reach: Reach,
+    /// Whether a history stores the float samples too.
+    pub(crate) is_in_history: bool,
+    /// Whether those samples are kept only as far back as rules read them.
+    is_lean: bool,
+    allowance: Allowance,
+    /// Whether the series exceed the memory limit even without older samples.
+    is_full: bool,
 }
 
 impl Recorded {
@@ -105,8 +119,9 @@ impl Kept {
         let name = labels.metric().unwrap_or_default();
         let series = match self.series.get(name).and_then(|named| named.get(labels)) {
             Some(series) => series,
-            None if self.len() >= MAX_RECORDED_SERIES => {
+            None if self.is_full || self.len() >= MAX_RECORDED_SERIES => {
                 self.dropped += 1;
+                self.losses += 1;
                 return;
             }
             None => {
@@ -119,7 +134,14 @@ impl Kept {
         let mut samples = series.samples.write().unwrap_or_else(PoisonError::into_inner);
         match samples.back() {
             Some((last, _)) if *last >= time_ms => self.dropped += 1,
-            _ => samples.push_back((time_ms, sample)),
+            _ => {
+                // Doubling could exceed the memory limit by far, because all series grow at the same time.
+                if samples.len() == samples.capacity() {
+                    let more = samples.len() / 8 + 2;
+                    samples.reserve_exact(more);
+                }
+                samples.push_back((time_ms, sample));
+            }
         }
     }
 
@@ -133,19 +155,6 @@ impl Kept {
             let mut samples = series.samples.write().unwrap_or_else(PoisonError::into_inner);
             samples.iter_mut().for_each(|(time, _)| *time += by_ms);
         }
-    }
-
-    /// Drops samples older than `oldest_ms`, and series without samples.
-    pub(crate) fn expire(&mut self, oldest_ms: i64) {
-        self.series.retain(|_, named| {
-            named.retain(|_, series| {
-                let mut samples = series.samples.write().unwrap_or_else(PoisonError::into_inner);
-                let old = samples.partition_point(|(time, _)| *time < oldest_ms);
-                samples.drain(..old);
-                !samples.is_empty()
-            });
-            !named.is_empty()
-        });
     }
 }
 
@@ -228,7 +237,7 @@ where
             return Ok(None);
         };
         let kept = self.recorded.borrow().read();
-        let recorded: BTreeMap<_, _> = kept.select(matchers).collect();
+        let recorded: HashMap<_, _, foldhash::fast::RandomState> = kept.select(matchers).collect();
         if recorded.is_empty() {
             return Ok(Some(latest));
         }

@@ -7,6 +7,7 @@
 mod bundles;
 mod ended;
 pub mod packed;
+mod progress;
 mod side;
 
 use std::collections::BTreeSet;
@@ -25,10 +26,14 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry, generate};
 use crate::alerts::{rule_files, told};
 use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
+use progress::Progress;
 use side::Side;
 
 /// Memory that one directory may take.
 const MOST_BYTES: usize = 1 << 30;
+/// Progress is shown for directories of at least this many bytes, and for this many series.
+const LARGE_BYTES: u64 = 16 << 20;
+const MANY_SERIES: usize = 10_000;
 /// So much before the end rules are evaluated from, and how often.
 const REPLAYED: Duration = Duration::from_secs(15 * 60);
 const STEP: Duration = Duration::from_secs(5);
@@ -86,6 +91,7 @@ struct Read {
     ends: Vec<(String, Duration)>,
     /// From the first generation of all to the last.
     kept: (Duration, Duration),
+    series: usize,
     source: Arc<dyn Source>,
 }
 
@@ -99,7 +105,8 @@ impl Read {
                 "two directories are called {name:?}; give one another name, as other={}",
                 path.display()
             );
-            all.push((name, history(&path)?));
+            let history = history(&name, &path)?;
+            all.push((name, history));
         }
         let (mut said, mut ends, mut began) = (String::new(), Vec::new(), Duration::MAX);
         for (name, history) in &all {
@@ -112,17 +119,19 @@ impl Read {
             began = began.min(from);
         }
         let ended = ends.iter().map(|(_, end)| *end).max().context("there is no generation yet")?;
+        let series = all.iter().map(|(_, history)| history.series()).sum();
         let source: Arc<dyn Source> = match <[_; 1]>::try_from(all) {
             Ok([(_, history)]) => Arc::new(history),
             Err(several) => Arc::new(Side::new(several)),
         };
-        Ok(Read { said, ends, kept: (began, ended), source })
+        Ok(Read { said, ends, kept: (began, ended), series, source })
     }
 }
 
 impl Opened {
     fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
-        let Read { mut said, ends, kept: (from, to), source } = Read::of(&args.directories)?;
+        let Read { mut said, ends, kept: (from, to), series, source } =
+            Read::of(&args.directories)?;
         let replayed = (to.saturating_sub(REPLAYED).max(from), to);
         let clock = ManualClock::at(replayed.0);
         let engine = Engine::builder().registry(&Registry::new()).own_metrics(false);
@@ -139,8 +148,12 @@ impl Opened {
         let rules = RuleManager::builder().files(files).observer(Arc::new(health.clone()));
         let rules = rules.start_over(&engine, source)?;
         engine.refresh();
+        let (mut progress, total) = (Progress::new("evaluating rules"), to - replayed.0);
         loop {
             let left = to.saturating_sub(engine.snapshot().unix_time());
+            if series >= MANY_SERIES {
+                progress.show(total.saturating_sub(left).as_secs(), total.as_secs());
+            }
             if left.is_zero() {
                 break;
             }
@@ -228,8 +241,16 @@ fn named(text: &str) -> (String, PathBuf) {
     (name, path)
 }
 
-fn history(path: &Path) -> anyhow::Result<History> {
-    let open = |folder: &Path| History::builder().directory(folder).max_bytes(MOST_BYTES).open();
+fn history(name: &str, path: &Path) -> anyhow::Result<History> {
+    let mut progress = Progress::new(format!("reading {name}"));
+    let mut open = |folder: &Path| {
+        let builder = History::builder().directory(folder).max_bytes(MOST_BYTES);
+        builder.open_with_progress(|done, total| {
+            if total >= LARGE_BYTES {
+                progress.show(done, total);
+            }
+        })
+    };
     if path.is_file() {
         let folder = packed::unpack(path)?;
         return Ok(open(folder.path())?);

@@ -135,7 +135,8 @@ impl Ledger {
                 claimed += limit;
             }
         }
-        let rest = self.total.map_or(DEFAULT_REQUESTS_BYTES, |total| total - claimed);
+        let rest = self.total.map(|total| total - claimed);
+        let rest = rest.unwrap_or_else(|| super::cgroup::within_cgroup(DEFAULT_REQUESTS_BYTES));
         REQUESTS_LIMIT.store(rest, Ordering::Relaxed);
     }
 }

@@ -1,6 +1,8 @@
 //! What tachometer may take of the process that it runs in: one bound for the memory that all of its parts keep ([`memory`]),
 //! one for the processor time of its own threads ([`processor`]). Recording is in neither.
 
+pub(crate) mod allowance;
+pub(crate) mod cgroup;
 pub(crate) mod memory;
 mod plan;
 pub(crate) mod processor;

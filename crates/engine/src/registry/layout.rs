@@ -172,6 +172,11 @@ impl SeriesLayout {
     pub fn identity(&self) -> Identity {
         Identity { life: self.life, slot: self.source.slot() }
     }
+
+    /// Whether the series was zero when it was registered. A scraped series may have been counting long before.
+    pub fn starts_at_zero(&self) -> bool {
+        !matches!(self.source, ValueSource::Outside(_))
+    }
 }
 
 impl Layout {

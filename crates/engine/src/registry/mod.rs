@@ -149,6 +149,12 @@ impl Registry {
         self.inner.lock().bundles.clone()
     }
 
+    /// The time since the registry was created. None of its own series has counted for longer.
+    #[doc(hidden)]
+    pub fn age(&self) -> std::time::Duration {
+        self.inner.created.0.elapsed()
+    }
+
     /// A number that no other registry of any process has, but by chance.
     #[doc(hidden)]
     pub fn run(&self) -> u64 {

@@ -23,6 +23,17 @@ pub(crate) struct Inner {
     state: Mutex<Tables>,
     /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a waiting one.
     turnstile: Mutex<()>,
+    pub(super) created: Created,
+}
+
+/// When a registry was created.
+#[derive(Debug)]
+pub(super) struct Created(pub(super) std::time::Instant);
+
+impl Default for Created {
+    fn default() -> Self {
+        Created(std::time::Instant::now())
+    }
 }
 
 /// The tables of a registry. Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.

@@ -100,8 +100,8 @@ impl Chunk {
         }
     }
 
-    /// Takes in the chunk of the next block, if nothing changed in it. `rows` are those of the two blocks.
-    pub(crate) fn extend(&mut self, next: &Chunk, rows: [usize; 2]) -> bool {
+    /// Takes in the chunk of the next block, if nothing changed in it. That block has `rows` rows.
+    pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {
         let quiet = match (&self.body, &next.body) {
             (Body::Same(mine), Body::Same(next)) => mine == next,
             _ => {
@@ -109,9 +109,8 @@ impl Chunk {
                 both.is_some_and(|(mine, next)| mine.rows.is_empty() && next.rows.is_empty())
             }
         };
-        let reaches = self.last > self.first
-            || self.runs.iter().last().is_some_and(|run| run.end() == rows[0]);
-        let joins = quiet && reaches && self.last + 1 == next.first && next.runs.is_whole(rows[1]);
+        // A whole block continues from the last row of the block before.
+        let joins = quiet && self.last + 1 == next.first && next.runs.is_whole(rows);
         self.last += u32::from(joins);
         joins
     }

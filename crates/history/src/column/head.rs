@@ -109,6 +109,14 @@ impl Head {
         self.runs.extend(row, values.len() as u16);
     }
 
+    /// Adds `rows` rows from `row` on, in which nothing changed. `value` is the last number.
+    pub(crate) fn repeat(&mut self, row: u16, rows: u16, value: u64, floats: bool) {
+        if let Open::Values(pieces) = &mut self.body {
+            pieces.extend(&vec![value; rows.into()], floats);
+        }
+        self.runs.extend(row, rows);
+    }
+
     /// A row of a histogram: `gain` since the row before, or all that it has if it is new. `before` is what it had.
     pub(crate) fn push_histogram(
         &mut self,

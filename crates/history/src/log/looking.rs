@@ -29,7 +29,11 @@ fn unfit(path: &Path, reason: &str) -> Error {
 }
 
 /// Reads all that a directory has into a store, with the tiers that it was written with.
-pub(crate) fn look(path: &Path, max_bytes: usize) -> Result<(Store, Opened), Error> {
+pub(crate) fn look(
+    path: &Path,
+    max_bytes: usize,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<(Store, Opened), Error> {
     let began = Instant::now();
     let (mut paths, mut pieces, mut opened) = (Vec::new(), Vec::new(), Opened::default());
     for entry in std::fs::read_dir(path).map_err(|error| refused(path, &error))? {
@@ -63,7 +67,7 @@ pub(crate) fn look(path: &Path, max_bytes: usize) -> Result<(Store, Opened), Err
     }
     let mut store = Store::new(&tiers(&pieces), max_bytes);
     let lengths: Vec<u64> = pieces.iter().map(|piece| piece.length).collect();
-    opened.rows = read_pieces(&mut store, pieces, |at, read| {
+    opened.rows = read_pieces(&mut store, pieces, progress, |at, read| {
         // A process that lives, or was killed, ends within a record.
         if let Some(stopped) = read.stopped.filter(|why| !matches!(why, Stopped::Torn)) {
             opened.damage.push(Damage::new(paths[at].clone(), read.end..lengths[at], &stopped));

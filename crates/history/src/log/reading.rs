@@ -56,7 +56,7 @@ pub(super) fn read_all(
             let length = found.segment.bytes;
             let target = (tier < tiers.len()).then_some((&mut replay, tier));
             let (last, read) =
-                read(BufReader::new(&found.file), &found.bytes, length, target, ended);
+                read(BufReader::new(&found.file), &found.bytes, length, target, &mut |_| ended());
             if ended() {
                 return None;
             }
@@ -115,16 +115,18 @@ fn tier_of(header: &Header, tiers: &[(i64, i64)]) -> usize {
 }
 
 /// Reads a segment's rows into a tier of a store, or into nothing: the time of the last one, and how far it was read.
+///
+/// `ended` is called with the size of each row before it is read, and stops the reading by returning `true`.
 fn read(
     from: impl Read,
     header: &[u8],
     length: u64,
     mut into: Option<(&mut Replay<'_>, usize)>,
-    ended: &dyn Fn() -> bool,
+    ended: &mut dyn FnMut(usize) -> bool,
 ) -> (Option<i64>, Scanned) {
     let (mut segment, mut row, mut last) = (Filled::default(), Row::default(), None);
     let scanned = format::rows(from, header, length, |bytes| {
-        if ended() {
+        if ended(bytes.len()) {
             return Err("nobody reads it any more");
         }
         segment.decoder.read(bytes, &mut row)?;
@@ -150,17 +152,26 @@ pub(super) struct Piece<'a> {
 pub(super) fn read_pieces(
     store: &mut Store,
     mut pieces: Vec<Piece<'_>>,
+    progress: &mut dyn FnMut(u64, u64),
     mut stopped: impl FnMut(usize, Scanned),
 ) -> u64 {
     let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
     let mut replay = Replay::new(store);
+    let (mut done, total) = (0, pieces.iter().map(|piece| piece.length).sum());
     let mut order: Vec<usize> = (0..pieces.len()).collect();
     order.sort_by_key(|at| pieces[*at].header.number);
     for tier in (0..tiers.len()).rev() {
         for &at in &order {
             let Piece { header, bytes, length, rest } = &mut pieces[at];
             if tier_of(header, &tiers) == tier {
-                let (_, read) = read(rest, bytes, *length, Some((&mut replay, tier)), &|| false);
+                let end = done + *length;
+                let mut report = |row: usize| {
+                    done = end.min(done + row as u64);
+                    progress(done, total);
+                    false
+                };
+                let (_, read) = read(rest, bytes, *length, Some((&mut replay, tier)), &mut report);
+                done = end;
                 if read.stopped.is_some() {
                     stopped(at, read);
                 }
@@ -169,6 +180,7 @@ pub(super) fn read_pieces(
     }
     let rows = replay.rows;
     replay.finish(|_, _, _, _| {});
+    progress(total, total);
     rows
 }
 
@@ -185,6 +197,6 @@ pub(crate) fn read_slices(store: &mut Store, segments: &[&[u8]]) -> usize {
     });
     let pieces: Vec<Piece<'_>> = pieces.collect();
     let mut damaged = segments.len() - pieces.len();
-    read_pieces(store, pieces, |_, _| damaged += 1);
+    read_pieces(store, pieces, &mut |_, _| {}, |_, _| damaged += 1);
     damaged
 }

@@ -4,6 +4,8 @@
 //! the process that wrote the log had just published its last generation: a coarser tier still waits for the end of its step,
 //! and all series begin anew with the next generation.
 //!
+//! Most series do not change in a row. They get such rows in bulk: when they change or end, and at the end of a block or segment.
+//!
 //! Behind missing rows (damaged, dropped, deleted) a series goes on if the log says that it began before the gap: the next
 //! row has what it counted in between. If it began within the gap, it begins anew.
 
@@ -12,9 +14,10 @@ use crate::column::Origin;
 use crate::reading::Total;
 use crate::store::Store;
 use crate::store::series::{Current, Logged};
+use crate::store::staged::RowPlace;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::inside::{Gain, Identity};
+use tachometer_engine::inside::Gain;
 use tachometer_engine::{Definition, HistogramSnapshot};
 
 /// What a series had in the last row of a tier that was read.
@@ -28,6 +31,8 @@ struct Memory {
     unknown: bool,
     /// The fine row that had it last.
     row: u64,
+    /// Whether the last row has it, although its column may not have that row yet.
+    is_there: bool,
     /// What a histogram gained in the row that is being read, and what came before that row.
     gain: Gain,
     origin: Origin,
@@ -89,6 +94,8 @@ pub(super) struct Replay<'a> {
     last: Vec<Option<i64>>,
     /// How many fine rows each tier has shown.
     shown: Vec<u64>,
+    /// The last row that was read, and its tier.
+    previous: Option<(usize, RowPlace)>,
     pub(super) rows: u64,
 }
 
@@ -109,6 +116,7 @@ impl<'a> Replay<'a> {
             definitions: HashMap::default(),
             last: vec![None; tiers],
             shown: vec![0; tiers],
+            previous: None,
             rows: 0,
         }
     }
@@ -122,7 +130,14 @@ impl<'a> Replay<'a> {
         if self.last[tier].is_some_and(|last| row.time <= last) {
             return Err("a row is not later than the one before");
         }
+        if segment.ids.is_empty() {
+            self.catch_up_all(false);
+        }
         self.settle(tier, segment);
+        row.gone.iter().for_each(|&number| self.catch_up(segment.ids[number], false));
+        let changed = row.changed.iter().map(|(number, _)| *number);
+        let touched: Vec<usize> = row.came.iter().map(|came| came.number).chain(changed).collect();
+        touched.iter().for_each(|&number| self.catch_up(segment.ids[number], true));
         for came in row.came {
             self.came(tier, segment.ids[came.number], came)?;
         }
@@ -134,8 +149,28 @@ impl<'a> Replay<'a> {
                 (None, _) => {}
             }
         }
-        self.push(tier, row.time, segment);
+        self.push(tier, row.time, segment, touched);
         Ok(())
+    }
+
+    /// Gives a series the rows up to the previous one in which it did not change, and notes whether it `stays` after that.
+    fn catch_up(&mut self, id: u32, stays: bool) {
+        let Some((tier, row)) = self.previous else { return };
+        let memory = self.memories[tier].get_mut(id as usize).filter(|memory| memory.is_there);
+        let Some(memory) = memory else { return };
+        memory.is_there = stays;
+        if memory.row <= row.number
+            && let Some(Some(series)) = self.store.series.get_mut(id as usize)
+        {
+            memory.row = row.number + 1;
+            let grown = series.repeat_logged(tier, row, memory.bits);
+            self.store.appended(tier, grown);
+        }
+    }
+
+    fn catch_up_all(&mut self, stay: bool) {
+        let series = self.previous.map_or(0, |(tier, _)| self.memories[tier].len());
+        (0..series as u32).for_each(|id| self.catch_up(id, stay));
     }
 
     /// Gives the series of a segment that are named by now their places in the store.
@@ -152,9 +187,7 @@ impl<'a> Replay<'a> {
                 }
             }
             let known = self.store.by_key.get(&named.key).copied();
-            let id = known.unwrap_or_else(|| {
-                self.store.admit(named.key.clone(), Identity::NOBODY, Origin::Unknown)
-            });
+            let id = known.unwrap_or_else(|| self.store.admit(named.key.clone(), Origin::Unknown));
             if let Some(Some(series)) = self.store.series.get_mut(id as usize) {
                 // So that it is not forgotten while it is read.
                 series.live = true;
@@ -206,12 +239,18 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    fn push(&mut self, tier: usize, time: i64, segment: &Segment) {
-        let store = &mut *self.store;
-        let row = store.tiers[tier].push(time);
-        let rows = row.number;
+    fn push(&mut self, tier: usize, time: i64, segment: &Segment, mut touched: Vec<usize>) {
+        let row = self.store.tiers[tier].push(time);
+        if row.index == 0 {
+            // All columns of a block begin with its first row.
+            self.catch_up_all(true);
+            touched = (0..segment.ids.len()).collect();
+        }
+        let (store, rows) = (&mut *self.store, row.number);
         self.rows += 1;
-        let named = segment.decoder.series.iter().zip(&segment.ids);
+        self.previous = Some((tier, row));
+        let named =
+            touched.iter().map(|&number| (&segment.decoder.series[number], &segment.ids[number]));
         for (named, &id) in named.filter(|(named, _)| named.there) {
             let Some(Some(series)) = store.series.get_mut(id as usize) else { continue };
             let memory = &mut self.memories[tier][id as usize];
@@ -219,16 +258,16 @@ impl<'a> Replay<'a> {
             if std::mem::replace(&mut memory.row, rows + 1) == rows + 1 {
                 continue;
             }
+            memory.is_there = true;
             let origin = std::mem::replace(&mut memory.origin, Origin::Continues);
-            let definition = series.key.definition.clone();
-            let known = |before| memory.histogram(&definition, before);
+            let known = |before| memory.histogram(&named.key.definition, before);
             let shown = if named.key.is_histogram() {
                 Logged::Histogram(&memory.gain, &known)
             } else {
                 Logged::Scalar(memory.bits)
             };
             let grown = series.push_logged(tier, row, origin, shown);
-            store.grew(grown);
+            store.appended(tier, grown);
             memory.gain.clear();
         }
         if let Some(last) = self.last[tier].replace(time) {
@@ -240,15 +279,17 @@ impl<'a> Replay<'a> {
                 *shown += u64::from(last.is_some_and(|last| time <= last));
             }
         }
-        if store.tiers[tier].is_full() {
-            store.close(tier);
+        if store.tiers[tier].is_full(store.max_bytes) {
+            self.catch_up_all(true);
+            self.store.close(tier);
         }
-        store.pack();
-        store.let_go(time);
+        self.store.pack();
+        self.store.let_go(time);
     }
 
     /// Leaves the store as after its last generation. Calls `began` with each tier and series, and when that began.
-    pub(super) fn finish(self, mut began: impl FnMut(usize, u32, i64, bool)) {
+    pub(super) fn finish(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
+        self.catch_up_all(false);
         let Replay { store, memories, shown, .. } = self;
         let generations = store.tiers[0].rows;
         store.counts.generations = generations;

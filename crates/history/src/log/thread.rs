@@ -8,7 +8,7 @@ use crate::store::Store;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_engine::inside::{Level, OwnThread, tell};
+use tachometer_engine::inside::OwnThread;
 
 /// Where a log is, and whose counts it gets.
 #[derive(Debug)]
@@ -34,8 +34,7 @@ impl OnDisk {
         directory: Result<Directory, String>,
     ) -> Result<OnDisk, Error> {
         if let Err(why) = &directory {
-            let advice = "the history goes on in memory, and on the disk as soon as that takes it";
-            tell(Level::Warn, format_args!("{why}: {advice}"));
+            place.queue.lock().refused = Some(why.clone());
         }
         let queue = place.queue.clone();
         let run = move || run(held, &place, directory);

@@ -2,7 +2,7 @@
 //!
 //! Read under the store's lock, where columns lie.
 
-use crate::reading::{Cell, Stretch, stretches};
+use crate::reading::{Cell, Rows, Stretch, stretches};
 use crate::store::Store;
 use crate::store::series::Series;
 use crate::store::tier::Part;
@@ -13,11 +13,12 @@ use tachometer_query::Ends;
 
 impl Store {
     /// What the numbers of a series come to in these rows of `parts`, in the exported unit; `None` if it has none there. `found` is
-    /// kept for its memory.
+    /// kept for its memory. If `zeros` is given, the zeros in those rows count as samples.
     pub(crate) fn ends<'a>(
         &'a self,
         series: &'a Series,
         parts: &[(&Part, Range<usize>)],
+        zeros: Option<&Rows>,
         found: &mut Vec<Stretch<View<'a>>>,
     ) -> Option<Ends> {
         let exported = |cell: Cell<_>| series.key.exported(cell.value());
@@ -27,15 +28,24 @@ impl Store {
             Some((*part, rows.clone(), series.view(part.tier, part.block, staged)?))
         });
         stretches(parts, found);
-        let (first, last) = (found.first()?.first, found.last()?.last);
+        let zero_before = |stretch: &Stretch<View<'a>>| {
+            let zero = zeros?.zero_before(stretch)?;
+            (series.has_zeros() && stretch.first.value() > 0).then_some(zero)
+        };
+        let start = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {
+            Some(zero) => (zero, 0.0),
+            None => (stretch.first.time, exported(stretch.first)),
+        };
+        let (first, last) = (start(found.first()?), found.last()?.last);
         let lost = (series.key.definition.kind == Kind::Counter).then(|| {
             found.windows(2).fold(0.0, |lost, pair| {
                 let had = exported(pair[0].last);
-                if exported(pair[1].first) < had { lost + had } else { lost }
+                if start(&pair[1]).1 < had { lost + had } else { lost }
             })
         });
-        let samples = found.iter().map(|stretch| stretch.rows as u64).sum();
-        let (first, last) = ((first.time, exported(first)), (last.time, exported(last)));
+        let samples = |stretch| u64::from(zero_before(stretch).is_some()) + stretch.rows as u64;
+        let samples = found.iter().map(samples).sum();
+        let last = if samples == 1 { first } else { (last.time, exported(last)) };
         Some(Ends { first, last, samples, lost })
     }
 }

@@ -1,125 +1,254 @@
 //! A cache of the series and labels that each metric name has.
 //!
-//! Rules and pages ask for the same names with each generation, and searching all series takes longer than reading the few
-//! found. Series come only with a new layout, so an entry is good until then; a series that left meanwhile is skipped.
+//! Rules and dashboards select the same names with each generation, and searching all series takes longer than reading the ones
+//! that are found. When series are added or removed, the cache is updated instead of rebuilt.
 
 use super::windows::Windows;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_limits::HISTORY_KNOWN_PART;
+use tachometer_engine::Definition;
+use tachometer_engine::inside::Allowance;
 use tachometer_query::inside::take;
-use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError};
+use tachometer_query::{Label, Labels, METRIC_NAME, Matcher, QueryError};
 
-/// Places in the store, and the labels of the series there; by labels.
-type Found = Arc<[(u32, Labels)]>;
+/// The approximate size of a cached name or string, apart from its text.
+const OVERHEAD: usize = 96;
 
-/// About what a name takes beside its text, and each label beside its texts.
-const PLACE: usize = 96;
+/// The size limits of the caches, in 64ths of the history's memory limit.
+#[derive(Clone, Copy)]
+struct Shares {
+    /// Names that rules select.
+    rules: usize,
+    /// Other names.
+    others: usize,
+    windows: usize,
+}
 
-/// See the module. Looked at with the store locked.
+const WITH_RULES: Shares = Shares { rules: 20, others: 4, windows: 8 };
+const WITHOUT_RULES: Shares = Shares { rules: 0, others: 1, windows: 1 };
+
+#[derive(Debug)]
+struct Entry {
+    id: u32,
+    /// See [`Series::serial`].
+    serial: u64,
+    labels: Labels,
+}
+
+impl Entry {
+    fn series<'a>(&self, store: &'a Store) -> Option<&'a Series> {
+        store.get(self.id).filter(|series| series.serial == self.serial)
+    }
+
+    fn bytes(&self) -> usize {
+        size_of::<Entry>() + 32 + self.labels.len() * size_of::<Label>()
+    }
+}
+
+/// The series of one name, sorted by labels.
+#[derive(Debug)]
+struct Named {
+    entries: Vec<Entry>,
+    bytes: usize,
+    is_for_rules: bool,
+}
+
+/// See the module. Used with the store locked.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
-    layout: u64,
-    names: HashMap<Box<str>, Found, foldhash::fast::RandomState>,
+    /// How many series the store had inserted and removed at the last update.
+    version: (u64, u64),
+    names: HashMap<Box<str>, Named, foldhash::fast::RandomState>,
     texts: Texts,
-    bytes: usize,
     windows: Arc<Windows>,
+    allowance: Allowance,
 }
 
 impl Known {
-    /// What windows of the store's histograms came to, and how many bytes those may take.
+    /// Returns the cache of histogram windows and its size limit.
     pub(crate) fn windows(&mut self, store: &Store) -> (Arc<Windows>, usize) {
-        self.follow(store);
-        (self.windows.clone(), store.max_bytes / HISTORY_KNOWN_PART)
+        let most = self.limit(store, 0, |shares| shares.windows);
+        (self.windows.clone(), most)
     }
 
-    /// Forgets what was there in another layout.
-    fn follow(&mut self, store: &Store) {
-        let layout = store.layout.id;
-        if self.layout != layout {
-            *self = Known { layout, ..Known::default() };
-        }
+    /// The size limit of one part of the cache, if the cache is to grow by `more` bytes.
+    fn limit(&mut self, store: &Store, more: usize, part: fn(Shares) -> usize) -> usize {
+        let shares = if store.admission.interests.is_empty() { WITHOUT_RULES } else { WITH_RULES };
+        let all = shares.rules + shares.others + shares.windows;
+        let names = [true, false].map(|is_for_rules| self.bytes(is_for_rules));
+        let windows = self.windows.bytes();
+        let used = names[0] + names[1] + windows;
+        // The windows grow later, without the store's lock.
+        let allowed = self.allowance.ask(used + more + windows, store.max_bytes / 64 * all);
+        self.allowance.hold(used);
+        (allowed / all * part(shares))
+            .max(allowed.saturating_sub(used))
+            .min(store.max_bytes / 64 * part(shares))
     }
 
-    /// The series of `store` that all `matchers` take, by labels.
+    fn bytes(&self, is_for_rules: bool) -> usize {
+        let all = self.names.values().filter(|named| named.is_for_rules == is_for_rules);
+        all.map(|named| named.bytes).sum()
+    }
+
+    /// The series of `store` that satisfy all `matchers`, sorted by labels.
     pub(crate) fn select<'a>(
         &mut self,
         store: &'a Store,
         matchers: &[Matcher],
     ) -> Result<Vec<(&'a Series, Labels)>, QueryError> {
-        let named = matchers.iter().position(|matcher| matcher.metric().is_some());
-        let found = match named {
-            Some(at) => self.named(store, &matchers[at])?,
-            None => find(store, matchers, &mut Texts::default())?,
-        };
-        // Mostly there are no others, and no label has to be looked at.
-        let (before, after) = matchers.split_at(named.unwrap_or(matchers.len()));
-        let others = || before.iter().chain(after.iter().skip(1));
-        let takes = |(_, labels): &&(u32, Labels)| others().all(|one| one.matches(labels));
-        let there = |(at, labels): &(u32, Labels)| {
-            Some((store.series.get(*at as usize)?.as_ref()?, labels.clone()))
-        };
-        Ok(found.iter().filter(takes).filter_map(there).collect())
-    }
-
-    fn named(&mut self, store: &Store, name: &Matcher) -> Result<Found, QueryError> {
-        self.follow(store);
-        if let Some(found) = self.names.get(name.value()) {
-            return Ok(found.clone());
+        self.update(store);
+        let name = matchers.iter().find_map(Matcher::metric);
+        if let Some(name) = name.filter(|name| !self.names.contains_key(*name)) {
+            self.cache(store, name);
         }
-        let found = find(store, std::slice::from_ref(name), &mut self.texts)?;
-        let labels = found.iter().flat_map(|(_, labels)| labels.iter());
-        let texts: usize = labels.map(|(name, value)| PLACE + name.len() + value.len()).sum();
-        let (bytes, most) =
-            (PLACE + name.value().len() + texts, store.max_bytes / HISTORY_KNOWN_PART);
-        if self.bytes + bytes > most {
-            // A caller with ever new names must not crowd out the names that are asked for again.
-            (self.names, self.texts, self.bytes) = Default::default();
+        if let Some(named) = name.and_then(|name| self.names.get(name)) {
+            // Mostly there are no other matchers, and no label has to be read.
+            let others: Vec<_> = matchers.iter().filter(|one| one.metric() != name).collect();
+            let mut found = Vec::with_capacity(named.entries.len());
+            for entry in &named.entries {
+                if others.iter().all(|one| one.matches(&entry.labels)) {
+                    found.extend(store.get(entry.id).map(|series| (series, entry.labels.clone())));
+                }
+            }
+            return Ok(found);
         }
-        if bytes <= most {
-            self.bytes += bytes;
-            self.names.insert(name.value().into(), found.clone());
+        let (mut found, mut texts) = (Vec::new(), Texts::default());
+        for series in selected(store, matchers) {
+            let before = texts.bytes;
+            let entry = texts.entry(series);
+            take(entry.bytes() + texts.bytes - before)?;
+            found.push((series, entry.labels));
         }
+        found.sort_by(|a, b| a.1.cmp(&b.1));
         Ok(found)
     }
-}
 
-/// Looks through all series. What their labels take counts for whoever asked.
-fn find(store: &Store, matchers: &[Matcher], texts: &mut Texts) -> Result<Found, QueryError> {
-    let all = store.series.iter().zip(0..);
-    let all = all.filter_map(|(series, at)| Some((&series.as_ref()?.key, at)));
-    let taken = all.filter(|(key, _)| {
-        let value = |name: &str| match name {
-            METRIC_NAME => key.definition.name.as_str(),
-            name => key.label(name).unwrap_or_default(),
-        };
-        matchers.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
-    });
-    let mut found = Vec::new();
-    for (key, at) in taken {
-        let labels = labels(key, texts);
-        take(labels.bytes())?;
-        found.push((at, labels));
-    }
-    found.sort_by(|a, b| a.1.cmp(&b.1));
-    Ok(found.into())
-}
-
-/// Texts that the labels of several series have, so that whoever compares these need not read them.
-type Texts = HashSet<Arc<str>, foldhash::fast::RandomState>;
-
-fn labels(key: &Key, texts: &mut Texts) -> Labels {
-    let mut shared = |text: &str| match texts.get(text) {
-        Some(known) => known.clone(),
-        None => {
-            let new: Arc<str> = text.into();
-            texts.insert(new.clone());
-            new
+    /// Caches the series of a name if they fit.
+    fn cache(&mut self, store: &Store, name: &str) {
+        let is_for_rules = store.admission.interests.names(name);
+        let all: Vec<&Series> = named(store, |other| other == name).collect();
+        let estimate = |series: &&Series| 72 + (series.key.labels.len() + 1) * size_of::<Label>();
+        let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
+        let most = self.limit(store, bytes, share(is_for_rules));
+        if bytes > most {
+            return;
         }
-    };
-    let own = key.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    let all = own.chain([(METRIC_NAME, key.definition.name.as_str())]);
-    Labels::from_pairs(all.map(|(name, value)| (shared(name), shared(value))).collect())
+        if self.bytes(is_for_rules) + bytes > most {
+            if is_for_rules {
+                // Rules read all of their names in turn, so replacing one would not help.
+                return;
+            }
+            self.names.retain(|_, named| named.is_for_rules);
+            self.texts.prune();
+        }
+        let mut entries: Vec<Entry> = all.iter().map(|series| self.texts.entry(series)).collect();
+        entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+        self.names.insert(name.into(), Named { entries, bytes, is_for_rules });
+    }
+
+    /// Follows the series that were added and removed since the last call.
+    fn update(&mut self, store: &Store) {
+        let version = (store.admission.inserted, store.admission.removed);
+        let (inserted, removed) = std::mem::replace(&mut self.version, version);
+        if version == (inserted, removed) || self.names.is_empty() {
+            return;
+        }
+        let mut changed = HashSet::new();
+        for series in store.series.iter().flatten().filter(|series| series.serial > inserted) {
+            let name = series.key.definition.name.as_str();
+            if let Some(named) = self.names.get_mut(name) {
+                named.entries.push(self.texts.entry(series));
+                changed.insert(name);
+            }
+        }
+        for (name, named) in &mut self.names {
+            let before = named.entries.len();
+            if version.1 != removed {
+                named.entries.retain(|entry| entry.series(store).is_some());
+            }
+            let has_grown = changed.contains(&**name);
+            if has_grown {
+                named.entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+            }
+            if has_grown || named.entries.len() < before {
+                let entries: usize = named.entries.iter().map(Entry::bytes).sum();
+                named.bytes = OVERHEAD + name.len() + entries;
+            }
+        }
+        for is_for_rules in [false, true] {
+            if self.bytes(is_for_rules) > self.limit(store, 0, share(is_for_rules)) {
+                self.names.retain(|_, named| named.is_for_rules != is_for_rules);
+            }
+        }
+        if self.texts.bytes > 2 * self.texts.pruned_bytes {
+            self.texts.prune();
+        }
+    }
+}
+
+fn share(is_for_rules: bool) -> fn(Shares) -> usize {
+    if is_for_rules { |shares| shares.rules } else { |shares| shares.others }
+}
+
+/// The series whose metric name `accepts` takes.
+fn named(store: &Store, accepts: impl Fn(&str) -> bool) -> impl Iterator<Item = &Series> {
+    // The series of one metric share its definition, and most of them are adjacent.
+    let mut last: Option<(*const Definition, bool)> = None;
+    store.series.iter().flatten().filter(move |series| {
+        let definition = &series.key.definition;
+        let known = last.filter(|(at, _)| *at == Arc::as_ptr(definition));
+        let is_accepted = known.map_or_else(|| accepts(&definition.name), |(_, is)| is);
+        last = Some((Arc::as_ptr(definition), is_accepted));
+        is_accepted
+    })
+}
+
+/// Searches all series.
+fn selected<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
+    let (of_name, others): (Vec<_>, Vec<_>) =
+        matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
+    let all = named(store, move |name| of_name.iter().all(|one| one.matches_value(name)));
+    all.filter(move |series| {
+        let value = |name: &str| series.key.label(name).unwrap_or_default();
+        others.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
+    })
+}
+
+/// Strings that the labels of several series share, so that they can be compared by address.
+#[derive(Debug, Default)]
+struct Texts {
+    all: HashSet<Arc<str>, foldhash::fast::RandomState>,
+    bytes: usize,
+    /// The size after the last pruning.
+    pruned_bytes: usize,
+}
+
+impl Texts {
+    fn shared(&mut self, text: &str) -> Arc<str> {
+        if let Some(known) = self.all.get(text) {
+            return known.clone();
+        }
+        let new: Arc<str> = text.into();
+        self.all.insert(new.clone());
+        self.bytes += OVERHEAD + text.len();
+        new
+    }
+
+    fn entry(&mut self, series: &Series) -> Entry {
+        let Key { definition, labels } = &series.key;
+        let own = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(own);
+        let pairs = all.map(|(name, value)| (self.shared(name), self.shared(value))).collect();
+        Entry { id: series.place, serial: series.serial, labels: Labels::from_pairs(pairs) }
+    }
+
+    /// Drops the strings that no labels use.
+    fn prune(&mut self) {
+        self.all.retain(|text| Arc::strong_count(text) > 1);
+        self.bytes = self.all.iter().map(|text| OVERHEAD + text.len()).sum();
+        self.pruned_bytes = self.bytes;
+    }
 }

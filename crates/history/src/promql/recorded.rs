@@ -7,12 +7,11 @@
 use crate::History;
 use crate::column::Origin;
 use crate::held::Later;
-use crate::promql::known::Known;
-use crate::store::series::{Current, Key};
+use crate::store::series::{Current, Key, Series};
 use crate::store::{REFUSED, Store};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tachometer_engine::inside::{Identity, check_metric_name, checked_labels};
+use tachometer_engine::inside::{check_metric_name, checked_labels};
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_limits::HISTORY_GAP;
 use tachometer_query::{Labels, METRIC_NAME, Sample, is_stale};
@@ -20,7 +19,13 @@ use tachometer_query::{Labels, METRIC_NAME, Sample, is_stale};
 /// The series that rules record now.
 #[derive(Debug, Default)]
 pub(crate) struct Recorded {
-    places: BTreeMap<Labels, Place>,
+    places: HashMap<Labels, Place, foldhash::fast::RandomState>,
+    /// How many of them there is no room for.
+    pub(crate) refused: usize,
+    /// The memory that the others take in the store, apart from their rows.
+    bytes: usize,
+    /// Whether refused series ask for room again in the next recording.
+    retry: bool,
     /// One for each name.
     definitions: BTreeMap<String, Arc<Definition>>,
 }
@@ -29,6 +34,8 @@ pub(crate) struct Recorded {
 struct Place {
     /// In the store.
     id: u32,
+    /// What it adds to [`Recorded::bytes`], or `None` if there is no room for it.
+    bytes: Option<u32>,
     /// The generation that it was recorded of last, and its time.
     seen: u64,
     after: Option<i64>,
@@ -37,7 +44,24 @@ struct Place {
 impl Recorded {
     /// Their places in the store.
     pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
-        self.places.values().map(|place| place.id).filter(|id| *id != REFUSED)
+        let ids = self.places.values().map(|place| place.id).filter(|id| *id != REFUSED);
+        let mut ids: Vec<u32> = ids.collect();
+        ids.sort_unstable();
+        ids.into_iter()
+    }
+
+    /// Marks the series that the store has evicted as refused.
+    pub(crate) fn refuse(&mut self, is_gone: impl Fn(u32) -> bool) {
+        for place in self.places.values_mut().filter(|one| one.id != REFUSED && is_gone(one.id)) {
+            self.bytes -= place.bytes.take().unwrap_or(0) as usize;
+            place.id = REFUSED;
+            self.refused += 1;
+        }
+    }
+
+    /// Has refused series ask for room again when they are next recorded.
+    pub(crate) fn retry_refused(&mut self) {
+        self.retry = true;
     }
 
     pub(crate) fn heap(&self) -> usize {
@@ -76,20 +100,19 @@ impl History {
             return;
         }
         let mut store = self.shared.held.lock();
-        let known = store.by_key.len();
         store.record_all(samples);
         if let Some(waiting) = &mut store.waiting {
             waiting.later.push(Later::Recorded(samples.to_vec()));
-        }
-        if store.by_key.len() > known {
-            // Queries remember the series of a name until the layout changes.
-            *self.shared.held.known() = Known::default();
         }
     }
 }
 
 impl Store {
     pub(crate) fn record_all(&mut self, samples: &[Record]) {
+        if std::mem::take(&mut self.recorded.retry) {
+            self.recorded.places.retain(|_, place| place.bytes.is_some());
+            self.recorded.refused = 0;
+        }
         for (labels, _, sample) in samples {
             match sample.as_float() {
                 Some(value) if !is_stale(value) => self.record(labels, value),
@@ -106,8 +129,12 @@ impl Store {
             place.id
         });
         let id = known.unwrap_or_else(|| {
-            let id = self.place_recorded(labels);
-            self.recorded.places.insert(labels.clone(), Place { id, seen, after });
+            let place = self.place_recorded(labels);
+            let id = place.unwrap_or(REFUSED);
+            let bytes = place.map(|id| self.get(id).map_or(0, Series::cost) as u32);
+            self.recorded.bytes += bytes.unwrap_or(0) as usize;
+            self.recorded.refused += usize::from(place.is_none());
+            self.recorded.places.insert(labels.clone(), Place { id, bytes, seen, after });
             id
         });
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
@@ -120,22 +147,26 @@ impl Store {
         }
     }
 
-    /// The place of a series that was not recorded until now, if there is room for it.
-    fn place_recorded(&mut self, labels: &Labels) -> u32 {
-        let Some(key) = self.recorded.key(labels) else { return REFUSED };
+    /// The ID of a series that was not recorded until now: [`REFUSED`] if its labels cannot be stored, and `None` if there is
+    /// no room.
+    fn place_recorded(&mut self, labels: &Labels) -> Option<u32> {
+        let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.by_key.get(&key) {
-            Some(&id) => id,
+            Some(&id) => Some(id),
             // Rules that make ever new series must not crowd out those of the program.
-            None if self.fixed > self.max_bytes / 4 => {
+            None if self.recorded.bytes > self.max_bytes / 4 => {
                 self.counts.refused += 1;
-                REFUSED
+                None
             }
-            None => self.admit(key, Identity::NOBODY, Origin::New),
+            None => Some(self.admit(key, Origin::New)).filter(|id| *id != REFUSED),
         }
     }
 
     fn end_recorded(&mut self, labels: &Labels) {
         let Some(place) = self.recorded.places.remove(labels) else { return };
+        self.recorded.bytes -= place.bytes.unwrap_or(0) as usize;
+        self.recorded.refused -= usize::from(place.bytes.is_none());
+        self.admission.has_ended = true;
         let series = self.series.get_mut(place.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| series.column.is_none()) {
             // Coarser tiers may have yet to show it, however short it was.

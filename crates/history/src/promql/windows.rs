@@ -14,14 +14,14 @@ use std::sync::{Mutex, PoisonError};
 use tachometer_engine::inside::Gain;
 use tachometer_query::Distribution;
 
-/// See the module. Good for one layout of one store.
+/// See the module. Valid for one store.
 #[derive(Debug, Default)]
 pub(crate) struct Windows(Mutex<Remembered>);
 
 #[derive(Debug, Default)]
 struct Remembered {
-    /// By the place of the series, and how long they are.
-    windows: HashMap<(u32, i64), Window, foldhash::fast::RandomState>,
+    /// By the serial number of the series, and how long they are.
+    windows: HashMap<(u64, i64), Window, foldhash::fast::RandomState>,
     bytes: usize,
     /// The end of a window for which there was no room though old ones were dropped.
     full_at: Option<i64>,
@@ -55,7 +55,7 @@ impl Windows {
         (after, to): (i64, i64),
         bytes: usize,
     ) -> Distribution {
-        let id = (of.place, span);
+        let id = (of.serial, span);
         let known = self.with(|all| {
             let known = all.windows.remove(&id)?;
             all.bytes -= known.bytes();
@@ -70,13 +70,17 @@ impl Windows {
         distribution
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        self.with(|all| all.bytes)
+    }
+
     fn with<T>(&self, act: impl FnOnce(&mut Remembered) -> T) -> T {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 impl Remembered {
-    fn keep(&mut self, id: (u32, i64), window: Window, most: usize) {
+    fn keep(&mut self, id: (u64, i64), window: Window, most: usize) {
         let more = window.bytes();
         if self.bytes + more > most && self.full_at != Some(window.to) {
             self.windows.retain(|_, known| known.to >= window.to - OLD);

@@ -1,19 +1,26 @@
 //! Keeps the store within its bytes: packs closed columns, some in each generation, and drops old blocks.
 //!
-//! A block goes when its tier's span is over, a part of its columns in each generation. At the bound of bytes the oldest
-//! closed block of the coarsest tier goes at once, then the next. If only open blocks are left, all rows go, and the store
-//! begins again with the next generation.
+//! A block goes when its tier's span is over, a part of its columns in each generation. At the memory limit, these steps are
+//! taken in order until the store fits:
+//!
+//! 1. The oldest closed block of the coarsest tier goes, unless it is a block of the finest tier that rules read.
+//! 2. If there are rules: the open blocks of the coarser tiers go; then each series loses the blocks that no rule reads of it;
+//!    then series that no rule reads are evicted.
+//! 3. The remaining closed blocks go, and finally all rows. The store then begins again with the next generation.
 
 use crate::column::chunk::DensePacking;
 use crate::log::Log;
 use crate::store::Store;
-use crate::store::series::{Grown, Series};
+use crate::store::admission::Eviction;
+use crate::store::series::Grown;
 use crate::store::tier::Tier;
 use tachometer_engine::inside::Gains;
 use tachometer_limits::{
-    HISTORY_AGING_GENERATIONS, HISTORY_BLOCK_ROWS, HISTORY_PACKING_GENERATIONS,
-    HISTORY_PACKING_WORK,
+    HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK,
 };
+
+/// While there are rules, series are evicted rather than retained for less than this many milliseconds.
+const SHORTEST_RETENTION: i64 = 60_000;
 
 impl Store {
     pub(crate) fn bytes(&self) -> usize {
@@ -51,32 +58,73 @@ impl Store {
                 self.pack_next(at, usize::MAX);
             }
         }
+        // The limit can shrink with the memory budget.
+        if self.fixed > self.max_bytes / 4 * 3 {
+            self.shed(self.series_limit(true), Eviction::All);
+        }
+        let read_from = self.longest_reach().map(|reach| now - reach.max(SHORTEST_RETENTION));
+        let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
-            match self.tiers.iter().rposition(Tier::has_closed) {
-                Some(tier) => {
-                    // A series may have begun anew in what goes, and coarser tiers do not show that before their next row.
-                    for coarser in tier + 1..self.tiers.len() {
-                        if self.tiers[coarser].shown < self.counts.generations {
-                            self.counts.early_rows += 1;
-                            self.push_row(coarser, now, &Gains::default());
-                        }
-                    }
-                    self.tiers[tier].drop_oldest();
-                    self.tiers[tier].aging.1 = self.series.len();
-                    self.counts.displaced += self.age(tier, usize::MAX);
-                }
-                None => {
-                    // A log gets what its tiers have not shown yet: series that have ended would be in no later row.
-                    for tier in 1..self.tiers.len() {
-                        if self.log.is_some() && self.tiers[tier].shown < self.counts.generations {
-                            self.push_row(tier, now, &Gains::default());
-                        }
-                    }
-                    self.clear();
-                    break;
-                }
+            let is_spare = |&at: &usize| {
+                let last = self.tiers[at].first_closed();
+                last.is_some_and(|last| at > 0 || read_from.is_none_or(|from| last < from))
+            };
+            let has_rows = |&at: &usize| has_rules && self.tiers[at].oldest().is_some();
+            if let Some(tier) = (0..self.tiers.len()).rfind(is_spare) {
+                self.drop_block(tier, now);
+            } else if let Some(tier) = (1..self.tiers.len()).rfind(has_rows) {
+                self.log_unshown(tier, now);
+                self.clear_tier(tier);
+                self.forget();
+            } else if has_rules
+                && (self.trim(now) || self.shed(self.fixed / 8 * 7, Eviction::Unread))
+            {
+                continue;
+            } else if self.tiers[0].first_closed().is_some() {
+                self.drop_block(0, now);
+            } else {
+                (1..self.tiers.len()).for_each(|tier| self.log_unshown(tier, now));
+                self.clear();
+                break;
             }
         }
+    }
+
+    /// Drops the oldest closed block of a tier.
+    fn drop_block(&mut self, tier: usize, now: i64) {
+        // A series may have begun anew in what goes, and coarser tiers do not show that before their next row.
+        for coarser in tier + 1..self.tiers.len() {
+            if self.tiers[coarser].shown < self.counts.generations {
+                self.counts.early_rows += 1;
+                self.push_row(coarser, now, &Gains::default());
+            }
+        }
+        self.tiers[tier].drop_oldest();
+        self.tiers[tier].aging.1 = self.series.len();
+        self.counts.displaced += self.age(tier, usize::MAX);
+    }
+
+    /// Gives the log what a tier has not shown yet: series that have ended would be in no later row.
+    fn log_unshown(&mut self, tier: usize, now: i64) {
+        if self.log.is_some() && self.tiers[tier].shown < self.counts.generations {
+            self.push_row(tier, now, &Gains::default());
+        }
+    }
+
+    /// Drops the chunks of each series in the finest tier that no rule reads. Returns `true` if there were any.
+    fn trim(&mut self, now: i64) -> bool {
+        let tier = &self.tiers[0];
+        let mut grown = Grown::default();
+        for series in self.series.iter_mut().flatten() {
+            let (block, _) = tier.block_from(now - SHORTEST_RETENTION.max(series.reach.into()));
+            grown.add(series.tracks[0].drop_before(block, None));
+        }
+        if grown.chunks < 0 {
+            self.trimmed = tier.block_from(now - SHORTEST_RETENTION).1.or(Some(now));
+            self.counts.displaced += grown.chunks.unsigned_abs() as u64;
+        }
+        self.grew(grown);
+        grown.chunks < 0
     }
 
     /// Lets so many series, at most, let go what lies before a tier's oldest block; how many chunks went.
@@ -87,14 +135,16 @@ impl Store {
         }
         let (mut grown, mut dropped) = (Grown::default(), 0);
         let (block, open) = (tiers[tier].first_block, tiers[tier].open_block());
+        let (rows, previous_rows) =
+            (tiers[tier].rows_of(block), tiers[tier].rows_of(open.wrapping_sub(1)));
         let Tier { aging: (next, left), staged, .. } = &mut tiers[tier];
         for _ in 0..most.min(*left) {
             let places = series.len();
             if let Some(series) = &mut series[*next % places] {
                 // Nothing of what goes comes to it later.
                 grown.add(series.push_staged(tier, staged));
-                grown.add(series.tracks[tier].turn(open));
-                let gone = series.tracks[tier].drop_before(block, HISTORY_BLOCK_ROWS);
+                grown.add(series.tracks[tier].turn(open, previous_rows));
+                let gone = series.tracks[tier].drop_before(block, Some(rows));
                 dropped -= gone.chunks;
                 grown.add(gone);
             }
@@ -132,7 +182,7 @@ impl Store {
         let mut grown = series.push_staged(*tier, &tiers[*tier].staged);
         let (float, precision) = (series.key.is_float(), series.key.definition.precision);
         let track = &mut series.tracks[*tier];
-        grown.add(track.turn(*block + 1));
+        grown.add(track.turn(*block + 1, tiers[*tier].rows_of(*block)));
         let before = track.head.heap();
         track.head.settle();
         grown.bytes += track.head.heap() as isize - before as isize;
@@ -167,18 +217,23 @@ impl Store {
         work
     }
 
-    fn clear(&mut self) {
+    /// Drops all rows of a tier.
+    fn clear_tier(&mut self, tier: usize) {
         for series in self.series.iter_mut().flatten() {
-            for track in &mut series.tracks {
-                self.counts.displaced += 1 + track.clear() as u64;
-            }
+            let track = &mut series.tracks[tier];
+            self.columns = self.columns.saturating_sub(track.bytes(tier));
+            let chunks = track.clear();
+            self.chunks = self.chunks.saturating_sub(chunks);
+            self.counts.displaced += 1 + chunks as u64;
         }
-        for tier in &mut self.tiers {
-            tier.clear();
-            // The last generation went, too: no row is made of it later.
-            tier.shown = self.counts.generations;
-        }
-        self.packing.clear();
+        self.tiers[tier].clear();
+        // The last generation went, too: no row is made of it later.
+        self.tiers[tier].shown = self.counts.generations;
+        self.packing.retain(|packing| packing.tier != tier);
+    }
+
+    fn clear(&mut self) {
+        (0..self.tiers.len()).for_each(|tier| self.clear_tier(tier));
         // No tier waits any more to show what has gone.
         for id in std::mem::take(&mut self.leaving) {
             if let Some(series) = &mut self.series[id as usize] {
@@ -192,23 +247,19 @@ impl Store {
     /// Drops series that have nothing left, and nothing to come.
     pub(crate) fn forget(&mut self) {
         let shown = self.tiers.iter().map(|tier| tier.shown).min().unwrap_or_default();
-        for (id, place) in self.series.iter_mut().enumerate() {
-            let spent = |series: &mut Series| series.is_spent() && series.seen <= shown;
-            let Some(series) = place.take_if(spent) else { continue };
-            self.fixed -= Series::cost(&series.key, self.tiers.len());
-            self.by_key.remove(&series.key);
-            self.free.push(id as u32);
-            if let Some(log) = &mut self.log {
-                log.forget(id as u32);
+        for id in 0..self.series.len() as u32 {
+            if self.get(id).is_some_and(|series| series.is_spent() && series.seen <= shown) {
+                self.remove(id);
             }
         }
+        self.leaving.retain(|&id| self.series[id as usize].is_some());
     }
 
     /// [`Store::bytes`] and the number of chunks, with all columns and series counted anew.
     #[cfg(test)]
     pub(crate) fn counted(&self) -> (usize, usize) {
         let series = || self.series.iter().flatten();
-        let fixed: usize = series().map(|series| Series::cost(&series.key, self.tiers.len())).sum();
+        let fixed: usize = series().map(|series| series.cost()).sum();
         let tracks = || series().flat_map(|series| series.tracks.iter().enumerate());
         let columns: usize = tracks().map(|(tier, track)| track.bytes(tier)).sum();
         let bytes = self.bytes() - self.fixed - self.columns + fixed + columns;
@@ -254,6 +305,6 @@ impl Packing {
     /// The next block has closed already: generations come more slowly than before.
     pub(crate) fn hurry(&mut self) {
         let (least, most) = HISTORY_PACKING_GENERATIONS;
-        self.quota *= most.div_ceil(least) as usize;
+        self.quota = self.quota.saturating_mul(most.div_ceil(least) as usize);
     }
 }

@@ -65,6 +65,12 @@ impl Key {
         self.number(bits) / self.definition.unit.divisor() as f64
     }
 
+    /// The memory that its labels take.
+    pub(crate) fn label_bytes(&self) -> usize {
+        let one = |(name, value): &(String, String)| 48 + 2 * ALLOCATION + name.len() + value.len();
+        ALLOCATION + self.labels.iter().map(one).sum::<usize>()
+    }
+
     pub(crate) fn label(&self, name: &str) -> Option<&str> {
         self.labels.iter().find(|label| label.0 == name).map(|label| label.1.as_str())
     }
@@ -108,6 +114,15 @@ pub(crate) struct Series {
     pub(crate) key: Key,
     /// Its number in the store.
     pub(crate) place: u32,
+    /// The number of series that were inserted up to this one. Unlike `place`, it is never reused.
+    pub(crate) serial: u64,
+    /// See [`Store::reach`](super::Store::reach).
+    pub(crate) reach: u32,
+    /// Whether the history keeps its labels alive, because the engine does not have the series.
+    pub(crate) owns_labels: bool,
+    /// Whether it is known to be zero when it starts, unlike a scraped series.
+    #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
+    pub(crate) starts_at_zero: bool,
     /// Its column among the last generation's numbers or histograms, if it has one.
     pub(crate) column: Option<u32>,
     /// Whether its numbers are bits of floats.
@@ -138,7 +153,21 @@ impl Series {
         };
         let tracks = (0..tiers).map(|_| track()).collect();
         let (floats, current) = (key.is_float(), Current::Scalar(0));
-        Series { key, place, column: None, floats, identity, live: false, seen: 0, current, tracks }
+        Series {
+            key,
+            place,
+            serial: 0,
+            reach: 0,
+            owns_labels: true,
+            starts_at_zero: true,
+            column: None,
+            floats,
+            identity,
+            live: false,
+            seen: 0,
+            current,
+            tracks,
+        }
     }
 
     /// The series begins anew, after that.
@@ -146,14 +175,27 @@ impl Series {
         self.tracks.iter_mut().for_each(|track| track.breaks(origin));
     }
 
-    /// Bytes that it takes for as long as history has it.
-    pub(crate) fn cost(key: &Key, tiers: usize) -> usize {
-        let labels: usize =
-            key.labels.iter().map(|(name, value)| 48 + name.len() + value.len()).sum();
-        // In the map and in lists, which may be half empty, and what it showed last; in the table, which is nearly full.
-        let lists = 5 * size_of::<u32>() + size_of::<Current>();
-        let places = 2 * (2 * size_of::<Key>() + lists) + size_of::<Option<Series>>() * 9 / 8;
-        labels + ALLOCATION * (2 + 2 * key.labels.len()) + places + tiers * size_of::<Track>()
+    /// The memory that a series takes apart from its rows and labels.
+    pub(crate) fn shared_cost(tiers: usize) -> usize {
+        // The map may be half empty. The table is nearly full.
+        let map = 2 * (size_of::<(Key, u32)>() + 1);
+        let lists = 4 * size_of::<u32>() + size_of::<Current>();
+        map + lists + size_of::<Option<Series>>() * 9 / 8 + ALLOCATION + tiers * size_of::<Track>()
+    }
+
+    /// The memory that it takes apart from its rows.
+    pub(crate) fn cost(&self) -> usize {
+        let labels = if self.owns_labels { self.key.label_bytes() } else { 0 };
+        Series::shared_cost(self.tracks.len()) + labels
+    }
+
+    /// Drops the last state of a histogram that has ended in all tiers, and returns the bytes that were counted for it.
+    pub(crate) fn release(&mut self) -> usize {
+        if self.key.is_histogram() {
+            self.current = Current::Scalar(0);
+        }
+        let marks = self.tracks.iter_mut().map(|track| track.mark.take()).enumerate();
+        marks.map(|(tier, mark)| mark.as_deref().filter(|_| tier > 0).map_or(0, weight)).sum()
     }
 
     /// Whether history has nothing of it any more.
@@ -172,7 +214,7 @@ impl Series {
         (gain, told): (&mut Gain, &Gains),
     ) -> (Grown, Option<Origin>) {
         let track = &mut self.tracks[at];
-        let mut grown = track.turn(row.block);
+        let mut grown = track.turn_to(row);
         let mut origin = track.origin(row.number);
         track.broken = None;
         track.last_row = row.number + 1;
@@ -227,7 +269,7 @@ impl Series {
             debug_assert_eq!((row.number, track.broken), (track.last_row, None));
             if row.block != track.head.block {
                 grown.bytes += track.head.heap() as isize - before as isize;
-                grown.add(track.turn(row.block));
+                grown.add(track.turn_to(row));
                 before = 0;
             }
             track.head.extend_scalars((row.block, row.index), values, self.floats, false);
@@ -294,6 +336,20 @@ impl Series {
         staged.held(column as usize).map(|(_, now)| now).or_else(mark).cloned()
     }
 
+    /// Continues the series up to and including `row` of a log without a change. `value` is its last number.
+    pub(crate) fn repeat_logged(&mut self, at: usize, row: RowPlace, value: u64) -> Grown {
+        let track = &mut self.tracks[at];
+        let rows = (row.number + 1).saturating_sub(track.last_row);
+        track.last_row += rows;
+        // The memory limit may have dropped the block.
+        if rows == 0 || track.open(row.block).is_none() {
+            return Grown::default();
+        }
+        let before = track.head.growing();
+        track.head.repeat(row.index + 1 - rows as u16, rows as u16, value, self.floats);
+        Grown { bytes: track.head.growing() as isize - before as isize, chunks: 0 }
+    }
+
     /// As [`Series::push`], of a row that was read from a log; what it took more.
     pub(crate) fn push_logged(
         &mut self,
@@ -303,7 +359,7 @@ impl Series {
         shown: Logged<'_>,
     ) -> Grown {
         let track = &mut self.tracks[at];
-        let mut grown = track.turn(row.block);
+        let mut grown = track.turn_to(row);
         let before = track.heap(at);
         let origin = match track.broken.take() {
             Some(broken) if origin == Origin::Continues => broken,
@@ -421,20 +477,24 @@ impl Track {
         self.heap(tier) as isize - before as isize
     }
 
-    #[cfg(test)]
+    /// The memory of all its columns.
     pub(crate) fn bytes(&self, tier: usize) -> usize {
         let chunks: usize = self.chunks.iter().map(Chunk::heap).sum();
         self.heap(tier) + chunks + self.places()
     }
 
-    /// Closes the column if it is of a block before this one; what it took more.
-    pub(crate) fn turn(&mut self, block: u32) -> Grown {
+    fn turn_to(&mut self, row: RowPlace) -> Grown {
+        self.turn(row.block, row.previous_rows.into())
+    }
+
+    /// Closes the column if it is of a block before this one; what it took more. The previous block has `previous_rows` rows.
+    pub(crate) fn turn(&mut self, block: u32, previous_rows: usize) -> Grown {
         if self.head.is_empty() || self.head.block >= block {
             return Grown::default();
         }
         let before = self.head.heap() + self.places();
         let (mut chunks, mut closed) = (0, 0);
-        let rows = [HISTORY_BLOCK_ROWS; 2];
+        let rows = if self.head.block + 1 == block { previous_rows } else { HISTORY_BLOCK_ROWS };
         if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
             && !self.chunks.back_mut().is_some_and(|last| last.extend(&chunk, rows))
         {
@@ -453,13 +513,15 @@ impl Track {
     }
 
     /// Drops what lies before `block`; what it took more, which is less than nothing.
-    pub(crate) fn drop_before(&mut self, block: u32, rows: usize) -> Grown {
+    ///
+    /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is given.
+    pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> Grown {
         let (mut dropped, mut bytes, places) = (0, 0, self.places());
         while self.chunks.front().is_some_and(|chunk| chunk.last < block) {
             bytes += self.chunks.pop_front().map_or(0, |chunk| chunk.heap());
             dropped += 1;
         }
-        if let Some(chunk) = self.chunks.front_mut() {
+        if let Some((chunk, rows)) = self.chunks.front_mut().zip(rows) {
             bytes += chunk.heap();
             chunk.advance(block, rows);
             bytes -= chunk.heap();

@@ -23,6 +23,8 @@ pub(crate) struct RowPlace {
     pub(crate) number: u64,
     pub(crate) block: u32,
     pub(crate) index: u16,
+    /// The number of rows in the previous block.
+    pub(crate) previous_rows: u16,
 }
 
 #[derive(Debug)]
@@ -129,17 +131,28 @@ impl Staged {
     /// What waits for a column whose series has so many rows, in one block.
     #[cfg(feature = "promql")]
     pub(crate) fn waiting(&self, column: usize, rows: u64, block: u32) -> Waiting<'_> {
-        let is_its = |row: &&Row| {
-            row.place.number >= rows && row.place.block == block && column < row.values.len()
+        // Rows are consecutive, have the same columns, and span two blocks at most.
+        let (first, many) = match self.rows.front().zip(self.rows.back()) {
+            Some((front, back)) if column < front.values.len() => {
+                let all = self.rows.len();
+                let in_last = all.min(usize::from(back.place.index) + 1);
+                let of_block = match block {
+                    _ if block == back.place.block => all - in_last..all,
+                    _ if block == front.place.block => 0..all - in_last,
+                    _ => 0..0,
+                };
+                let given = rows.saturating_sub(front.place.number) as usize;
+                let first = given.max(of_block.start);
+                (first, of_block.end.saturating_sub(first))
+            }
+            _ => (0, 0),
         };
-        let first = self.rows.iter().position(|row| is_its(&row)).unwrap_or(self.rows.len());
-        let many = self.rows.range(first..).take_while(is_its).count();
         Waiting { staged: self, column, first, many }
     }
 
-    /// How many columns are to be passed so that there is room for another row.
-    pub(crate) fn excess(&self) -> usize {
-        let oldest = self.rows.front().filter(|_| self.rows.len() >= HISTORY_STAGED_ROWS);
+    /// How many columns are to be passed so that there is room for another row, if at most `most` rows may wait.
+    pub(crate) fn excess(&self, most: usize) -> usize {
+        let oldest = self.rows.len().checked_sub(most).and_then(|at| self.rows.get(at));
         oldest.map_or(0, |row| (row.due - self.passed) as usize)
     }
 

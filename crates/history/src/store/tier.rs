@@ -8,6 +8,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
+/// A block closes early once it takes an eighth of the memory limit, because only closed blocks can be dropped one at a time.
+/// It then has at least this many rows and bytes.
+const SHORTEST_BLOCK: (usize, isize) = (60, 1 << 20);
+const _: () = assert!(SHORTEST_BLOCK.0 > tachometer_limits::HISTORY_STAGED_ROWS);
+
 /// A tier: rows of one resolution.
 #[derive(Debug, Default)]
 pub(crate) struct Tier {
@@ -18,7 +23,7 @@ pub(crate) struct Tier {
     /// Whether columns of closed blocks are packed to the fewest bytes. Those of the finest tier leave soon and are read most:
     /// they stay nearly as they grew, unless there is no other.
     pub(crate) dense: bool,
-    /// Closed blocks, all of them full.
+    /// Closed blocks.
     blocks: VecDeque<Closed>,
     /// Bytes of them.
     packed: usize,
@@ -26,6 +31,10 @@ pub(crate) struct Tier {
     pub(crate) first_block: u32,
     /// Times of the open block's rows.
     open: Vec<i64>,
+    /// About how many bytes the columns of the open block take.
+    pub(crate) open_bytes: isize,
+    /// The number of rows in the block that closed last.
+    previous_rows: u16,
     /// Rows there ever were.
     pub(crate) rows: u64,
     /// The generation that the last row shows.
@@ -47,6 +56,7 @@ pub(crate) struct Tier {
 struct Closed {
     first: i64,
     last: i64,
+    rows: usize,
     times: Box<[u8]>,
 }
 
@@ -55,14 +65,11 @@ impl Closed {
         let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let ends = times.first().copied().zip(times.last().copied());
         let (first, last) = ends.unwrap_or_default();
-        Closed { first, last, times: numbers::pack(&bits, false, true).into() }
+        Closed { first, last, rows: times.len(), times: numbers::pack(&bits, false, true).into() }
     }
 
     fn times(&self) -> Arc<[i64]> {
-        numbers::unpack(&self.times, HISTORY_BLOCK_ROWS)
-            .into_iter()
-            .map(|time| time as i64)
-            .collect()
+        numbers::unpack(&self.times, self.rows).into_iter().map(|time| time as i64).collect()
     }
 }
 
@@ -100,16 +107,33 @@ impl Tier {
         let (number, index) = (self.rows, self.open.len() as u16);
         self.open.push(time);
         self.rows += 1;
-        RowPlace { number, block: self.open_block(), index }
+        RowPlace { number, block: self.open_block(), index, previous_rows: self.previous_rows }
     }
 
-    pub(crate) fn is_full(&self) -> bool {
-        self.open.len() == HISTORY_BLOCK_ROWS
+    /// Whether the open block is to be closed, in a store with this memory limit.
+    pub(crate) fn is_full(&self, max_bytes: usize) -> bool {
+        let is_large = self.open_bytes >= SHORTEST_BLOCK.1.max((max_bytes / 8) as isize);
+        self.open.len() >= if is_large { SHORTEST_BLOCK.0 } else { HISTORY_BLOCK_ROWS }
+    }
+
+    /// The number of rows of a closed block. Of any other block it is the maximum.
+    pub(crate) fn rows_of(&self, block: u32) -> usize {
+        let closed =
+            block.checked_sub(self.first_block).and_then(|at| self.blocks.get(at as usize));
+        closed.map_or(HISTORY_BLOCK_ROWS, |closed| closed.rows)
+    }
+
+    /// The first block that has a row at or after `time`, and the time of its first row.
+    pub(crate) fn block_from(&self, time: i64) -> (u32, Option<i64>) {
+        let at = self.blocks.partition_point(|closed| closed.last < time);
+        let first = self.blocks.get(at).map(|closed| closed.first).or(self.open.first().copied());
+        (self.first_block + at as u32, first)
     }
 
     /// Closes the open block; the number of it.
     pub(crate) fn close(&mut self) -> u32 {
         let number = self.open_block();
+        (self.open_bytes, self.previous_rows) = (0, self.open.len() as u16);
         self.packed += size_of::<Closed>() + ALLOCATION;
         self.blocks.push_back(Closed::new(&std::mem::take(&mut self.open)));
         self.packed += self.blocks.back().map_or(0, |closed| closed.times.len());
@@ -119,10 +143,6 @@ impl Tier {
     /// The last row of the oldest closed block.
     pub(crate) fn first_closed(&self) -> Option<i64> {
         self.blocks.front().map(|closed| closed.last)
-    }
-
-    pub(crate) fn has_closed(&self) -> bool {
-        !self.blocks.is_empty()
     }
 
     pub(crate) fn drop_oldest(&mut self) {
@@ -135,7 +155,7 @@ impl Tier {
     pub(crate) fn clear(&mut self) {
         self.first_block = self.open_block() + 1;
         self.blocks.clear();
-        self.packed = 0;
+        (self.packed, self.open_bytes) = (0, 0);
         self.open = Vec::new();
         self.staged.clear();
         (self.regular, self.aging) = (false, (0, 0));

@@ -4,11 +4,15 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 use test_support::own_process;
 
 /// Bytes that are allocated now.
 static LIVE: AtomicIsize = AtomicIsize::new(0);
+
+/// The most that were allocated at once.
+static PEAK: AtomicIsize = AtomicIsize::new(0);
 
 /// The system's allocator, with the count.
 struct Weighing;
@@ -16,7 +20,8 @@ struct Weighing;
 // SAFETY: hands everything to the system's allocator, as it came.
 unsafe impl GlobalAlloc for Weighing {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        LIVE.fetch_add(layout.size() as isize, Ordering::Relaxed);
+        let size = layout.size() as isize;
+        PEAK.fetch_max(LIVE.fetch_add(size, Ordering::Relaxed) + size, Ordering::Relaxed);
         // SAFETY: the caller's promises are passed on.
         unsafe { System.alloc(layout) }
     }
@@ -147,5 +152,29 @@ fn bytes_are_those_of_the_allocator() {
             assert!(freed <= said, "{freed} bytes were freed, {said} counted");
             assert!(freed >= said / 2, "{freed} bytes were freed, {said} counted");
         }
+    });
+}
+
+#[test]
+fn a_refused_query_allocates_little() {
+    own_process(|| {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let level = |at: usize| registry.metric("level", "Of a test.").label("at", at.to_string());
+        let _levels: Vec<Gauge> = (0..600).map(|at| level(at).gauge().unwrap()).collect();
+        let history = History::builder().start(&engine).unwrap();
+        let now = engine.refresh().unix_time().as_millis() as i64;
+        let (query, settings) = (Query::parse("level").unwrap(), Settings::default());
+        let before = LIVE.load(Ordering::Relaxed);
+        PEAK.store(before, Ordering::Relaxed);
+        let error = query.range(&history, (now, now + 10_000), 1, &settings).unwrap_err();
+        assert!(error.to_string().contains("points"), "{error}");
+        let peak = PEAK.load(Ordering::Relaxed) - before;
+        assert!(peak < 8 << 20, "{peak} bytes");
+        // A large result that fits is complete.
+        let answer = query.range(&history, (now, now + 2_999), 1, &settings);
+        let Ok(Answer::Matrix(ranges)) = answer else { panic!("it fits") };
+        assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 600 * 3_000);
     });
 }

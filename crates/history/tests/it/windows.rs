@@ -6,3 +6,4 @@ mod latest;
 mod model;
 mod queried;
 mod rules;
+mod starts;

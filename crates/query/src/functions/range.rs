@@ -9,6 +9,7 @@ use super::super::plan::{Ends as AtEnds, Node};
 use super::super::select::{Windows, by_labels};
 use super::super::source::{Content, Series, is_stale};
 use super::super::value::{Line, Point, Sample, assemble};
+use super::super::zero::FromZero;
 use super::label::missing;
 use super::rate::OfEnds;
 use super::window::{Span, Window};
@@ -25,6 +26,8 @@ pub(crate) struct RangeFunction {
     /// It is of numbers or of histograms, and not of both in one window.
     is_of_one_kind: bool,
     keeps_name: bool,
+    /// It measures how much a counter rose, so the zero from which the counter started is a sample.
+    from_zero: bool,
     /// What it is of, where a selector says what stands at its ends.
     of_change: Option<Change>,
     /// Refuses parameters; called where a window has numbers.
@@ -57,6 +60,7 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         histograms: Histograms::None,
         is_of_one_kind: false,
         keeps_name: false,
+        from_zero: false,
         of_change: None,
         check: |_| Ok(()),
     };
@@ -70,6 +74,7 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
     let ends = |of_window, of_ends| RangeFunction { of_ends: Some(of_ends), ..all(of_window) };
     let counter = |of_window, of_ends| RangeFunction {
         histograms: Histograms::Increase,
+        from_zero: true,
         ..ends(of_window, of_ends)
     };
     let value = |of_window, of_ends| RangeFunction { keeps_name: true, ..ends(of_window, of_ends) };
@@ -86,7 +91,9 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         "idelta" => all(|window| rate::between_last_two(window, false)),
         "increase" => total(true, false, counter(rate::increase, rate::INCREASE)),
         "integral" => floats(over_time::integral),
-        "irate" => all(|window| rate::between_last_two(window, true)),
+        "irate" => {
+            RangeFunction { from_zero: true, ..all(|window| rate::between_last_two(window, true)) }
+        }
         "last_over_time" => value(|w| Some(over_time::last(w)?.1), |ends, _| Some(ends.last.1)),
         "mad_over_time" => floats(over_time::median_deviation),
         "max_over_time" => floats(|window| over_time::extreme(window, |value, most| value > most)),
@@ -195,6 +202,7 @@ pub(crate) fn call(
     let others = args.iter().filter(|arg| !is_range(arg));
     let parameters = others.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
     let place = evaluation.place(matrix.at().or(Some(at)));
+    let from_zero = FromZero::set(function.from_zero && matches!(matrix.bare(), Node::Matrix(..)));
     if let Some(lines) = at_once(evaluation, function, matrix, &place)? {
         return assemble(lines);
     }
@@ -203,10 +211,9 @@ pub(crate) fn call(
         _ => AtEnds::Samples,
     };
     let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
-    let mut lines = Vec::with_capacity(windows.series.len());
+    drop(from_zero);
     let mut slide = Slide::default();
-    for series in &windows.series {
-        let before = evaluation.request.bytes();
+    let lines = evaluation.collect(&windows.series, |evaluation, series| {
         slide.load(evaluation, &windows, &**series, function.histograms)?;
         let mut points = Vec::new();
         for (step, time) in steps.times().enumerate() {
@@ -223,16 +230,14 @@ pub(crate) fn call(
                 evaluation.push(&mut points, step, value)?;
             }
         }
-        evaluation.request.settle(before, 0)?;
         if notes::is_noted() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
                 function.check_name(series.labels(), &place);
             }
             slide.check_distance(&windows, function.of_change.is_some(), &points, &place);
         }
-        let labels = function.labels(series.labels());
-        evaluation.keep(&mut lines, Line { labels, points })?;
-    }
+        Ok(Line { labels: function.labels(series.labels()), points })
+    })?;
     assemble(lines)
 }
 

@@ -1,6 +1,7 @@
 //! [`RuleManagerBuilder`]: settings of a manager, and its start.
 
 use super::RuleManager;
+use super::conditions::Conditions;
 use super::evaluator::Evaluator;
 use super::mailbox::Mailbox;
 use super::own::Manager;
@@ -174,8 +175,11 @@ impl RuleManagerBuilder {
             mailbox: Mailbox::new(engine.interval()),
             last: Mutex::default(),
             own,
+            conditions: Conditions::new(&handle),
+            priority: Mutex::default(),
             state,
         });
+        evaluator.prioritize(&evaluator.rules());
         let thread = match handle.is_by_hand() {
             true => OwnThread::none(),
             false => evaluator.clone().spawn()?,

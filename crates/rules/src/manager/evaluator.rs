@@ -1,11 +1,13 @@
 //! [`Evaluator`]: shared by a manager's thread, its handle and its readers; and the course of one evaluation.
 
+use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Word};
 use super::own::Manager;
 use super::state_file::StateFile;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
 use crate::recorded::Recorded;
+use crate::recorded::retention::{Reach, selectors};
 use crate::{AlertState, Evaluation, RuleObserver, Rules};
 use arc_swap::ArcSwap;
 use std::fmt;
@@ -16,6 +18,7 @@ use std::time::{Duration, Instant};
 use tachometer_engine::inside::{EngineHandle, OwnThread, Subscriber};
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
+use tachometer_history::inside::{Interest, Priority};
 use tachometer_query::Source;
 
 /// One evaluation, as followers receive it.
@@ -52,6 +55,8 @@ pub struct Evaluator {
     /// None if the engine does not record its own metrics.
     pub(super) own: Option<Manager>,
     pub(super) state: Option<StateFile>,
+    pub(super) conditions: Conditions,
+    pub(super) priority: Mutex<Option<Priority>>,
 }
 
 impl fmt::Debug for Evaluator {
@@ -75,9 +80,13 @@ impl Subscriber for Evaluator {
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((now_ms, elapsed));
         if self.engine.is_by_hand() {
             self.evaluate(Some(snapshot.generation()), now_ms);
-        } else if self.mailbox.leave(snapshot.generation(), now_ms) {
+            return;
+        }
+        let skips = self.mailbox.leave(snapshot.generation(), now_ms);
+        if skips {
             self.count(|own| &own.skipped);
         }
+        self.conditions.arrived(now_ms, skips);
     }
 
     fn finish(&self, limit: Duration) {
@@ -104,6 +113,22 @@ impl Evaluator {
 
     fn count(&self, counter: fn(&Manager) -> &Counter) {
         self.own.iter().for_each(|own| counter(own).inc());
+    }
+
+    fn panicked(&self) {
+        self.count(|own| &own.panics);
+        self.conditions.panicked();
+    }
+
+    /// Tells the history and the recorded series what `rules` read.
+    pub(super) fn prioritize(&self, rules: &Rules) {
+        let Some(history) = &self.history else { return };
+        let mut interest = Interest::default();
+        selectors(&rules.groups, |matchers, back_ms| interest.add(matchers, back_ms));
+        let priority = history.prioritize(interest);
+        *self.priority.lock().unwrap_or_else(PoisonError::into_inner) = Some(priority);
+        let mut recorded = self.recorded.write();
+        (recorded.reach, recorded.is_in_history) = (Reach::of(&rules.groups), true);
     }
 
     /// The thread.
@@ -140,17 +165,18 @@ impl Evaluator {
         let evaluate = || rules.evaluate_each(tick, now_ms, &*self.source, generation.is_some());
         // The panic hook has reported it; the next generation evaluates the rest.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
-            self.count(|own| &own.panics);
+            self.panicked();
             Evaluation::default()
         });
         self.view.store(Arc::new(rules.groups.clone()));
         if let Some(history) = &self.history {
             history.record(&evaluation.recorded);
         }
+        self.conditions.evaluated(&rules);
         for observer in &self.observers {
             let tell = || observer.evaluated(now_ms, &evaluation, &rules);
             if catch_unwind(AssertUnwindSafe(tell)).is_err() {
-                self.count(|own| &own.panics);
+                self.panicked();
             }
         }
         self.tell(&Round { generation, now_ms, evaluation: &evaluation });

@@ -4,6 +4,7 @@
 //! aggregator only puts it into a mailbox ([`mailbox`]), from which the manager's thread takes it.
 
 mod builder;
+mod conditions;
 mod evaluator;
 mod mailbox;
 mod own;
@@ -26,7 +27,12 @@ use tachometer_query::{QueryError, Source};
 /// Groups with no interval, or with an interval no longer than the engine's, are evaluated after
 /// every snapshot, at that snapshot's timestamp in the history. Other groups are evaluated once per
 /// interval. [Observers](super::RuleObserver) are called immediately after each evaluation.
-/// Dropping the manager stops it.
+///
+/// Dropping the manager stops it. If the engine keeps running and has no other manager, that is
+/// logged and shown in health reports, unless [`stop`](RuleManager::stop) was called first. Rules
+/// that fail, reach their alert limit or are evaluated late are reported in the same way.
+///
+/// The series that the rules select have priority in the history.
 ///
 /// # Threads
 ///
@@ -77,6 +83,7 @@ use tachometer_query::{QueryError, Source};
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]
+#[must_use = "rules are no longer evaluated when the manager is dropped"]
 pub struct RuleManager {
     evaluator: Arc<Evaluator>,
     /// None where the engine is driven by hand.
@@ -122,7 +129,10 @@ impl RuleManager {
     pub fn replace(&self, files: impl IntoIterator<Item = RuleFile>) {
         // Outside of the lock: the iterator may read files.
         let files: Vec<_> = files.into_iter().collect();
-        self.evaluator.rules().replace(files);
+        let mut rules = self.evaluator.rules();
+        rules.replace(files);
+        self.evaluator.prioritize(&rules);
+        drop(rules);
         self.evaluator.changed();
     }
 
@@ -175,6 +185,9 @@ impl RuleManager {
 
 impl Drop for RuleManager {
     fn drop(&mut self) {
+        if !self.evaluator.engine.is_foreign() && !self.evaluator.mailbox.is_stopping() {
+            self.evaluator.conditions.dropped();
+        }
         self.stop();
     }
 }

@@ -36,6 +36,8 @@ fn the_bound_holds_and_the_coarsest_goes_first() {
     let persistence = history.persistence().unwrap();
     assert!(persistence.deleted_segments > 0 && persistence.bytes <= bound, "{persistence:?}");
     assert_eq!((persistence.bytes, persistence.segments), (disk(), segments(&folder.log()).len()));
+    let problems = engine.handle().degradations();
+    assert!(problems.iter().any(|one| one.what.contains("retention on disk")), "{problems:?}");
     assert!(persistence.written_bytes > 4 * bound, "{persistence:?}");
     let known = history.window("level", &[("at", "7")], seconds(60)).unwrap();
     let known = known.series().next().unwrap().points();
@@ -89,6 +91,8 @@ fn a_disk_that_refuses_does_not_stop_it() {
         let full = history.persistence().unwrap();
         assert!(full.dropped_rows >= 5 && full.errors >= 1 && full.failing.is_some(), "{full:?}");
         assert_eq!(points(&history, "work_total").len(), 19, "in memory it goes on");
+        let problems = life.engine.handle().degradations();
+        assert!(problems.iter().any(|one| one.what.contains("cannot write to")), "{problems:?}");
         limit_files(libc::RLIM_INFINITY);
         wait_until("a row that is written again", || {
             life.step();
@@ -97,6 +101,11 @@ fn a_disk_that_refuses_does_not_stop_it() {
         });
         life.steps(10);
         flush(&history);
+        wait_until("the problem has ended", || {
+            life.step();
+            flush(&history);
+            life.engine.handle().degradations().is_empty()
+        });
         let known = points(&history, "work_total");
         drop(history);
         let again = Life::begin(100_000);

@@ -1,0 +1,230 @@
+//! Many Raft groups in one process, with default settings, a history and the shipped rules.
+//!
+//! `cargo bench --features history,rules --bench groups` measures everything. Arguments select one measurement:
+//!
+//! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
+//! - `open GROUPS SECONDS`: the CPU time to open a history directory and replay the rules, as `tacho open` does.
+//!
+//! Each measurement runs in a fresh process. The clock is manual, so snapshots, the history and the rules all run inside
+//! `Engine::refresh`, and the CPU time of that call is what the monitoring threads use in a real process.
+//!
+//! Each group leads two followers and commits ten entries per second. One group in a hundred has no leader.
+
+use std::error::Error;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc};
+use tachometer::rules::{AlertState, RuleFile, RuleManager};
+use tachometer::{Engine, History, ManualClock, Registry};
+
+type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
+
+const START: Duration = Duration::from_secs(1_800_000_000);
+const ENTRIES_PER_SECOND: u64 = 10;
+const LEADERLESS_EVERY: usize = 100;
+const MIB: f64 = (1 << 20) as f64;
+
+fn main() -> Result {
+    let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
+    match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        [] => {
+            let all =
+                [["watch", "1000", "1200"], ["watch", "10000", "400"], ["open", "1000", "660"]];
+            all.into_iter().try_for_each(|args| in_fresh_process(&args))
+        }
+        ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?),
+        ["open", groups, seconds] => {
+            let name = format!("tachometer-groups-{}", std::process::id());
+            let directory = std::env::temp_dir().join(name);
+            let path = directory.to_str().ok_or("the temporary directory's name is not UTF-8")?;
+            let result = in_fresh_process(&["write", groups, seconds, path])
+                .and_then(|()| open(groups.parse()?, &directory));
+            std::fs::remove_dir_all(&directory)?;
+            result
+        }
+        ["write", groups, seconds, path] => {
+            write(groups.parse()?, seconds.parse()?, Path::new(path))
+        }
+        ["read", groups, path] => open(groups.parse()?, Path::new(path)),
+        _ => Err("usage: groups [watch|open GROUPS SECONDS]".into()),
+    }
+}
+
+fn in_fresh_process(args: &[&str]) -> Result {
+    let status = Command::new(std::env::current_exe()?).args(args).status()?;
+    if status.success() { Ok(()) } else { Err(format!("{args:?} ended with {status}").into()) }
+}
+
+/// The CPU time of all threads of this process.
+fn cpu_time() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: `time` is valid for writing.
+    assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) }, 0);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+/// A size in /proc/self/status, in bytes.
+fn status_bytes(field: &str) -> Result<f64> {
+    let status = std::fs::read_to_string("/proc/self/status")?;
+    let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_suffix("kB"));
+    Ok(value.ok_or("no such field")?.trim().parse::<f64>()? * 1024.0)
+}
+
+struct Node {
+    groups: Vec<(RaftMetrics, [PeerMetrics; 2])>,
+    clock: ManualClock,
+    engine: Engine,
+    random: u64,
+}
+
+impl Node {
+    fn start(count: usize) -> Result<Node> {
+        let (registry, clock) = (Registry::new(), ManualClock::at(START));
+        let mut groups = Vec::new();
+        for group in 0..count {
+            let scope = registry.scope([("group", format!("orders/{group}"))])?;
+            let raft = RaftMetrics::register(&scope)?;
+            raft.running.set(1.0);
+            raft.node_state.at(["1"]).set(NodeState::Leader.value());
+            raft.current_leader.set(if group % LEADERLESS_EVERY == 0 { -1.0 } else { 1.0 });
+            let peers = [raft.peer("2"), raft.peer("3")];
+            groups.push((raft, peers));
+        }
+        let engine = Engine::builder().registry(&registry).own_metrics(true).manual(&clock);
+        let engine = engine.label("service", "broker").label("node", "1").start()?;
+        Ok(Node { groups, clock, engine, random: 88_172_645_463_325_252 })
+    }
+
+    /// Records one second of work, and returns the CPU time of the snapshot after it.
+    fn second(&mut self, second: u64) -> Duration {
+        let random = &mut self.random;
+        // Between `least` and four times as much.
+        let mut latency = |least: u64| {
+            *random ^= *random << 13;
+            *random ^= *random >> 7;
+            *random ^= *random << 17;
+            least + *random % (3 * least)
+        };
+        let index = (second * ENTRIES_PER_SECOND) as f64;
+        for (raft, peers) in &self.groups {
+            for _ in 0..ENTRIES_PER_SECOND {
+                raft.proposals.at(Outcome::Ok).inc();
+                raft.entries_committed.inc();
+                raft.commit_batch.record(1);
+                raft.commit_latency.record(latency(1_000_000));
+                raft.log_append_duration.record(latency(200_000));
+                raft.apply_duration.record(latency(20_000));
+                for peer in peers {
+                    peer.append_entries_sent.inc();
+                    peer.append_entries_sent_bytes.add(latency(100));
+                    peer.entries_replicated.inc();
+                    peer.requests(Rpc::AppendEntries).ok.inc();
+                    raft.rpc_duration.at(Rpc::AppendEntries).record(latency(300_000));
+                }
+            }
+            for gauge in [&raft.last_log_index, &raft.commit_index, &raft.last_applied] {
+                gauge.set(index);
+            }
+            for peer in peers {
+                peer.matched_index.set(index);
+                peer.last_heartbeat.set((START.as_secs() + second) as f64);
+            }
+        }
+        self.clock.advance(Duration::from_secs(1));
+        let before = cpu_time();
+        self.engine.refresh();
+        cpu_time() - before
+    }
+}
+
+fn shipped_rules() -> Result<RuleFile> {
+    Ok(RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?)
+}
+
+/// Fails unless every evaluation succeeded and exactly the groups without a leader are firing.
+fn check(manager: &RuleManager, groups: usize) -> Result {
+    manager.read(|rules| {
+        let mut all = rules.status().flat_map(|(_, _, rules)| rules);
+        if let Some(status) = all.find(|status| status.failures > 0) {
+            return Err(format!("a rule failed: {status:?}").into());
+        }
+        let (firing, expected) =
+            (rules.count(AlertState::Firing), groups.div_ceil(LEADERLESS_EVERY));
+        if firing == expected {
+            Ok(())
+        } else {
+            Err(format!("{firing} alerts, not {expected}").into())
+        }
+    })
+}
+
+fn watch(groups: usize, seconds: u64) -> Result {
+    let empty = status_bytes("VmRSS:")?;
+    let mut node = Node::start(groups)?;
+    let history = History::builder().start(&node.engine)?;
+    let manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
+    let (mut times, mut history_bytes) = (Vec::new(), 0);
+    for second in 1..=seconds {
+        times.push(node.second(second));
+        history_bytes = history.bytes().max(history_bytes);
+    }
+    check(&manager, groups)?;
+    let (snapshot, peak) = (node.engine.snapshot(), status_bytes("VmHWM:")? - empty);
+    let steady = &times[times.len() / 2..];
+    let mean = steady.iter().sum::<Duration>().as_secs_f64() / steady.len() as f64;
+    let share =
+        |name| -> Result<f64> { Ok(snapshot.histogram(name)?.sum() as f64 / 1e7 / seconds as f64) };
+    let (from, to) = history.kept().ok_or("the history is empty")?;
+    println!("{groups} groups for {seconds} s: {} series", snapshot.len());
+    println!("  stored: {} series, all of them for {} s", history.series(), (to - from).as_secs());
+    println!(
+        "  peak resident memory: {:.0} MiB, of which the history {:.0} MiB and the rest {:.1} KB per group",
+        peak / MIB,
+        history_bytes as f64 / MIB,
+        (peak - history_bytes as f64) / 1e3 / groups as f64
+    );
+    println!("  CPU time in the second half: {:.1} % of a core", 100.0 * mean);
+    println!(
+        "  elapsed time over the whole run: history {:.1} %, rules {:.1} %",
+        share("tachometer_history_append_seconds")?,
+        share("tachometer_rule_evaluation_duration_seconds")?
+    );
+    Ok(())
+}
+
+fn write(groups: usize, seconds: u64, directory: &Path) -> Result {
+    let mut node = Node::start(groups)?;
+    let history = History::builder().directory(directory).start(&node.engine)?;
+    let _manager = RuleManager::builder().file(shipped_rules()?).start(&node.engine, &history)?;
+    for second in 1..=seconds {
+        node.second(second);
+        history.flush(Duration::from_secs(60))?;
+    }
+    let bytes = history.persistence().map_or(0, |log| log.bytes);
+    println!("{groups} groups for {seconds} s: {:.0} MiB on disk", bytes as f64 / MIB);
+    Ok(())
+}
+
+fn open(groups: usize, directory: &Path) -> Result {
+    let began = cpu_time();
+    let history = History::builder().directory(directory).max_bytes(1 << 30).open()?;
+    let opened = cpu_time();
+    let (from, to) = history.kept().ok_or("the history is empty")?;
+    let clock = ManualClock::at(from);
+    let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start()?;
+    let manager = RuleManager::builder().file(shipped_rules()?);
+    let manager = manager.start_over(&engine, Arc::new(history.clone()))?;
+    while engine.refresh().unix_time() < to {
+        clock.advance((to - engine.snapshot().unix_time()).min(Duration::from_secs(5)));
+    }
+    check(&manager, groups)?;
+    println!(
+        "  CPU time: {:.2} s to open {} series, {:.2} s to replay the rules",
+        (opened - began).as_secs_f64(),
+        history.series(),
+        (cpu_time() - opened).as_secs_f64()
+    );
+    Ok(())
+}

@@ -1,0 +1,82 @@
+//! The memory limit of the process's control group, which default memory limits respect.
+
+use once_cell::race::OnceBox;
+use std::path::Path;
+
+/// A default limit is at most the control group's limit divided by this number.
+const DIVISOR: u64 = 4;
+
+/// Returns `default`, or a quarter of the control group's memory limit if that is less.
+///
+/// The limit is read once.
+pub fn within_cgroup(default: usize) -> usize {
+    // No thread waits for another here, so a forked child cannot hang.
+    static LIMIT: OnceBox<Option<u64>> = OnceBox::new();
+    let read = |path: &Path| std::fs::read_to_string(path).ok();
+    let is_available = cfg!(all(target_os = "linux", not(miri)));
+    share(default, *LIMIT.get_or_init(|| Box::new(is_available.then(|| limit(read)).flatten())))
+}
+
+fn share(default: usize, limit: Option<u64>) -> usize {
+    let share = limit.and_then(|limit| usize::try_from(limit / DIVISOR).ok());
+    share.map_or(default, |share| share.min(default))
+}
+
+/// The lowest limit of the process's group and its ancestors, in either version of the hierarchy.
+fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let groups = read(Path::new("/proc/self/cgroup"))?;
+    let of_line = |line: &str| {
+        let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
+        let (mount, file) = match controllers {
+            "" => ("/sys/fs/cgroup", "memory.max"),
+            _ if controllers.split(',').any(|name| name == "memory") => {
+                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+            }
+            _ => return None,
+        };
+        // A container may see its own group at the mount point, which is the last ancestor.
+        let ancestors = Path::new(group.trim_start_matches('/')).ancestors();
+        let texts = ancestors.filter_map(|group| read(&Path::new(mount).join(group).join(file)));
+        texts.filter_map(|text| text.trim().parse::<u64>().ok()).min()
+    };
+    groups.lines().filter_map(of_line).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn default_with(groups: &str, files: &[(&str, &str)]) -> usize {
+        let own = [("/proc/self/cgroup", groups)];
+        let read = |path: &Path| {
+            let found = own.iter().chain(files).find(|(name, _)| Path::new(name) == path);
+            found.map(|(_, text)| (*text).to_owned())
+        };
+        share(256 << 20, limit(read))
+    }
+
+    #[test]
+    fn version_2_uses_the_lowest_limit_of_all_ancestors() {
+        let files = [
+            ("/sys/fs/cgroup/pod/app/memory.max", "max\n"),
+            ("/sys/fs/cgroup/pod/memory.max", "134217728\n"),
+            ("/sys/fs/cgroup/memory.max", "268435456\n"),
+        ];
+        assert_eq!(default_with("0::/pod/app\n", &files), 32 << 20);
+        assert_eq!(default_with("0::/\n", &files), 64 << 20);
+    }
+
+    #[test]
+    fn version_1_finds_a_group_that_is_mounted_at_the_root() {
+        let files = [("/sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456\n")];
+        assert_eq!(default_with("5:cpu:/a\n4:blkio,memory:/docker/a\n0::/\n", &files), 64 << 20);
+    }
+
+    #[test]
+    fn the_default_applies_without_a_limit() {
+        let unlimited = [("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")];
+        assert_eq!(default_with("4:memory:/\n", &unlimited), 256 << 20);
+        assert_eq!(default_with("0::/\n", &[("/sys/fs/cgroup/memory.max", "max\n")]), 256 << 20);
+        assert_eq!(default_with("nonsense", &[]), 256 << 20);
+    }
+}

@@ -1,0 +1,137 @@
+//! The series that rules read. The store admits them first and retains them longest.
+
+use crate::History;
+use crate::store::Store;
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use tachometer_engine::inside::Labels;
+use tachometer_engine::{Definition, Kind};
+use tachometer_query::{METRIC_NAME, Matcher};
+
+/// The selectors of a set of rules.
+#[derive(Debug, Default)]
+pub struct Interest {
+    by_name: HashMap<String, Vec<Selector>, foldhash::fast::RandomState>,
+    unnamed: Vec<Selector>,
+}
+
+#[derive(Debug)]
+struct Selector {
+    matchers: Vec<Matcher>,
+    /// How many milliseconds it reads, at least 1.
+    reach: u32,
+    /// It selects a classic part of a histogram, such as `x_bucket`.
+    is_part: bool,
+}
+
+impl Interest {
+    /// Adds a selector that looks back `back_ms` milliseconds.
+    pub fn add(&mut self, matchers: &[Matcher], back_ms: i64) {
+        let reach = u32::try_from(back_ms.max(1)).unwrap_or(u32::MAX);
+        let selector = |matchers, is_part| Selector { matchers, reach, is_part };
+        let Some(name) = matchers.iter().find_map(Matcher::metric) else {
+            return self.unnamed.push(selector(matchers.to_vec(), false));
+        };
+        self.by_name.entry(name.to_owned()).or_default().push(selector(matchers.to_vec(), false));
+        if let Some(asked) = super::classic::Asked::of(matchers)
+            && let Some(name) = asked.matchers.iter().find_map(Matcher::metric).map(str::to_owned)
+        {
+            self.by_name.entry(name).or_default().push(selector(asked.matchers, true));
+        }
+    }
+
+    fn selectors(&self) -> impl Iterator<Item = &Selector> {
+        self.by_name.values().flatten().chain(&self.unnamed)
+    }
+
+    fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
+        let value = |name: &str| match name {
+            METRIC_NAME => definition.name.as_str(),
+            name => labels.iter().find(|label| label.0 == name).map_or("", |label| &label.1),
+        };
+        let named = self.by_name.get(&definition.name).into_iter().flatten();
+        let selecting = named.chain(&self.unnamed).filter(|selector| {
+            (!selector.is_part || definition.kind == Kind::Histogram)
+                && selector.matchers.iter().all(|one| one.matches_value(value(one.name())))
+        });
+        selecting.map(|selector| selector.reach).max().unwrap_or(0)
+    }
+}
+
+/// The interests of all rule managers that read a history.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Interests {
+    all: Vec<Arc<Interest>>,
+    /// For each interest, whether its owner still exists.
+    owners: Vec<Weak<()>>,
+    has_changed: bool,
+}
+
+impl Interests {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// See [`Store::reach`].
+    pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
+        self.all.iter().map(|one| one.reach(definition, labels)).max().unwrap_or(0)
+    }
+
+    /// The longest reach that is at most `span`, or `None` if there are no rules.
+    pub(crate) fn longest(&self, span: i64) -> Option<i64> {
+        let all = self.all.iter().flat_map(|one| one.selectors());
+        let within = all.map(|selector| i64::from(selector.reach)).filter(|reach| *reach <= span);
+        (!self.is_empty()).then(|| within.max().unwrap_or(0))
+    }
+
+    /// Whether a rule selects the metric by its name.
+    pub(crate) fn names(&self, name: &str) -> bool {
+        self.all.iter().any(|one| one.by_name.contains_key(name))
+    }
+
+    /// The same interests, for another store.
+    pub(crate) fn for_another_store(&self) -> Interests {
+        Interests { has_changed: true, ..self.clone() }
+    }
+}
+
+/// Keeps an [`Interest`] in effect.
+#[derive(Debug)]
+#[must_use = "the series lose their priority when this is dropped"]
+pub struct Priority {
+    _owner: Arc<()>,
+}
+
+impl History {
+    /// Gives priority to the series of `interest`, from the next snapshot on.
+    #[doc(hidden)]
+    pub fn prioritize(&self, interest: Interest) -> Priority {
+        let owner = Arc::new(());
+        let interests = &mut self.shared.held.lock().admission.interests;
+        interests.all.push(Arc::new(interest));
+        interests.owners.push(Arc::downgrade(&owner));
+        interests.has_changed = true;
+        Priority { _owner: owner }
+    }
+}
+
+impl Store {
+    /// Updates the reach of all series if rules were added or removed, and returns `true` in that case.
+    pub(crate) fn follow_rules(&mut self) -> bool {
+        let interests = &mut self.admission.interests;
+        while let Some(at) = interests.owners.iter().position(|owner| owner.strong_count() == 0) {
+            interests.owners.remove(at);
+            interests.all.remove(at);
+            interests.has_changed = true;
+        }
+        if !std::mem::take(&mut interests.has_changed) {
+            return false;
+        }
+        for id in 0..self.series.len() {
+            let key = self.series[id].as_ref().map(|series| &series.key);
+            let reach = key.map_or(0, |key| self.reach(&key.definition, &key.labels));
+            self.series[id].iter_mut().for_each(|series| series.reach = reach);
+        }
+        true
+    }
+}

@@ -1,0 +1,51 @@
+//! The zero from which a counter or histogram of this process started.
+//!
+//! The first row of a series already contains its first increments, so `increase` would not see them. For `rate`, `increase` and
+//! `irate`, the history therefore adds a sample of zero just after the last row that did not have the series. This corresponds to
+//! a Prometheus server that ingests created timestamps. No zero is stored, and other functions do not see it.
+
+use crate::column::Origin;
+use crate::reading::{Reading, Rows, Stretch};
+use crate::store::series::Series;
+use tachometer_engine::Kind;
+
+impl Series {
+    /// Whether the series has a zero before each of its starts.
+    pub(crate) fn has_zeros(&self) -> bool {
+        self.starts_at_zero && matches!(self.key.definition.kind, Kind::Counter | Kind::Histogram)
+    }
+}
+
+impl Rows {
+    /// The time of the zero before `stretch`, if the series started there and the zero is within these rows.
+    pub(crate) fn zero_before<C>(&self, stretch: &Stretch<C>) -> Option<i64> {
+        if stretch.origin != Origin::New {
+            return None;
+        }
+        let first = stretch.first.time;
+        let previous =
+            self.parts.iter().rev().find_map(|part| {
+                part.times[..part.times.partition_point(|&time| time < first)].last()
+            });
+        let zero = previous.map(|time| time + 1).or(self.start)?.min(first - 1);
+        // Rows that are a millisecond apart leave no time between a series' end and its restart.
+        let is_free = stretch.before.as_ref().is_none_or(|before| before.time < zero);
+        (is_free && zero > self.after).then_some(zero)
+    }
+}
+
+impl Reading {
+    /// The times of the zeros in its rows. A series whose first value is zero needs none.
+    pub(crate) fn zeros(&self) -> Vec<i64> {
+        let stretches = self.stretches(self.rows.after, i64::MAX);
+        let zeros = stretches.iter().filter_map(|stretch| {
+            let zero = self.rows.zero_before(stretch)?;
+            let first = match self.key.is_histogram() {
+                true => self.count_at(stretch.first.time, 1),
+                false => stretch.first.value(),
+            };
+            (first > 0).then_some(zero)
+        });
+        zeros.collect()
+    }
+}

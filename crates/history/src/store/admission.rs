@@ -1,0 +1,247 @@
+//! Decides which series the store has when not all of them fit.
+//!
+//! Series may take two thirds of the memory limit, apart from their rows. Series that have ended make room first, then those that
+//! no rule reads. Refused series are admitted as soon as there is room again.
+
+use crate::column::Origin;
+#[cfg(feature = "promql")]
+use crate::promql::interest::Interests;
+use crate::store::series::{Key, Series};
+use crate::store::{REFUSED, Store};
+use tachometer_engine::Definition;
+use tachometer_engine::inside::{Identity, Labels};
+
+/// The number of generations between attempts to admit refused series.
+const RETRY_GENERATIONS: u64 = 60;
+/// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
+const MIN_ENDED_BYTES: usize = 1 << 20;
+
+#[derive(Debug, Default)]
+pub(crate) struct Admission {
+    #[cfg(feature = "promql")]
+    pub(crate) interests: Interests,
+    /// The number of series of the layout that are refused.
+    pub(crate) refused: usize,
+    /// Whether rules read one of them.
+    pub(crate) refuses_rule_inputs: bool,
+    /// The number of series that were ever inserted.
+    pub(crate) inserted: u64,
+    /// The number of series that were ever removed.
+    pub(crate) removed: u64,
+    /// Whether series may have ended since their memory was last checked.
+    pub(crate) has_ended: bool,
+    /// A lower limit for series that no rule reads, after some of them had to make room for rows.
+    ceiling: Option<usize>,
+    /// The generation before which refused series are not tried again.
+    retry_at: u64,
+}
+
+/// The most valuable series that an eviction may remove.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Eviction {
+    /// Series that have ended and are outside the range of every rule.
+    Ended,
+    /// Live series that no rule reads, and then ended series that rules still read.
+    Unread,
+    /// Any series.
+    All,
+}
+
+impl Store {
+    pub(crate) fn get(&self, id: u32) -> Option<&Series> {
+        self.series.get(id as usize)?.as_ref()
+    }
+
+    /// How many milliseconds of a series rules read, or 0 if it has no priority. Tachometer's own metrics
+    /// explain what is missing, so they have priority too.
+    pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
+        let own = u32::from(definition.name.starts_with("tachometer_"));
+        #[cfg(feature = "promql")]
+        return self.admission.interests.reach(definition, labels).max(own);
+        #[cfg(not(feature = "promql"))]
+        {
+            let _ = labels;
+            own
+        }
+    }
+
+    /// The longest range in milliseconds that rules read from the finest tier, or `None` if there are no rules.
+    pub(crate) fn longest_reach(&self) -> Option<i64> {
+        #[cfg(feature = "promql")]
+        return self.admission.interests.longest(self.tiers[0].span);
+        #[cfg(not(feature = "promql"))]
+        None
+    }
+
+    /// The limit of [`Store::fixed`] for admitting a series.
+    pub(crate) fn series_limit(&self, is_read: bool) -> usize {
+        let limit = self.max_bytes / 3 * 2;
+        self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
+    }
+
+    /// The number of current series that are not stored.
+    pub(crate) fn refused(&self) -> usize {
+        #[cfg(feature = "promql")]
+        return self.admission.refused + self.recorded.refused;
+        #[cfg(not(feature = "promql"))]
+        self.admission.refused
+    }
+
+    /// Whether refused series should be tried again, because rules have changed or there is room.
+    pub(crate) fn should_readmit(&mut self) -> bool {
+        #[cfg(feature = "promql")]
+        let has_changed = self.follow_rules();
+        #[cfg(not(feature = "promql"))]
+        let has_changed = false;
+        if self.refused() == 0 {
+            self.admission.ceiling = None;
+            return false;
+        }
+        let is_due = self.counts.generations >= self.admission.retry_at;
+        if is_due {
+            self.admission.retry_at = self.counts.generations + RETRY_GENERATIONS;
+            if self.admission.ceiling.is_some() && self.bytes() < self.max_bytes / 2 {
+                self.admission.ceiling = Some(self.fixed + self.max_bytes / 8);
+            }
+        }
+        let has_room = is_due && self.fixed + self.max_bytes / 64 < self.series_limit(false);
+        #[cfg(feature = "promql")]
+        if has_changed || has_room {
+            self.recorded.retry_refused();
+        }
+        (has_changed || has_room) && self.admission.refused > 0
+    }
+
+    /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
+    pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
+        let cost = Series::shared_cost(self.tiers.len()) + key.label_bytes();
+        if self.fixed + cost > self.series_limit(false) {
+            self.counts.refused += 1;
+            return REFUSED;
+        }
+        self.insert(key, Identity::NOBODY, origin, true)
+    }
+
+    /// Adds a series and returns its ID.
+    pub(crate) fn insert(
+        &mut self,
+        key: Key,
+        identity: Identity,
+        origin: Origin,
+        owns_labels: bool,
+    ) -> u32 {
+        let id = self.free.pop().unwrap_or_else(|| {
+            if self.series.len() == self.series.capacity() {
+                // As `Series::shared_cost` assumes.
+                self.series.reserve_exact(1 + self.series.len() / 8);
+            }
+            self.series.push(None);
+            (self.series.len() - 1) as u32
+        });
+        self.by_key.insert(key.clone(), id);
+        self.admission.inserted += 1;
+        let mut series = Series::new((id, key), identity, origin, self.tiers.len());
+        series.reach = self.reach(&series.key.definition, &series.key.labels);
+        (series.serial, series.owns_labels) = (self.admission.inserted, owns_labels);
+        self.fixed += series.cost();
+        self.series[id as usize] = Some(series);
+        id
+    }
+
+    /// Counts a series' labels if the history owns them. Those of a live series belong to the engine's layout.
+    pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
+        let series = self.series[id as usize].as_mut();
+        if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
+            self.fixed -= series.cost();
+            series.owns_labels = owns_labels;
+            self.fixed += series.cost();
+        }
+    }
+
+    /// Removes a series with all of its rows.
+    pub(crate) fn remove(&mut self, id: u32) {
+        let Some(series) = self.series[id as usize].take() else { return };
+        self.fixed -= series.cost();
+        for (tier, track) in series.tracks.iter().enumerate() {
+            self.columns = self.columns.saturating_sub(track.bytes(tier));
+            self.chunks = self.chunks.saturating_sub(track.chunks.len());
+        }
+        self.by_key.remove(&series.key);
+        self.free.push(id);
+        self.admission.removed += 1;
+        if let Some(log) = &mut self.log {
+            log.forget(id);
+        }
+    }
+
+    /// Removes series until they take at most `target` bytes, and returns how many of them were live.
+    ///
+    /// If live series may be removed, no rows may be staged, and columns must be assigned afterwards.
+    pub(crate) fn evict(&mut self, target: usize, most: Eviction) -> u64 {
+        if self.fixed <= target {
+            return 0;
+        }
+        let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
+        let rank = |series: &Series| {
+            let is_in_range = now.saturating_sub(series.seen) * step < u64::from(series.reach);
+            // Histograms have the largest rows. Removing the latest series first keeps whole metrics.
+            let live = (!series.key.is_histogram(), u64::MAX - series.serial);
+            match (series.live, series.reach) {
+                (false, _) if !is_in_range => (Eviction::Ended, 0, (false, series.seen)),
+                (true, 0) => (Eviction::Unread, 0, live),
+                (false, _) => (Eviction::Unread, 1, (false, series.seen)),
+                (true, _) => (Eviction::All, 0, live),
+            }
+        };
+        let ranked = self.series.iter().flatten().map(|series| (rank(series), series.place));
+        let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= most).collect();
+        victims.sort_unstable();
+        let (before, mut live) = (self.admission.removed, 0);
+        for (_, id) in victims {
+            if self.fixed <= target {
+                break;
+            }
+            live += u64::from(self.get(id).is_some_and(|series| series.live));
+            self.remove(id);
+        }
+        let ended = self.admission.removed - before - live;
+        self.counts.refused += live;
+        self.counts.displaced += ended;
+        let is_gone = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
+        self.leaving.retain(|&id| !is_gone(id));
+        if live > 0 {
+            self.ids.iter_mut().filter(|id| is_gone(**id)).for_each(|id| *id = REFUSED);
+            #[cfg(feature = "promql")]
+            self.recorded.refuse(is_gone);
+        }
+        live
+    }
+
+    /// Like [`Store::evict`], at any time. Returns `true` if a series was removed.
+    pub(crate) fn shed(&mut self, target: usize, most: Eviction) -> bool {
+        let before = self.fixed;
+        self.evict(target, Eviction::Ended);
+        let is_removable = |series: &Series| most == Eviction::All || series.reach == 0;
+        if self.fixed > target && self.series.iter().flatten().any(is_removable) {
+            self.hand_out_all();
+            self.tell();
+            self.evict(target, most);
+            self.assign_columns();
+            self.admission.ceiling = Some(self.fixed);
+            self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
+        }
+        self.fixed < before
+    }
+
+    /// Removes the series that ended first if ended series take too much, so that churn does not displace all rows.
+    pub(crate) fn limit_ended(&mut self) {
+        let most = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
+        if std::mem::take(&mut self.admission.has_ended) && self.fixed > most {
+            let ended = self.series.iter().flatten().filter(|series| !series.live);
+            let bytes: usize = ended.map(Series::cost).sum();
+            if bytes > most {
+                self.evict(self.fixed - (bytes - most / 8 * 7), Eviction::Ended);
+            }
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! The first increments of a series count for `rate` and `increase` if the series is known to have started at zero.
+
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings};
+use tachometer::{Clock as _, Counter, Engine, Histogram, History, ManualClock, Registry};
+use tachometer_engine::inside::{Collected, CollectedFamily, CollectedValue};
+use test_support::by_hand_with;
+
+struct Host {
+    registry: Registry,
+    clock: ManualClock,
+    engine: Engine,
+}
+
+impl Host {
+    fn new() -> Host {
+        let (registry, clock) =
+            (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+        let engine = by_hand_with(&registry, &clock);
+        Host { registry, clock, engine }
+    }
+
+    fn history(&self) -> History {
+        History::builder().start(&self.engine).unwrap()
+    }
+
+    fn run(&self, seconds: u64) {
+        for _ in 0..seconds {
+            self.clock.advance(Duration::from_secs(1));
+            self.engine.refresh();
+        }
+    }
+
+    /// The only value of a query now, rounded to six digits. An instant and a range query must agree on it.
+    fn ask(&self, history: &History, text: &str) -> Option<f64> {
+        let (query, settings) = (Query::parse(text).unwrap(), Settings::default());
+        let now = self.clock.now().unix.as_millis() as i64;
+        let round = |value: f64| (value * 1e6).round() / 1e6;
+        let Ok(Answer::Vector(samples)) = query.instant(history, now, &settings) else { panic!() };
+        assert!(samples.len() <= 1, "{text}: {samples:?}");
+        let value = samples.first().map(|sample| round(sample.value.as_float().unwrap()));
+        let range = query.range(history, (now - 1_000, now), 1_000, &settings);
+        let Ok(Answer::Matrix(ranges)) = range else { panic!() };
+        let last = ranges.first().and_then(|range| range.floats.last());
+        assert_eq!(last.filter(|last| last.0 == now).map(|last| round(last.1)), value, "{text}");
+        value
+    }
+}
+
+#[test]
+fn a_new_member_counts_until_it_leaves_the_window() {
+    let host = Host::new();
+    let errors = host.registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]);
+    let (errors, history) = (errors.unwrap(), host.history());
+    host.run(100);
+    errors.at(["io"]).add(3);
+    host.run(1);
+    let ask = |query| host.ask(&history, query);
+    assert_eq!(ask("increase(errors_total[1m])"), Some(3.0));
+    assert_eq!(ask("rate(errors_total[1m])"), Some(0.05));
+    assert_eq!(ask("round(irate(errors_total[1m]))"), Some(3.0));
+    // Other functions see only what was stored.
+    assert_eq!(ask("count_over_time(errors_total[1m])"), Some(1.0));
+    assert_eq!(ask("min_over_time(errors_total[1m])"), Some(3.0));
+    assert_eq!(ask("errors_total offset 500ms"), None);
+    host.run(59);
+    assert_eq!(ask("increase(errors_total[1m])"), Some(3.0));
+    host.run(1);
+    assert_eq!(ask("increase(errors_total[1m])"), Some(0.0));
+    host.run(1_500);
+    assert_eq!(ask("round(increase(errors_total[1h]))"), Some(3.0), "from the coarser tier");
+}
+
+#[test]
+fn increments_before_the_first_snapshot_count() {
+    let host = Host::new();
+    let history = host.history();
+    host.registry.counter("errors_total", "Errors.").unwrap().add(2);
+    host.run(1);
+    assert_eq!(host.ask(&history, "increase(errors_total[1m])"), Some(2.0));
+}
+
+#[test]
+fn a_new_histogram_counts_in_both_forms() {
+    let host = Host::new();
+    let sizes = host.registry.metric("size", "Sizes.").family::<Histogram, 1>(["kind"]).unwrap();
+    let history = host.history();
+    host.run(5);
+    [10, 30].into_iter().for_each(|size| sizes.at(["a"]).record(size));
+    for seconds in [1, 20] {
+        host.run(seconds);
+        let ask = |query| host.ask(&history, query);
+        assert_eq!(ask("histogram_count(increase(size[1m]))"), Some(2.0));
+        assert_eq!(ask("histogram_sum(increase(size[1m]))"), Some(40.0));
+        assert_eq!(ask("increase(size_count[1m])"), Some(2.0));
+        assert_eq!(ask("increase(size_bucket{le='+Inf'}[1m])"), Some(2.0));
+    }
+}
+
+#[test]
+fn a_series_that_returns_with_a_larger_value_counts_in_full() {
+    let host = Host::new();
+    let errors =
+        host.registry.metric("errors_total", "Errors.").expire_after(Duration::from_secs(3));
+    let (errors, history) = (errors.family::<Counter, 1>(["kind"]).unwrap(), host.history());
+    host.run(2);
+    errors.at(["io"]).add(2);
+    host.run(20);
+    assert_eq!(host.ask(&history, "errors_total"), None);
+    errors.at(["io"]).add(5);
+    host.run(1);
+    assert_eq!(host.ask(&history, "increase(errors_total[1m])"), Some(7.0));
+}
+
+#[test]
+fn a_history_that_starts_late_shows_no_spike() {
+    let host = Host::new();
+    let requests = host.registry.counter("requests_total", "Requests.").unwrap();
+    requests.add(1_000_000);
+    host.run(5);
+    let history = host.history();
+    host.run(5);
+    assert_eq!(host.ask(&history, "increase(requests_total[1m])"), Some(0.0));
+}
+
+#[test]
+fn a_scraped_counter_shows_no_spike() {
+    let host = Host::new();
+    let history = host.history();
+    host.run(5);
+    let mut collected = Collected::new(&host.registry);
+    let series = vec![(Vec::new(), CollectedValue::Counter(1e6))];
+    let (name, help) = ("requests_total".to_owned(), "Requests.".to_owned());
+    assert!(collected.update(&[CollectedFamily { name, help, series }]).is_empty());
+    host.run(5);
+    assert_eq!(host.ask(&history, "requests_total"), Some(1e6));
+    assert_eq!(host.ask(&history, "increase(requests_total[1m])"), Some(0.0));
+    let window = history.window("requests_total", &[], Duration::from_secs(60)).unwrap();
+    assert_eq!(window.increase(), Ok(0));
+}

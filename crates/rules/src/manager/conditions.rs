@@ -1,0 +1,102 @@
+//! Reports rules that are not evaluated to the engine, which logs it and shows it in health reports.
+
+use crate::Rules;
+use crate::evaluate::millis;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
+
+/// Snapshots may be skipped for two intervals, and at least this long, before rules count as late. A burst of scrapes alone
+/// skips some.
+const MIN_LATENESS: Duration = Duration::from_secs(2);
+/// A dropped manager is reported after this long, so that a program which is exiting logs nothing.
+const DROP_GRACE: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct Conditions {
+    failing: Condition,
+    late: Condition,
+    panics: Condition,
+    unrecorded: Condition,
+    dropped: Condition,
+    lateness_ms: i64,
+    last: Mutex<Last>,
+}
+
+#[derive(Debug, Default)]
+struct Last {
+    /// The time of the oldest snapshot that has arrived since an evaluation began.
+    waiting_ms: i64,
+    /// See [`Kept::losses`](crate::recorded::Kept::losses).
+    losses: u64,
+}
+
+impl Conditions {
+    pub(super) fn new(engine: &EngineHandle) -> Conditions {
+        let condition = |recovery: &str| engine.condition(Part::Rules, recovery);
+        Conditions {
+            failing: condition("all rules can be evaluated again"),
+            late: condition("rules are evaluated on time again"),
+            panics: condition("rule evaluation no longer panics"),
+            unrecorded: condition("the results of rules fit their memory again"),
+            dropped: condition("a new RuleManager evaluates rules"),
+            lateness_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
+            last: Mutex::default(),
+        }
+    }
+
+    fn last(&self) -> MutexGuard<'_, Last> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes a snapshot that waits for evaluation, and whether it replaces one that was waiting.
+    pub(super) fn arrived(&self, now_ms: i64, skips: bool) {
+        if !skips {
+            self.last().waiting_ms = now_ms;
+            return;
+        }
+        let waited_ms = now_ms.saturating_sub(self.last().waiting_ms);
+        if waited_ms >= self.lateness_ms {
+            let what = format_args!(
+                "rules were not evaluated for {} s, so alerts are late; see the duration of each rule at /api/v1/rules",
+                waited_ms / 1_000
+            );
+            self.late.occurred(Level::Warn, what);
+        }
+    }
+
+    pub(super) fn evaluated(&self, rules: &Rules) {
+        let all = rules.groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
+        let mut failing =
+            all.filter_map(|(rule, state)| Some((rule.name(), state.status.last_error.as_ref()?)));
+        match failing.next() {
+            None => self.failing.clear(),
+            Some((name, error)) => {
+                let others = match failing.count() {
+                    0 => String::new(),
+                    others => format!(" and {others} more"),
+                };
+                let what = format_args!("the rule {name}{others} cannot be evaluated: {error}");
+                self.failing.raise(Level::Warn, what);
+            }
+        }
+        let losses = rules.recorded.read().losses;
+        if std::mem::replace(&mut self.last().losses, losses) < losses {
+            let what = "the results of rules exceed their limit, so other rules may miss samples; \
+                        record fewer series, or raise the memory budget";
+            self.unrecorded.occurred(Level::Warn, what);
+        }
+    }
+
+    pub(super) fn panicked(&self) {
+        let what = "a rule evaluation or one of its observers panicked, so alerts may be missing";
+        self.panics.occurred(Level::Error, what);
+    }
+
+    pub(super) fn dropped(&self) {
+        let what = "a RuleManager was dropped, so its rules are not evaluated and its alerts cannot fire; \
+                    keep it in a variable, or call `stop` to end it deliberately";
+        self.dropped.raise_after(DROP_GRACE, what);
+        self.dropped.persist();
+    }
+}

@@ -1,0 +1,126 @@
+//! Limits the age and the memory of recorded samples.
+
+use super::{Kept, RecordedSeries};
+use std::collections::HashMap;
+use std::sync::PoisonError;
+use tachometer_engine::inside::within_cgroup;
+use tachometer_limits::MAX_RECORDED_BYTES;
+use tachometer_query::{Label, Sample, is_stale};
+#[cfg(feature = "history")]
+use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};
+
+/// Above this size, samples that a history also stores are kept only as far back as rules read them.
+const DUPLICATED_BYTES: usize = 2 << 20;
+/// The size of a series and its map entry, apart from labels and samples.
+const SERIES_BYTES: usize = 256;
+
+/// How many milliseconds rules look back.
+#[derive(Debug, Default)]
+pub(crate) struct Reach {
+    by_name: HashMap<String, i64>,
+    /// Of selectors without a metric name.
+    unnamed: i64,
+}
+
+impl Reach {
+    #[cfg(feature = "history")]
+    pub(crate) fn of(groups: &[GroupState]) -> Reach {
+        let mut reach = Reach::default();
+        selectors(groups, |matchers, back_ms| {
+            let known = match matchers.iter().find_map(Matcher::metric) {
+                Some(name) => reach.by_name.entry(name.to_owned()).or_default(),
+                None => &mut reach.unnamed,
+            };
+            *known = back_ms.max(*known);
+        });
+        reach
+    }
+
+    fn of_name(&self, name: &str) -> i64 {
+        self.by_name.get(name).copied().unwrap_or(0).max(self.unnamed)
+    }
+}
+
+/// Calls `each` with every selector of the rules and how many milliseconds it looks back.
+#[cfg(feature = "history")]
+pub(crate) fn selectors(groups: &[GroupState], mut each: impl FnMut(&[Matcher], i64)) {
+    for group in groups.iter().map(|state| &state.group) {
+        for rule in &group.rules {
+            rule.query.any_selector(|matchers, back_ms| {
+                each(matchers, back_ms.saturating_add(millis(group.query_offset())));
+                false
+            });
+        }
+    }
+}
+
+impl Kept {
+    /// Drops samples older than `retention_ms`, and younger ones if they take too much memory.
+    pub(crate) fn expire(&mut self, now_ms: i64, retention_ms: i64) {
+        let oldest_ms = now_ms.saturating_sub(retention_ms);
+        let (mut bytes, mut first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
+        if self.is_in_history && !self.is_lean && bytes > DUPLICATED_BYTES {
+            self.is_lean = true;
+            (bytes, first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
+        }
+        let limit = self.allowance.ask(bytes, within_cgroup(MAX_RECORDED_BYTES));
+        let mut age_ms = now_ms.saturating_sub(first_ms);
+        self.losses += u64::from(bytes > limit);
+        while bytes > limit && age_ms > 0 {
+            age_ms = age_ms / 4 * 3;
+            (bytes, _) = self.trim(now_ms, oldest_ms, now_ms - age_ms);
+        }
+        self.is_full = bytes > limit;
+        self.allowance.hold(bytes);
+    }
+
+    /// Trims all series; see [`RecordedSeries::trim`]. Returns the remaining bytes and the time of the oldest sample.
+    fn trim(&mut self, now_ms: i64, oldest_ms: i64, from_ms: i64) -> (usize, i64) {
+        let (mut bytes, mut first_ms) = (0, now_ms);
+        self.series.retain(|name, named| {
+            let read_ms = now_ms.saturating_sub(self.reach.of_name(name));
+            let floats_ms = if self.is_lean { read_ms.max(from_ms) } else { from_ms };
+            named.retain(|_, series| {
+                let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_ms) else {
+                    return false;
+                };
+                (bytes, first_ms) = (bytes + size, first_ms.min(first));
+                true
+            });
+            if named.capacity() > 4 * named.len() {
+                named.shrink_to_fit();
+            }
+            !named.is_empty()
+        });
+        (bytes, first_ms)
+    }
+}
+
+impl RecordedSeries {
+    /// Drops all samples before `oldest_ms`, and those that a query from `from_ms` on does not need; for a float series, from
+    /// `floats_ms` on. Returns the remaining bytes and the time of the first sample, or `None` if nothing remains.
+    fn trim(&self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
+        let mut samples = self.samples.write().unwrap_or_else(PoisonError::into_inner);
+        let histogram = [samples.back()?, samples.front()?].map(|one| one.1.as_histogram());
+        let histogram_bytes = histogram.into_iter().flatten().map(|one| one.bytes()).max();
+        let from_ms = if histogram_bytes.is_some() { from_ms } else { floats_ms };
+        // The last sample before that time is still the series' value, unless it ends the series.
+        while let Some((time, sample)) = samples.front() {
+            let is_replaced = samples.get(1).is_some_and(|(next, _)| *next < from_ms);
+            let is_end = *time < from_ms && sample.as_float().is_some_and(is_stale);
+            if *time >= oldest_ms && !is_replaced && !is_end {
+                break;
+            }
+            samples.pop_front();
+        }
+        let (first_ms, count) = (samples.front()?.0, samples.len());
+        if samples.capacity() > count + count / 4 + 4 {
+            samples.shrink_to(count + count / 8 + 2);
+        }
+        let bytes = samples.capacity() * size_of::<(i64, Sample)>()
+            + count * histogram_bytes.unwrap_or(0)
+            + self.labels.len() * size_of::<Label>()
+            + SERIES_BYTES;
+        Some((bytes, first_ms))
+    }
+}

@@ -1,0 +1,247 @@
+//! Rules keep working when the history is full, and whatever is lost is reported.
+
+use std::sync::{Arc, Barrier};
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings, Source};
+use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleManager, RuleObserver, Rules};
+use tachometer::{Budget, Clock as _, Counter, Engine, Gauge, History, ManualClock, Registry};
+use tachometer_engine::inside::{Kept, Memory};
+use test_support::loopback::wait_until;
+use test_support::process::stderr_of;
+use test_support::random::Random;
+use test_support::{by_hand_with, own_process};
+
+struct Host {
+    registry: Registry,
+    clock: ManualClock,
+    engine: Engine,
+    history: History,
+}
+
+fn file(rules: &str) -> RuleFile {
+    RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rules}]}}]")).unwrap()
+}
+
+fn firing(manager: &RuleManager) -> usize {
+    manager.read(|rules| rules.count(AlertState::Firing))
+}
+
+/// Whether the engine reports a problem whose description contains `text`.
+fn reports(engine: &Engine, text: &str) -> bool {
+    engine.handle().degradations().iter().any(|problem| problem.what.contains(text))
+}
+
+impl Host {
+    fn new(max_bytes: usize) -> Host {
+        let (registry, clock) =
+            (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+        let engine = by_hand_with(&registry, &clock);
+        let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
+        Host { registry, clock, engine, history }
+    }
+
+    fn gauges(&self, name: &str, count: usize) -> Vec<Gauge> {
+        let gauge =
+            |at: usize| self.registry.metric(name, "Test.").label("at", at.to_string()).gauge();
+        (0..count).map(|at| gauge(at).unwrap()).collect()
+    }
+
+    fn rules(&self, rules: &str) -> RuleManager {
+        RuleManager::builder().file(file(rules)).start(&self.engine, &self.history).unwrap()
+    }
+
+    fn run(&self, seconds: u64) {
+        for _ in 0..seconds {
+            self.clock.advance(Duration::from_secs(1));
+            self.engine.refresh();
+        }
+    }
+
+    fn ask(&self, source: &dyn Source, text: &str) -> Option<f64> {
+        let now = self.clock.now().unix.as_millis() as i64;
+        let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
+        let Ok(Answer::Vector(samples)) = answer else { panic!("{answer:?}") };
+        samples.first().and_then(|sample| sample.value.as_float())
+    }
+}
+
+#[test]
+fn series_that_rules_read_replace_others_in_a_full_history() {
+    let host = Host::new(256 << 10);
+    let _filler = host.gauges("a_filler", 1_000);
+    let down = host.gauges("z_down", 20);
+    let requests = host.registry.counter("z_requests_total", "Test.").unwrap();
+    down[7].set(1.0);
+    requests.add(1_000_000);
+    host.run(3);
+    assert_eq!(host.ask(&host.history, "count(z_down)"), None);
+    let refused = 1_021 - host.history.series();
+    assert!(reports(&host.engine, &format!("no room for {refused} series")));
+
+    // Rules that are loaded after the history is full.
+    let manager = host.rules("{alert: Down, expr: z_down == 1}");
+    host.run(1);
+    assert_eq!((firing(&manager), host.ask(&host.history, "count(z_down)")), (1, Some(20.0)));
+
+    // Replaced rules, and a series that appears later.
+    manager
+        .replace([file("{alert: Rising, expr: 'increase({__name__=~\"z_.*_total\"}[1m]) > 0'}")]);
+    host.run(3);
+    assert_eq!(host.ask(&host.history, "z_requests_total"), Some(1e6));
+    assert_eq!(firing(&manager), 0, "what it counted while it was refused is no increase");
+    host.registry.counter("z_errors_total", "Test.").unwrap().inc();
+    host.run(1);
+    assert_eq!(firing(&manager), 1);
+    assert!(!reports(&host.engine, "cannot fire"));
+}
+
+#[test]
+fn rule_inputs_without_room_are_reported() {
+    let host = Host::new(64 << 10);
+    let _levels = host.gauges("level", 500);
+    let _manager = host.rules("{alert: High, expr: level > 1}");
+    host.run(1);
+    assert!(reports(&host.engine, "alerts that depend on them cannot fire"));
+}
+
+#[test]
+fn a_full_history_keeps_the_range_that_rules_read() {
+    let max_bytes = 256 << 10;
+    let host = Host::new(max_bytes);
+    let (noise, level) = (host.gauges("a_noise", 200), host.gauges("z_level", 1));
+    let _manager = host.rules("{alert: High, expr: 'avg_over_time(z_level[5m]) > 1e9'}");
+    let mut random = Random::new(1);
+    for second in 1..=800 {
+        noise.iter().for_each(|one| one.set(f64::from_bits(random.next() >> 2)));
+        level[0].set(f64::from(second));
+        host.run(1);
+        assert!(host.history.bytes() <= max_bytes);
+        let samples = host.ask(&host.history, "count_over_time(z_level[5m])");
+        assert_eq!(samples, Some(f64::from(second.min(300))));
+    }
+    assert!(reports(&host.engine, "retention is shorter"));
+}
+
+#[test]
+fn refusals_are_logged_when_they_start_and_end() {
+    let said = stderr_of(|| {
+        let host = Host::new(64 << 10);
+        let brief =
+            host.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
+        let brief = brief.family::<Counter, 1>(["at"]).unwrap();
+        (0..300).for_each(|at| brief.at([&at.to_string()]).inc());
+        let _kept = host.gauges("kept", 10);
+        host.run(2);
+        assert!(reports(&host.engine, "no room"));
+        host.run(20);
+        assert!(!reports(&host.engine, "no room"));
+        assert_eq!(host.ask(&host.history, "count(kept)"), Some(10.0));
+    });
+    let Some(said) = said else { return };
+    let lines =
+        ["has no room for", "stores all series again"].map(|line| said.matches(line).count());
+    assert_eq!(lines, [1, 1], "{said}");
+}
+
+#[test]
+fn alerts_of_ended_series_resolve_and_new_series_find_room() {
+    let host = Host::new(256 << 10);
+    let down = host.registry.metric("down", "Test.").expire_after(Duration::from_secs(2));
+    let down = down.family::<Gauge, 1>(["group"]).unwrap();
+    let manager = host.rules("{alert: Down, expr: down == 1}");
+    for round in 0..60 {
+        (0..10).for_each(|at| down.handle([&format!("{round}/{at}")]).set(1.0));
+        host.run(1);
+        assert_eq!(firing(&manager), 10, "round {round}");
+        host.run(7);
+        assert_eq!(firing(&manager), 0, "round {round}");
+        assert!(host.history.bytes() <= 256 << 10);
+    }
+}
+
+#[test]
+fn recorded_samples_stay_within_the_budget() {
+    own_process(|| {
+        let budget = 32 << 20;
+        Budget::new().memory(budget).apply().unwrap();
+        let host = Host::new(256 << 20);
+        let _depths = host.gauges("depth", 300);
+        let manager = host.rules(
+            "{record: 'depth:twice', expr: depth * 2}, \
+             {record: 'depth:samples', expr: 'min(count_over_time(depth:twice[30s]))'}",
+        );
+        let held =
+            || Memory::now().parts.into_iter().find(|part| part.0 == Kept::History).unwrap().1;
+        let mut most = 0;
+        for _ in 0..400 {
+            host.run(1);
+            assert!(held() <= budget / 2);
+            most = most.max(held() - host.history.bytes());
+        }
+        // Without a limit there would be 300 * 400 samples of 24 bytes by now.
+        assert!(most > 1 << 20, "recorded samples count towards the budget: {most}");
+        assert!(held() - host.history.bytes() < 1 << 20);
+        let source = manager.source();
+        assert_eq!(host.ask(&source, "depth:samples"), Some(30.0));
+        assert_eq!(host.ask(&source, "min(count_over_time(depth:twice[5m]))"), Some(300.0));
+        assert!(host.engine.handle().degradations().is_empty());
+    });
+}
+
+#[test]
+fn failing_rules_and_alert_limits_are_reported_while_they_last() {
+    let host = Host::new(1 << 20);
+    let levels = host.gauges("level", 3);
+    let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";
+    let manager = RuleManager::builder().file(RuleFile::parse("rules.yml", text).unwrap());
+    let manager = manager.start(&host.engine, &host.history).unwrap();
+    levels.iter().for_each(|level| level.set(9.0));
+    host.run(1);
+    assert!(reports(&host.engine, "the rule High cannot be evaluated: exceeded limit of 2"));
+    levels[0].set(0.0);
+    host.run(1);
+    assert!(host.engine.handle().degradations().is_empty());
+    manager.replace([file("{record: sum, expr: level + on () level}")]);
+    host.run(1);
+    assert!(reports(&host.engine, "the rule sum cannot be evaluated"));
+}
+
+#[test]
+fn a_dropped_manager_is_reported_unless_it_was_stopped_or_replaced() {
+    let host = Host::new(1 << 20);
+    let start = || host.rules("{alert: A, expr: vector(1)}");
+    let is_reported = || {
+        host.run(2);
+        reports(&host.engine, "RuleManager was dropped")
+    };
+    start().stop();
+    assert!(!is_reported());
+    drop(start());
+    assert!(is_reported());
+    let first = start();
+    assert!(!is_reported());
+    let _second = start();
+    drop(first);
+    assert!(!is_reported());
+}
+
+#[test]
+fn rules_that_fall_behind_are_reported() {
+    /// Blocks the first evaluation until the test lets it go on.
+    struct Stuck(Barrier, std::sync::Once);
+    impl RuleObserver for Stuck {
+        fn evaluated(&self, _: i64, _: &Evaluation, _: &Rules) {
+            self.1.call_once(|| {
+                self.0.wait();
+            });
+        }
+    }
+    let engine = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(50));
+    let engine = engine.start().unwrap();
+    let history = History::builder().start(&engine).unwrap();
+    let stuck = Arc::new(Stuck(Barrier::new(2), std::sync::Once::new()));
+    let manager = RuleManager::builder().observer(stuck.clone());
+    let _manager = manager.start(&engine, &history).unwrap();
+    wait_until("late rules are reported", || reports(&engine, "alerts are late"));
+    stuck.0.wait();
+}

@@ -1,0 +1,45 @@
+//! Progress of a long step, on standard error.
+
+use crate::terminal;
+
+/// Progress is shown in steps of this many percent.
+const STEP: u64 = 20;
+
+/// Prints a line when a step begins and after each fifth of it.
+#[derive(Debug)]
+pub(super) struct Progress {
+    what: String,
+    next: u64,
+}
+
+impl Progress {
+    pub(super) fn new(what: impl Into<String>) -> Progress {
+        Progress { what: what.into(), next: 0 }
+    }
+
+    pub(super) fn show(&mut self, done: u64, total: u64) {
+        self.line(done, total).into_iter().for_each(terminal::note_line);
+    }
+
+    fn line(&mut self, done: u64, total: u64) -> Option<String> {
+        let percent = done.saturating_mul(100).checked_div(total)? / STEP * STEP;
+        (percent >= self.next).then(|| {
+            self.next = percent + STEP;
+            format!("{}: {percent} %", self.what)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_step_is_shown_once() {
+        let mut progress = Progress::new("reading");
+        let lines: Vec<_> =
+            [1, 2, 45, 46, 100, 100].iter().filter_map(|done| progress.line(*done, 100)).collect();
+        assert_eq!(lines, ["reading: 0 %", "reading: 40 %", "reading: 100 %"]);
+        assert_eq!(Progress::new("nothing").line(0, 0), None);
+    }
+}
