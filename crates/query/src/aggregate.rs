@@ -6,7 +6,7 @@ use super::eval::Evaluation;
 use super::functions::number::{Mean, Sum, number_text, quantile};
 use super::labels::Labels;
 use super::plan::{Aggregate, AggregateOp, Grouping, Node};
-use super::value::{Line, Point, Sample, assemble, grouped};
+use super::value::{Line, Point, Points, Sample, assemble, grouped};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -43,10 +43,10 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
         };
     }
     let mut out = Vec::with_capacity(groups.len());
+    let mut totals: Vec<Option<Total>> = Vec::new();
     for (labels, members) in groups {
         let (before, steps) = (evaluation.request.bytes(), evaluation.steps.count);
         evaluation.request.take(steps * size_of::<Option<Total>>())?;
-        let mut totals: Vec<Option<Total>> = Vec::new();
         totals.resize_with(steps, || None);
         for member in members {
             let points = &lines[member].points;
@@ -62,7 +62,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
                 remarked(evaluation, expr, remark, &lines[member].labels);
             }
         }
-        let points = totals.into_iter().enumerate().filter_map(|(step, total)| {
+        let points = totals.drain(..).enumerate().filter_map(|(step, total)| {
             let total = total?;
             if total.is_mixed() {
                 evaluation.warn(expr.inner.at(), || {
@@ -279,7 +279,7 @@ fn ranked(
             });
             for (value, member) in values.into_iter().take(wanted(step)) {
                 let place = *placed.entry(member).or_insert_with(|| {
-                    out.push(Line { labels: lines[member].labels.clone(), points: Vec::new() });
+                    out.push(Line { labels: lines[member].labels.clone(), points: Points::new() });
                     out.len() - 1
                 });
                 out[place].points.push(Point::float(step, value));

@@ -8,7 +8,7 @@ use super::labels::Labels;
 use super::notes;
 use super::plan::{Binary, Grouping, ManySide, Matching, Op};
 use super::request::Request;
-use super::value::{Line, Numbers, Point, Sample, Value, assemble};
+use super::value::{Line, Numbers, Point, Points, Sample, Value, assemble};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -180,7 +180,9 @@ fn with_scalar(
             kept += 1;
         }
         points.truncate(kept);
-        out.push(Line { labels, points });
+        if kept > 0 {
+            out.push(Line { labels, points });
+        }
     }
     Ok(out)
 }
@@ -237,7 +239,7 @@ fn sets(
     let labels = &expr.matching.labels;
     let ([left, right], count) = signatures(&evaluation.request, [&lhs, &rhs], labels)?;
     let empty = |lines: &[Line]| -> Vec<Line> {
-        lines.iter().map(|l| Line { labels: l.labels.clone(), points: Vec::new() }).collect()
+        lines.iter().map(|l| Line { labels: l.labels.clone(), points: Points::new() }).collect()
     };
     let (mut kept, mut added) = (empty(&lhs), empty(&rhs));
     let (mut walk_left, mut walk_right) = (Walk::new(&lhs), Walk::new(&rhs));
@@ -418,10 +420,14 @@ impl Results<'_> {
         }
         let [of_many, of_one] = [many.map(|at| &self.many[at]), one.map(|at| &self.one[at])]
             .map(|line| line.map(|line| &line.labels));
-        // A fill has the labels by which it matches.
-        let fill = self.expr.matching.labels.of(of_many.or(of_one).unwrap_or(&Labels::empty()));
-        let labels = result_labels(of_many.unwrap_or(&fill), of_one.unwrap_or(&fill), self.expr);
-        let line = Line { labels, points: Vec::new() };
+        let labels = if let Some((many, one)) = of_many.zip(of_one) {
+            result_labels(many, one, self.expr)
+        } else {
+            // A fill has the labels by which it matches.
+            let fill = self.expr.matching.labels.of(of_many.or(of_one).unwrap_or(&Labels::empty()));
+            result_labels(of_many.unwrap_or(&fill), of_one.unwrap_or(&fill), self.expr)
+        };
+        let line = Line { labels, points: Points::new() };
         evaluation.request.take(line.bytes())?;
         self.lines.push(line);
         self.at.insert((many, one), self.lines.len() - 1);

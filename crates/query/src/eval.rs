@@ -11,7 +11,7 @@ use super::plan::{At, Needs, Node, Shift, Subquery};
 use super::request::Request;
 use super::settings::Settings;
 use super::source::Source;
-use super::value::{Line, Point, Sample, Steps, Value, assemble};
+use super::value::{Line, Point, Points, Sample, Steps, Value, assemble};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,7 +104,7 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Adds a point to a line. What its value takes must have been counted, if it is new.
-    pub(crate) fn push(&self, points: &mut Vec<Point>, step: usize, value: Sample) -> Result<()> {
+    pub(crate) fn push(&self, points: &mut Points, step: usize, value: Sample) -> Result<()> {
         let had = points.capacity();
         points.push(Point { step: step as u32, value });
         match points.capacity() - had {

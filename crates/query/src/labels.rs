@@ -118,8 +118,8 @@ impl Labels {
 
     /// Returns the value of the label `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
-        let at = self.pairs().binary_search_by(|(n, _)| (**n).cmp(name)).ok()?;
-        Some(&self.pairs()[at].1)
+        // There are few labels, and most names already differ in length.
+        self.pairs().iter().find(|(own, _)| **own == *name).map(|(_, value)| &**value)
     }
 
     /// Returns the metric name, or `None` if there is none, for example because an operation

@@ -9,7 +9,7 @@ use super::functions::over_time::one_of;
 use super::labels::Labels;
 use super::plan::{Ends, Needs, Node, Selector};
 use super::source::{Content, Series, is_stale};
-use super::value::{Histograms, Line, Point, Sample, Steps};
+use super::value::{Histograms, Line, Point, Points, Sample, Steps};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ impl Evaluation<'_> {
             let labels = series.labels().clone();
             if this.needs == Needs::Numbers && series.content() == Content::Histograms {
                 this.has_left_out = true;
-                return Ok(Line { labels, points: Vec::new() });
+                return Ok(Line { labels, points: Points::new() });
             }
             let before = this.request.bytes();
             floats.clear();
@@ -126,8 +126,8 @@ impl Evaluation<'_> {
         offset: i64,
         (floats, histograms): (&[(i64, f64)], &Histograms),
         times: bool,
-    ) -> Vec<Point> {
-        let mut points = Vec::new();
+    ) -> Points {
+        let mut points = Points::new();
         let (mut float, mut histogram) = (0, 0);
         for (step, time) in steps.times().enumerate() {
             let to = time.saturating_sub(offset);
@@ -184,8 +184,8 @@ pub(crate) fn by_labels<T>(all: &mut [T], labels: impl Fn(&T) -> &Labels) {
 }
 
 /// The one point of an expression with `@`, at all steps.
-fn repeated(points: &[Point], count: usize) -> Vec<Point> {
-    let Some(point) = points.first() else { return Vec::new() };
+fn repeated(points: &[Point], count: usize) -> Points {
+    let Some(point) = points.first() else { return Points::new() };
     (0..count).map(|step| Point { step: step as u32, value: point.value.clone() }).collect()
 }
 

@@ -71,12 +71,15 @@ impl Steps {
     }
 }
 
+/// The points of a series. An instant query has one per series, which needs no allocation.
+pub(crate) type Points = smallvec::SmallVec<[Point; 1]>;
+
 /// A series at some of the steps.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub(crate) labels: Labels,
     /// By ascending step, none twice.
-    pub(crate) points: Vec<Point>,
+    pub(crate) points: Points,
 }
 
 impl Line {

@@ -5,7 +5,7 @@ use super::super::distribution::{Distribution, Fit};
 use super::super::eval::Evaluation;
 use super::super::labels::Labels;
 use super::super::plan::{Ends, Selector};
-use super::super::value::{Floats, Histograms, Point, Sample, Steps};
+use super::super::value::{Floats, Histograms, Points, Sample, Steps};
 use super::window::{Span, Window};
 use std::sync::Arc;
 
@@ -174,15 +174,15 @@ impl Evaluation<'_> {
         (steps, offset_ms): (&Steps, i64),
         (floats, histograms): (&Floats, &Histograms),
         (metric, selector): (&Labels, &Selector),
-        mut points: Vec<Point>,
-    ) -> Vec<Point> {
+        mut points: Points,
+    ) -> Points {
         let warn = |what: &str| {
             let metric = metric.metric().unwrap_or_default();
             self.warn(Some(selector.at), || format!("{what} for metric name {metric:?}"));
         };
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
             warn("encountered a mix of histograms and floats");
-            return Vec::new();
+            return Points::new();
         }
         points.retain_mut(|point| {
             let at = steps.time(point.step as usize).saturating_sub(offset_ms);

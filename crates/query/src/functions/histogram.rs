@@ -6,7 +6,7 @@ use super::super::error::Result;
 use super::super::eval::Evaluation;
 use super::super::labels::{BUCKET_BOUND, Labels};
 use super::super::plan::Node;
-use super::super::value::{Line, Point, Sample, assemble, grouped};
+use super::super::value::{Line, Point, Points, Sample, assemble, grouped};
 use super::label::text;
 use super::numbers;
 use tachometer_engine::inside::canonical_bound;
@@ -95,7 +95,7 @@ impl Histograms {
     ) -> Result<Vec<Line>> {
         let mut out = Vec::new();
         for (labels, by_step) in &self.classic {
-            let mut points = Vec::new();
+            let mut points = Points::new();
             for (step, buckets) in by_step.iter().enumerate().filter(|(_, all)| !all.is_empty()) {
                 let mut buckets = buckets.clone();
                 let (total, is_mended) = prepared(&mut buckets);

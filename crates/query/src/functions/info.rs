@@ -5,7 +5,7 @@ use super::super::eval::Evaluation;
 use super::super::labels::{Labels, METRIC_NAME};
 use super::super::matcher::{MatchOp, Matcher};
 use super::super::plan::{Node, Selector};
-use super::super::value::{Line, Point, Sample, assemble};
+use super::super::value::{Line, Point, Points, Sample, assemble};
 use std::collections::HashMap;
 
 /// The labels that say which target a series is of.
@@ -32,7 +32,7 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
     let matchers = names.iter().chain(&data).cloned().collect();
     let selector = Selector { matchers, ..Selector::default() };
     let infos = infos_at(evaluation, &selector)?;
-    let mut lines: HashMap<Labels, Vec<Point>> = HashMap::new();
+    let mut lines: HashMap<Labels, Points> = HashMap::new();
     for line in base {
         let is_info = is_info(&line.labels);
         for point in line.points {

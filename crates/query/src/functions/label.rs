@@ -6,7 +6,7 @@ use super::super::labels::{Labels, is_of_metric};
 use super::super::matcher::{MatchOp, anchored};
 use super::super::plan::Node;
 use super::super::request::Request;
-use super::super::value::{Line, Point, assemble};
+use super::super::value::{Line, Point, Points, assemble};
 use std::cmp::Ordering;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 
@@ -134,7 +134,7 @@ fn piece(text: &str) -> (&str, &str) {
 /// The series with the value 1 at the steps where `node` has no series.
 pub(crate) fn missing(node: &Node, present: &[bool]) -> Vec<Line> {
     let steps = present.iter().enumerate().filter(|(_, present)| !**present);
-    let points: Vec<_> = steps.map(|(step, _)| Point::float(step, 1.0)).collect();
+    let points: Points = steps.map(|(step, _)| Point::float(step, 1.0)).collect();
     if points.is_empty() {
         return Vec::new();
     }

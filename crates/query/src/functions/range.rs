@@ -8,7 +8,7 @@ use super::super::notes;
 use super::super::plan::{Ends as AtEnds, Node};
 use super::super::select::{Windows, by_labels};
 use super::super::source::{Content, Series, is_stale};
-use super::super::value::{Line, Point, Sample, assemble};
+use super::super::value::{Line, Point, Points, Sample, assemble};
 use super::super::zero::FromZero;
 use super::label::missing;
 use super::rate::OfEnds;
@@ -215,7 +215,7 @@ pub(crate) fn call(
     let mut slide = Slide::default();
     let lines = evaluation.collect(&windows.series, |evaluation, series| {
         slide.load(evaluation, &windows, &**series, function.histograms)?;
-        let mut points = Vec::new();
+        let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
             let parameter =
                 |index| parameters.get(index).map_or(f64::NAN, |all: &Vec<_>| all[step]);
@@ -271,13 +271,15 @@ fn at_once(
         return Ok(None);
     }
     by_labels(&mut all, |(labels, _)| labels);
-    let mut lines = Vec::with_capacity(all.len());
-    for (labels, ends) in &all {
+    let (mut lines, is_noted) = (Vec::with_capacity(all.len()), notes::is_noted());
+    for (labels, ends) in all {
         evaluation.read(ends.samples as usize)?;
-        if let Some(value) = of_ends(ends, span) {
-            function.check_name(labels, place);
-            let points = vec![Point::float(0, value)];
-            evaluation.keep(&mut lines, Line { labels: function.labels(labels), points })?;
+        if let Some(value) = of_ends(&ends, span) {
+            if is_noted {
+                function.check_name(&labels, place);
+            }
+            let points = Points::from_buf([Point::float(0, value)]);
+            evaluation.keep(&mut lines, Line { labels: function.labels(&labels), points })?;
         }
     }
     Ok(Some(lines))
