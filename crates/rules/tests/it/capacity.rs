@@ -89,7 +89,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
     host.run(3);
     assert_eq!(host.ask(&host.history, "z_requests_total"), Some(1e6));
     assert_eq!(firing(&manager), 0, "what it counted while it was refused is no increase");
-    host.registry.counter("z_errors_total", "Test.").unwrap().inc();
+    host.registry.metric("z_errors_total", "Test.").label("kind", "io").counter().unwrap().inc();
     host.run(1);
     assert_eq!(firing(&manager), 1);
     assert!(!reports(&host.engine, "cannot fire"));
@@ -176,11 +176,11 @@ fn recorded_samples_stay_within_the_budget() {
         for _ in 0..400 {
             host.run(1);
             assert!(held() <= budget / 2);
-            most = most.max(held() - host.history.bytes());
+            most = most.max(held().saturating_sub(host.history.bytes()));
         }
         // Without a limit there would be 300 * 400 samples of 24 bytes by now.
         assert!(most > 1 << 20, "recorded samples count towards the budget: {most}");
-        assert!(held() - host.history.bytes() < 1 << 20);
+        assert!(held() < host.history.bytes() + (1 << 20));
         let source = manager.source();
         assert_eq!(host.ask(&source, "depth:samples"), Some(30.0));
         assert_eq!(host.ask(&source, "min(count_over_time(depth:twice[5m]))"), Some(300.0));
