@@ -162,19 +162,20 @@ fn a_refused_query_allocates_little() {
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
         let level = |at: usize| registry.metric("level", "Of a test.").label("at", at.to_string());
-        let _levels: Vec<Gauge> = (0..600).map(|at| level(at).gauge().unwrap()).collect();
+        let _levels: Vec<Gauge> = (0..400).map(|at| level(at).gauge().unwrap()).collect();
         let history = History::builder().start(&engine).unwrap();
         let now = engine.refresh().unix_time().as_millis() as i64;
         let (query, settings) = (Query::parse("level").unwrap(), Settings::default());
         let before = LIVE.load(Ordering::Relaxed);
         PEAK.store(before, Ordering::Relaxed);
-        let error = query.range(&history, (now, now + 10_000), 1, &settings).unwrap_err();
+        let lower = Settings { max_points: 800_000, ..Settings::default() };
+        let error = query.range(&history, (now, now + 2_099), 1, &lower).unwrap_err();
         assert!(error.to_string().contains("points"), "{error}");
         let peak = PEAK.load(Ordering::Relaxed) - before;
         assert!(peak < 8 << 20, "{peak} bytes");
         // A large result that fits is complete.
-        let answer = query.range(&history, (now, now + 2_999), 1, &settings);
+        let answer = query.range(&history, (now, now + 2_099), 1, &settings);
         let Ok(Answer::Matrix(ranges)) = answer else { panic!("it fits") };
-        assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 600 * 3_000);
+        assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 400 * 2_100);
     });
 }

@@ -68,8 +68,8 @@ fn each_fault_fires_its_alert_and_no_other() {
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
         ("RaftNoLeader", "group=leader", begin + 5..=begin + 5, end..=end),
-        // With the fourth of a change each ten seconds; the last ones leave the five minutes.
-        ("RaftLeaderFlapping", "group=flapping", begin + 30..=begin + 40, end + 255..=end + 285),
+        // The first election and three changes, one each ten seconds; the last ones leave the five minutes.
+        ("RaftLeaderFlapping", "group=flapping", begin + 20..=begin + 20, end + 255..=end + 285),
         ("RaftFollowerLag", "follower=2,group=lag_seconds", begin + 10..=begin + 10, end..=end),
         (
             "RaftFollowerLagEntries",
