@@ -221,3 +221,13 @@ pub use tachometer_serve::{Listener, ListenerBuilder};
 #[cfg(all(doctest, feature = "start"))]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// The examples of the tutorial.
+#[cfg(all(doctest, feature = "start", feature = "testing"))]
+#[doc = include_str!("../docs/tutorial.md")]
+struct Tutorial;
+
+/// The example of the guide to bundles.
+#[cfg(all(doctest, feature = "start", feature = "generate"))]
+#[doc = include_str!("../docs/bundles.md")]
+struct Bundles;
