@@ -6,7 +6,10 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use tachometer::Snapshot;
 use tokio::runtime::Runtime;
+#[cfg(unix)]
 use tokio::signal::unix::{Signal, SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
@@ -186,18 +189,22 @@ pub enum End {
 /// Requests to end the process: Ctrl-C, or to terminate. None is missed, whenever it comes.
 #[derive(Debug)]
 pub struct Requests {
-    interrupt: Signal,
-    terminate: Signal,
+    #[cfg(unix)]
+    signals: (Signal, Signal),
+    #[cfg(windows)]
+    signals: (CtrlC, CtrlBreak),
 }
 
 impl Requests {
     /// Listens from now on; the process does not end by itself any more.
     pub fn listen() -> anyhow::Result<Self> {
-        let listen = |kind| signal(kind).context("signals cannot be received");
-        Ok(Self {
-            interrupt: listen(SignalKind::interrupt())?,
-            terminate: listen(SignalKind::terminate())?,
-        })
+        #[cfg(unix)]
+        let (interrupt, terminate) =
+            (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
+        #[cfg(windows)]
+        let (interrupt, terminate) = (ctrl_c(), ctrl_break());
+        let signals = interrupt.and_then(|interrupt| Ok((interrupt, terminate?)));
+        Ok(Self { signals: signals.context("signals cannot be received")? })
     }
 
     /// Waits until `duration` is over, if one is given, or there is a request.
@@ -210,8 +217,8 @@ impl Requests {
         };
         tokio::select! {
             () = over => End::Over,
-            _ = self.interrupt.recv() => End::Asked,
-            _ = self.terminate.recv() => End::Asked,
+            _ = self.signals.0.recv() => End::Asked,
+            _ = self.signals.1.recv() => End::Asked,
         }
     }
 }

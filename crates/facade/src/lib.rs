@@ -29,6 +29,7 @@ pub mod openraft;
 #[cfg(feature = "opentelemetry")]
 pub mod opentelemetry;
 #[cfg(feature = "process")]
+#[cfg_attr(not(unix), path = "process_unsupported.rs")]
 pub mod process;
 #[cfg(feature = "raft")]
 pub mod raft;
@@ -40,7 +41,7 @@ pub mod tower;
 mod trace;
 #[cfg(feature = "tracing")]
 pub mod tracing;
-#[cfg(feature = "process")]
+#[cfg(all(feature = "process", unix))]
 #[allow(unsafe_code)]
 mod usage;
 

@@ -88,6 +88,6 @@ mod update;
 pub use domain::{Usage, count, has_recorded, statistic};
 #[cfg(tachometer_loom)]
 use model::sizes;
-pub use platform::clock::{monotonic, thread_time, uptime};
+pub use platform::clock::{monotonic, process_time, thread_time, uptime};
 pub use retired::retire;
 pub use shared::Statistic;

@@ -1,10 +1,9 @@
 //! The file that records are appended to.
 
-use rustix::fs::{FlockOperation, flock};
-use std::fs::{File, OpenOptions};
+use crate::system::{self, sync_folder};
+use std::fs::File;
 use std::io;
 use std::ops::Deref;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 /// A file that ends with a whole record, whatever fails.
@@ -21,7 +20,7 @@ impl LogFile {
     /// # Errors
     /// The system's, or there is such a file already; none is made then.
     pub fn create(path: &Path, first: &[u8]) -> io::Result<LogFile> {
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        let file = system::private().write(true).create_new(true).open(path)?;
         let mut log = LogFile { file, length: 0, is_synced: true };
         let made = log.append(first).and_then(|()| path.parent().map_or(Ok(()), sync_folder));
         if made.is_err() {
@@ -56,7 +55,7 @@ impl LogFile {
     /// The system's; the file is then as before.
     pub fn append(&mut self, records: &[u8]) -> io::Result<()> {
         self.is_synced = false;
-        let written = self.file.write_all_at(records, self.length);
+        let written = system::write_at(&self.file, records, self.length);
         match written {
             Ok(()) => self.length += records.len() as u64,
             // A part of a record would hide those behind it. If this fails too, the next write is over it.
@@ -89,7 +88,7 @@ impl LogFile {
 /// # Errors
 /// The system's.
 pub fn open_or_create(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)
+    system::private().read(true).write(true).create(true).truncate(false).open(path)
 }
 
 /// A file that is locked until this is dropped, or the process ends.
@@ -105,8 +104,7 @@ impl Locked {
     /// # Errors
     /// [`WouldBlock`](io::ErrorKind::WouldBlock) if somebody else has it; or the system's.
     pub fn new(file: File) -> io::Result<Locked> {
-        // As `File::try_lock` does, which is younger than the lowest Rust version.
-        flock(&file, FlockOperation::NonBlockingLockExclusive)?;
+        system::try_lock(&file)?;
         Ok(Locked { file, process: std::process::id() })
     }
 
@@ -128,15 +126,7 @@ impl Drop for Locked {
     fn drop(&mut self) {
         // Closing would leave the lock to a child that is just being started, which has a copy of the file.
         if self.is_own() {
-            let _ = flock(&self.file, FlockOperation::Unlock);
+            system::unlock(&self.file);
         }
     }
-}
-
-/// Makes files that were created in, renamed in or removed from `folder` survive a loss of power.
-///
-/// # Errors
-/// The system's.
-pub fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
 }

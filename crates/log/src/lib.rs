@@ -17,8 +17,12 @@ mod file;
 mod owner;
 mod record;
 mod staged;
+#[cfg_attr(unix, path = "system/unix.rs")]
+#[cfg_attr(windows, path = "system/windows.rs")]
+mod system;
 
-pub use file::{Locked, LogFile, open_or_create, sync_folder};
+pub use file::{Locked, LogFile, open_or_create};
 pub use owner::{Keeping, Owner, beside, may_pass, troubles};
 pub use record::{Checksum, FRAME, Scanned, Stopped, push, scan, seal};
 pub use staged::StagedFile;
+pub use system::{create_private_folder, sync_folder};

@@ -3,7 +3,6 @@
 
 use crate::{Locked, open_or_create};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
@@ -39,8 +38,7 @@ impl Owner {
             }
         };
         // The owner before took it away between our opening and locking it: the next attempt makes another.
-        let (ours, there) = (file.metadata()?, std::fs::metadata(&lock_path)?);
-        if (ours.dev(), ours.ino()) != (there.dev(), there.ino()) {
+        if !crate::system::is_at(&file, &lock_path)? {
             return Err(io::Error::new(ErrorKind::ResourceBusy, "another process writes it"));
         }
         // For the next one's error. On a full disk it stays without a number.

@@ -3,10 +3,9 @@
 //! Readers see the old file or the complete new one. A failure removes the temporary file. One that a killed process left is reused
 //! by the next attempt, because its name is fixed; a lock keeps two writers apart.
 
-use crate::{Locked, beside};
+use crate::{Locked, beside, system};
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 /// How often opening the temporary file is tried while other writers rename it.
@@ -55,10 +54,8 @@ impl StagedFile {
             temporary.file.set_len(0)?;
         }
         if let Some(old) = old.filter(|_| temporary.is_regular()) {
-            // Both are best efforts: only root can give a file away, and some file systems have no modes. The file stays writable
-            // until it is committed, so that the next attempt can reuse it.
-            let _ = fchown(&*temporary.file, Some(old.uid()), Some(old.gid()));
-            let _ = temporary.file.set_permissions(Permissions::from_mode(old.mode() | 0o200));
+            // The file stays writable until it is committed, so that the next attempt can reuse it.
+            system::inherit_access(&temporary.file, &old);
         }
         Ok(StagedFile(Target::Staged(temporary)))
     }
@@ -165,14 +162,11 @@ fn open_locked(path: &Path) -> io::Result<Locked> {
             Err(error) => return Err(error),
         };
         // Another writer may have renamed it before it was locked.
-        let opened = file.metadata()?;
-        if !fs::metadata(path)
-            .is_ok_and(|now| (now.dev(), now.ino()) == (opened.dev(), opened.ino()))
-        {
+        if !system::is_at(&file, path).unwrap_or(false) {
             continue;
         }
         // A process that was killed in `commit_new` left a second name of a finished file.
-        if opened.nlink() > 1 {
+        if system::links(&file)? > 1 {
             fs::remove_file(path)?;
             continue;
         }

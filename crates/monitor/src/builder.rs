@@ -67,7 +67,7 @@ impl MonitorBuilder {
             registry: Registry::global().clone(),
             labels: BTreeMap::new(),
             clock: None,
-            process_metrics: true,
+            process_metrics: cfg!(unix),
             health: Box::new(|builder| builder),
             alerting: Additions::default(),
         }
@@ -112,7 +112,7 @@ impl MonitorBuilder {
         self
     }
 
-    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true`.
+    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` except on Windows, which is not supported.
     pub fn process_metrics(mut self, enabled: bool) -> Self {
         self.process_metrics = enabled;
         self

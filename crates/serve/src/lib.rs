@@ -79,6 +79,7 @@ mod stats;
 mod tests;
 #[cfg(feature = "tls")]
 mod tls;
+#[cfg(unix)]
 mod unix;
 #[cfg(feature = "promql")]
 mod window;

@@ -1,17 +1,22 @@
 //! Sockets (TCP and Unix) and connections, encrypted or not. Nothing blocks.
 
 use super::connection::Stream;
-use super::unix::SocketFile;
 use mio::event::Source;
-use mio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Shutdown};
+#[cfg(unix)]
+use {
+    super::unix::SocketFile,
+    mio::net::{UnixListener, UnixStream},
+};
 
 /// A socket that listens.
 pub(super) enum Socket {
     Tcp(TcpListener),
     /// With its file, which goes when the socket does.
+    #[cfg(unix)]
     Unix(UnixListener, #[allow(dead_code, reason = "dropped with the socket")] SocketFile),
 }
 
@@ -19,6 +24,7 @@ impl Socket {
     pub(super) fn register(&mut self, registry: &Registry, token: Token) -> io::Result<()> {
         match self {
             Socket::Tcp(socket) => registry.register(socket, token, Interest::READABLE),
+            #[cfg(unix)]
             Socket::Unix(socket, _) => registry.register(socket, token, Interest::READABLE),
         }
     }
@@ -33,6 +39,7 @@ impl Socket {
                 let _ = stream.set_nodelay(true);
                 Ok((Box::new(stream), Some(address.ip())))
             }
+            #[cfg(unix)]
             Socket::Unix(socket, _) => Ok((Box::new(socket.accept()?.0), None)),
         }
     }
@@ -67,7 +74,9 @@ macro_rules! wires {
     };
 }
 
-wires!(TcpStream, UnixStream);
+wires!(TcpStream);
+#[cfg(unix)]
+wires!(UnixStream);
 
 impl Stream for Line {
     fn end(&mut self) {

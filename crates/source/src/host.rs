@@ -192,10 +192,16 @@ fn after(text: &str, name: &str) -> Option<f64> {
 }
 
 /// The part of the file system of `path` that is full for whoever is not root: 0–1. `None` if it cannot be told.
+#[cfg(unix)]
 fn full(path: &Path) -> Option<f64> {
     let found = rustix::fs::statvfs(path).ok()?;
     let used = found.f_blocks.saturating_sub(found.f_bfree) as f64;
     // What is kept for root is neither used nor to be had.
     let all = used + found.f_bavail as f64;
     (all > 0.0).then_some(used / all)
+}
+
+#[cfg(not(unix))]
+fn full(_: &Path) -> Option<f64> {
+    None
 }

@@ -8,7 +8,8 @@ use std::fs;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use rustix::time::ClockId;
+pub use tachometer_kernel::process_time;
+use tachometer_kernel::thread_time;
 
 /// The name of threads that never rest.
 pub const RESTLESS: &CStr = c"restless";
@@ -16,21 +17,11 @@ pub const RESTLESS: &CStr = c"restless";
 /// What such threads worked, in nanoseconds.
 static WORKED_NS: AtomicU64 = AtomicU64::new(0);
 
-fn time(of: ClockId) -> Duration {
-    let time = rustix::time::clock_gettime(of);
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
-}
-
-/// What all threads of this process have used so far.
-pub fn process_time() -> Duration {
-    time(ClockId::ProcessCPUTime)
-}
-
 /// Does `work` on a thread that never rests otherwise.
 pub fn work<T>(work: impl FnOnce() -> T) -> T {
-    let began = time(ClockId::ThreadCPUTime);
+    let began = thread_time();
     let result = work();
-    let took = time(ClockId::ThreadCPUTime).saturating_sub(began);
+    let took = thread_time().saturating_sub(began);
     // Relaxed, here and where it is read: a statistic.
     WORKED_NS.fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
     result
@@ -72,8 +63,8 @@ mod tests {
 
     /// Keeps the processor busy until the calling thread has used so much more.
     fn use_up(ns: u64) {
-        let until = time(ClockId::ThreadCPUTime) + Duration::from_nanos(ns);
-        while time(ClockId::ThreadCPUTime) < until {
+        let until = thread_time() + Duration::from_nanos(ns);
+        while thread_time() < until {
             black_box(());
         }
     }

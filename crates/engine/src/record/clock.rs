@@ -1,4 +1,4 @@
-//! The clock of timers: the processor's time-stamp counter where it is invariant and the kernel trusts it, the system's
+//! The clock of timers: the processor's time-stamp counter (on ARM, the generic timer) where it is invariant and the kernel trusts it, the system's
 //! monotonic clock elsewhere.
 //!
 //! A time stamp is one instruction and a time span one multiplication: the counter's rate, as nanoseconds a tick in
@@ -108,7 +108,11 @@ fn first_ticks() -> u64 {
 
 /// The name of the clock in use, for the engine's status.
 pub(crate) fn name() -> &'static str {
-    if counter_is_good() { "tsc" } else { "system" }
+    match counter_is_good() {
+        true if cfg!(target_arch = "aarch64") => "cntvct",
+        true => "tsc",
+        false => "system",
+    }
 }
 
 /// Measures the rate, if that was not done.
@@ -227,7 +231,18 @@ fn counter() -> u64 {
     unsafe { core::arch::x86_64::_rdtsc() }
 }
 
-#[cfg(not(target_arch = "x86_64"))]
+#[cfg(target_arch = "aarch64")]
+#[inline(always)]
+fn counter() -> u64 {
+    let ticks;
+    // SAFETY: reads a register; `counter_is_good` has asked whether this process may.
+    unsafe {
+        core::arch::asm!("mrs {}, cntvct_el0", out(reg) ticks, options(nomem, nostack, preserves_flags))
+    };
+    ticks
+}
+
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 fn counter() -> u64 {
     system_ns()
 }
@@ -235,27 +250,32 @@ fn counter() -> u64 {
 /// The answer of [`counter_is_good`]: not known yet, no, yes.
 static IS_GOOD: AtomicU64 = AtomicU64::new(0);
 
-/// Whether the counter ticks at one rate through all power states (CPUID 8000_0007h, EDX bit 8), and the kernel trusts it.
+/// Whether the CPU has a usable counter, and the kernel trusts it.
 fn counter_is_good() -> bool {
-    #[cfg(target_arch = "x86_64")]
-    {
-        // Relaxed: a cached answer; CPUID is slow under a hypervisor.
-        match IS_GOOD.load(Ordering::Relaxed) {
-            0 => {
-                // SAFETY: every x86-64 processor has the instruction. Compilers since 1.94 know that.
-                #[allow(unused_unsafe)]
-                let cpuid = |leaf| unsafe { core::arch::x86_64::__cpuid(leaf) };
-                let leaves = cpuid(0x8000_0000).eax;
-                let is_invariant = leaves >= 0x8000_0007 && cpuid(0x8000_0007).edx & 1 << 8 != 0;
-                let yes = is_invariant && kernel_trusts_counter();
-                IS_GOOD.store(1 + yes as u64, Ordering::Relaxed);
-                yes
-            }
-            known => known == 2,
+    // Relaxed: a cached answer; CPUID is slow under a hypervisor.
+    match IS_GOOD.load(Ordering::Relaxed) {
+        0 => {
+            let yes = counter_is_invariant() && kernel_trusts_counter();
+            IS_GOOD.store(1 + yes as u64, Ordering::Relaxed);
+            yes
         }
+        known => known == 2,
     }
-    #[cfg(not(target_arch = "x86_64"))]
-    false
+}
+
+/// Whether the counter ticks at one rate through all power states (CPUID 8000_0007h, EDX bit 8).
+#[cfg(target_arch = "x86_64")]
+fn counter_is_invariant() -> bool {
+    // SAFETY: every x86-64 processor has the instruction. Compilers since 1.94 know that.
+    #[allow(unused_unsafe)]
+    let cpuid = |leaf| unsafe { core::arch::x86_64::__cpuid(leaf) };
+    cpuid(0x8000_0000).eax >= 0x8000_0007 && cpuid(0x8000_0007).edx & 1 << 8 != 0
+}
+
+/// The generic timer of ARM has a fixed rate, and these systems let applications read it.
+#[cfg(not(target_arch = "x86_64"))]
+fn counter_is_invariant() -> bool {
+    cfg!(all(target_arch = "aarch64", any(target_os = "linux", target_os = "macos")))
 }
 
 /// Whether this thread may read the counter (`PR_SET_TSC`), and the kernel has not found it unstable: then it is no longer among
@@ -281,7 +301,7 @@ fn kernel_trusts_counter() -> bool {
 /// Whether the counter is among the names of clocks.
 #[cfg(target_os = "linux")]
 fn has_counter(names: &[u8]) -> bool {
-    names.split(u8::is_ascii_whitespace).any(|name| name == b"tsc")
+    names.split(u8::is_ascii_whitespace).any(|name| matches!(name, b"tsc" | b"arch_sys_counter"))
 }
 
 #[cfg(test)]

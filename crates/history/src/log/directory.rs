@@ -3,12 +3,11 @@
 use super::Damage;
 use super::format::{self, HEADER, Header, Unfit};
 use super::writer::Segment;
-use std::fs::{DirBuilder, DirEntry, File, OpenOptions};
+use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
-use tachometer_log::{Locked, may_pass, open_or_create};
+use tachometer_log::{Locked, create_private_folder, may_pass, open_or_create};
 
 /// The lock file. It marks the directory as a history's, and its lock says that a process uses it.
 const LOCK: &str = "tachometer-history.lock";
@@ -62,7 +61,7 @@ impl Directory {
     /// Makes the directory if there is none, locks it, and looks what segments it has. Gives the reason back if that may succeed
     /// later.
     pub(crate) fn open(path: &Path) -> Result<Result<Directory, String>, Error> {
-        let made = DirBuilder::new().mode(0o700).create(path);
+        let made = create_private_folder(path);
         if let Err(error) = made
             && error.kind() != ErrorKind::AlreadyExists
         {

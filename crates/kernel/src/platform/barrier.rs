@@ -1,23 +1,114 @@
 //! A memory barrier that the system runs on all threads of the process.
+//!
+//! `register` prepares the process for `run`, and can sleep for milliseconds. `run` makes every thread pass a full barrier. Both return
+//! `false` if the system refuses.
 
-/// Registers the process for [`run`]. This can sleep for milliseconds. A forked child inherits the registration.
-pub(crate) fn register() -> bool {
-    #[cfg(target_os = "linux")]
-    return call(libc::MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED) && run();
-    #[cfg(not(target_os = "linux"))]
-    false
-}
-
-/// Makes every thread pass a full barrier. Returns `false` if the system refuses.
-pub(crate) fn run() -> bool {
-    #[cfg(target_os = "linux")]
-    return call(libc::MEMBARRIER_CMD_PRIVATE_EXPEDITED);
-    #[cfg(not(target_os = "linux"))]
-    false
-}
+pub(crate) use system::{register, run};
 
 #[cfg(target_os = "linux")]
-fn call(command: libc::c_int) -> bool {
-    // SAFETY: `membarrier` takes no pointers.
-    unsafe { libc::syscall(libc::SYS_membarrier, command, 0, 0) == 0 }
+mod system {
+    /// A forked child inherits the registration.
+    pub(crate) fn register() -> bool {
+        call(libc::MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED) && run()
+    }
+
+    pub(crate) fn run() -> bool {
+        call(libc::MEMBARRIER_CMD_PRIVATE_EXPEDITED)
+    }
+
+    fn call(command: libc::c_int) -> bool {
+        // SAFETY: `membarrier` takes no pointers.
+        unsafe { libc::syscall(libc::SYS_membarrier, command, 0, 0) == 0 }
+    }
+}
+
+#[cfg(windows)]
+mod system {
+    use windows_sys::Win32::System::LibraryLoader::{GetModuleHandleA, GetProcAddress};
+    use windows_sys::Win32::System::Threading::FlushProcessWriteBuffers;
+
+    /// Refuses under Wine, where `FlushProcessWriteBuffers` can be a stub that does nothing.
+    pub(crate) fn register() -> bool {
+        // SAFETY: both names end with a zero, and `ntdll` is loaded for as long as the process runs.
+        unsafe {
+            let library = GetModuleHandleA(c"ntdll.dll".as_ptr().cast());
+            GetProcAddress(library, c"wine_get_version".as_ptr().cast()).is_none()
+        }
+    }
+
+    pub(crate) fn run() -> bool {
+        // SAFETY: takes no arguments.
+        unsafe { FlushProcessWriteBuffers() };
+        true
+    }
+}
+
+/// Reading a thread's registers makes the kernel stop that thread, which drains its store buffer.
+#[cfg(target_os = "macos")]
+mod system {
+    use libc::{kern_return_t, mach_port_t};
+
+    /// More than a thread has on either architecture.
+    const REGISTERS: usize = 128;
+    const MACH_SEND_INVALID_DEST: kern_return_t = 0x1000_0003;
+
+    unsafe extern "C" {
+        static mach_task_self_: mach_port_t;
+        fn mach_port_deallocate(task: mach_port_t, name: mach_port_t) -> kern_return_t;
+        fn thread_get_register_pointer_values(
+            thread: mach_port_t,
+            stack_pointer: *mut usize,
+            length: *mut usize,
+            values: *mut usize,
+        ) -> kern_return_t;
+    }
+
+    pub(crate) fn register() -> bool {
+        run()
+    }
+
+    pub(crate) fn run() -> bool {
+        let (mut threads, mut count) = (std::ptr::null_mut(), 0);
+        // SAFETY: on success, `task_threads` returns `count` ports in memory that the caller must free, and a reference to each.
+        unsafe {
+            let task = mach_task_self_;
+            if libc::task_threads(task, &mut threads, &mut count) != libc::KERN_SUCCESS {
+                return false;
+            }
+            let ports = std::slice::from_raw_parts(threads, count as usize);
+            let mut is_complete = true;
+            for &thread in ports {
+                is_complete &= interrupt(thread);
+                mach_port_deallocate(task, thread);
+            }
+            libc::vm_deallocate(task, threads as usize, size_of_val(ports));
+            is_complete
+        }
+    }
+
+    /// Returns `true` if the thread was interrupted or has ended.
+    fn interrupt(thread: mach_port_t) -> bool {
+        let (mut stack_pointer, mut length, mut values) = (0, REGISTERS, [0; REGISTERS]);
+        // SAFETY: writes at most `length` values.
+        let result = unsafe {
+            thread_get_register_pointer_values(
+                thread,
+                &mut stack_pointer,
+                &mut length,
+                values.as_mut_ptr(),
+            )
+        };
+        matches!(result, libc::KERN_SUCCESS | libc::KERN_TERMINATED | MACH_SEND_INVALID_DEST)
+    }
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
+mod system {
+    pub(crate) fn register() -> bool {
+        false
+    }
+
+    pub(crate) fn run() -> bool {
+        false
+    }
 }

@@ -1,13 +1,47 @@
 //! Clocks that the standard library does not offer.
 
 use std::time::Duration;
+#[cfg(windows)]
+use windows_sys::Win32::{
+    Foundation::{FILETIME, HANDLE},
+    System::Threading as threading,
+};
 
 /// The CPU time of the calling thread, or zero if the system does not report it.
 pub fn thread_time() -> Duration {
     #[cfg(unix)]
     return read(libc::CLOCK_THREAD_CPUTIME_ID).unwrap_or_default();
-    #[cfg(not(unix))]
-    Duration::ZERO
+    #[cfg(windows)]
+    // SAFETY: takes no arguments.
+    cpu_time(threading::GetThreadTimes, unsafe { threading::GetCurrentThread() })
+}
+
+/// The CPU time of all threads of the process, or zero if the system does not report it.
+pub fn process_time() -> Duration {
+    #[cfg(unix)]
+    return read(libc::CLOCK_PROCESS_CPUTIME_ID).unwrap_or_default();
+    #[cfg(windows)]
+    // SAFETY: takes no arguments.
+    cpu_time(threading::GetProcessTimes, unsafe { threading::GetCurrentProcess() })
+}
+
+#[cfg(windows)]
+type GetTimes = unsafe extern "system" fn(
+    HANDLE,
+    *mut FILETIME,
+    *mut FILETIME,
+    *mut FILETIME,
+    *mut FILETIME,
+) -> i32;
+
+#[cfg(windows)]
+fn cpu_time(get: GetTimes, of: HANDLE) -> Duration {
+    let [mut start, mut end, mut system, mut user] = [FILETIME::default(); 4];
+    // SAFETY: writes only to the four times, which stay zero if it fails.
+    unsafe { get(of, &mut start, &mut end, &mut system, &mut user) };
+    let ticks =
+        |time: FILETIME| u64::from(time.dwHighDateTime) << 32 | u64::from(time.dwLowDateTime);
+    Duration::from_nanos((ticks(system) + ticks(user)) * 100)
 }
 
 /// A clock that nobody can set. On Linux it includes the time that the machine was suspended.
@@ -25,7 +59,7 @@ pub fn uptime() -> Duration {
 pub fn monotonic() -> Duration {
     #[cfg(unix)]
     return read(libc::CLOCK_MONOTONIC).unwrap_or_default();
-    #[cfg(not(unix))]
+    #[cfg(windows)]
     {
         static START: std::sync::OnceLock<std::time::Instant> = std::sync::OnceLock::new();
         START.get_or_init(std::time::Instant::now).elapsed()

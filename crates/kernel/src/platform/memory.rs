@@ -109,37 +109,68 @@ mod system {
     }
 }
 
-#[cfg(not(unix))]
+/// The same functions, with the same contracts.
+#[cfg(windows)]
 mod system {
-    use std::alloc::{GlobalAlloc, Layout, System};
     use std::ops::Range;
     use std::ptr::NonNull;
+    use windows_sys::Win32::System::Memory::{
+        MEM_COMMIT, MEM_DECOMMIT, MEM_RELEASE, MEM_RESERVE, MEM_RESET, PAGE_NOACCESS,
+        PAGE_READWRITE, VirtualAlloc, VirtualFree,
+    };
+
+    /// The page size of Windows on x86-64 and on ARM.
+    const PAGE: usize = 4096;
 
     pub(crate) fn reserve(bytes: usize) -> Option<NonNull<u8>> {
-        // SAFETY: the size is not zero.
-        NonNull::new(unsafe { System.alloc_zeroed(Layout::from_size_align(bytes, 4096).ok()?) })
+        // SAFETY: a reservation at an address of the system's choice replaces nothing.
+        NonNull::new(
+            unsafe { VirtualAlloc(std::ptr::null(), bytes, MEM_RESERVE, PAGE_NOACCESS) }.cast(),
+        )
     }
 
-    pub(crate) unsafe fn unreserve(base: NonNull<u8>, bytes: usize) {
-        // SAFETY: allocated by `reserve` with this layout.
-        unsafe { System.dealloc(base.as_ptr(), Layout::from_size_align_unchecked(bytes, 4096)) };
+    pub(crate) unsafe fn unreserve(base: NonNull<u8>, _: usize) {
+        // SAFETY: the caller's contract.
+        unsafe { VirtualFree(base.as_ptr().cast(), 0, MEM_RELEASE) };
     }
 
-    pub(crate) unsafe fn open(_: NonNull<u8>, _: Range<usize>) -> bool {
-        true
+    pub(crate) unsafe fn open(base: NonNull<u8>, range: Range<usize>) -> bool {
+        // SAFETY: pages of our own reservation. Those that are already committed keep their content.
+        range.is_empty()
+            || !unsafe {
+                VirtualAlloc(
+                    base.as_ptr().add(range.start).cast(),
+                    range.len(),
+                    MEM_COMMIT,
+                    PAGE_READWRITE,
+                )
+            }
+            .is_null()
     }
 
-    pub(crate) unsafe fn release(_: NonNull<u8>, _: Range<usize>) {}
+    pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {
+        let pages = range.start.next_multiple_of(PAGE)..range.end / PAGE * PAGE;
+        if !pages.is_empty() {
+            // SAFETY: the caller's contract. The system ignores the protection, and keeps a page that is written again.
+            unsafe {
+                VirtualAlloc(
+                    base.as_ptr().add(pages.start).cast(),
+                    pages.len(),
+                    MEM_RESET,
+                    PAGE_READWRITE,
+                )
+            };
+        }
+    }
 
     pub(crate) unsafe fn exclude_from_forks(_: NonNull<u8>, _: usize) {}
 
     pub(crate) unsafe fn reset(base: NonNull<u8>, bytes: usize) {
-        // SAFETY: the range is ours and not in use.
-        unsafe { base.write_bytes(0, bytes) };
+        // SAFETY: the caller's contract.
+        unsafe { VirtualFree(base.as_ptr().cast(), bytes, MEM_DECOMMIT) };
     }
 
-    /// Reserved memory counts in full here, so the smallest sizes are used.
     pub(crate) fn address_space_limit() -> Option<usize> {
-        Some(0)
+        None
     }
 }

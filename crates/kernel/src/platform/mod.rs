@@ -1,11 +1,14 @@
 //! Everything that depends on the operating system.
 //!
-//! | | Linux | other Unix | elsewhere |
-//! |---|---|---|---|
-//! | [`memory`] | `mmap`, opened as needed | the same | allocated whole |
-//! | [`barrier`] | `membarrier` | none: updates use fences | none |
-//! | [`thread`] | exit hook, ID, scheduler state | exit hook | exit hook |
-//! | [`clock`] | boot time, thread CPU time | monotonic time, thread CPU time | monotonic time |
+//! | | Linux | macOS | other Unix | Windows |
+//! |---|---|---|---|---|
+//! | [`memory`] | `mmap`, opened as needed | the same | the same | `VirtualAlloc`, committed as needed |
+//! | [`barrier`] | `membarrier` | reads each thread's registers | none: updates use fences | `FlushProcessWriteBuffers` |
+//! | [`thread`] | exit hook, ID, scheduler state | exit hook | exit hook | exit hook |
+//! | [`clock`] | boot time, CPU time | monotonic time, CPU time | the same | the same |
+
+#[cfg(not(any(unix, windows)))]
+compile_error!("tachometer needs threads and virtual memory, and supports Unix and Windows");
 
 pub(crate) mod barrier;
 pub mod clock;

@@ -15,6 +15,7 @@ pub(crate) fn id() -> u32 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Activity {
     /// It runs, waits for a CPU or waits for a page, and has used this much CPU time.
+    #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux reports it"))]
     Runnable(Duration),
     /// It sleeps, is stopped or has ended.
     Blocked,

@@ -23,7 +23,7 @@ use std::time::Duration;
 /// How updates and snapshots are ordered in this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// A snapshot calls `membarrier(PRIVATE_EXPEDITED)`, and an update needs only a compiler fence.
+    /// A snapshot calls `membarrier(PRIVATE_EXPEDITED)` or its equivalent on macOS or Windows, and an update needs only a compiler fence.
     Membarrier,
     /// Every update passes a sequentially consistent fence, which is slower.
     Fence,

@@ -4,6 +4,7 @@
 //! It follows no redirects (a request that goes elsewhere may tell strangers our credentials, and a redirected POST may
 //! become a GET) and uses no proxy. Errors show neither path nor query nor headers, which may be secret.
 
+#[cfg(unix)]
 mod unix;
 
 use crate::secret::Secret;
@@ -115,11 +116,22 @@ impl Client {
     }
 
     /// A client of the server at a Unix socket, for URLs that begin with `path`.
+    #[cfg(unix)]
     pub fn at_socket(socket: &Path, path: &str, settings: &Settings) -> Result<Client, Error> {
         let connector = unix::Socket(socket.to_owned());
         let agent = Agent::with_parts(config(false).build(), connector, unix::NoNames);
         let origin = format!("unix:{}", socket.display());
         Client::of(agent, format!("http://localhost{path}"), origin, settings)
+    }
+
+    /// Returns an error, because this system has no Unix sockets.
+    #[cfg(not(unix))]
+    pub fn at_socket(socket: &Path, _: &str, _: &Settings) -> Result<Client, Error> {
+        let reason = format!(
+            "{} is a Unix socket, which this system does not support; use an http:// URL",
+            socket.display()
+        );
+        Err(Error::InvalidSetting { setting: "url", reason })
     }
 
     fn of(agent: Agent, base: String, origin: String, given: &Settings) -> Result<Client, Error> {

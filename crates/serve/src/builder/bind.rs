@@ -3,7 +3,7 @@
 use super::ListenerBuilder;
 use crate::line::{Encryption, Socket};
 use crate::worker::{Door, Worker};
-use crate::{Address, Listener, Responder, refused, responder, unix};
+use crate::{Address, Listener, Responder, refused, responder};
 use std::fmt;
 use std::io;
 #[cfg(feature = "promql")]
@@ -48,11 +48,22 @@ impl ListenerBuilder {
     pub fn bind_unix(self, engine: &Engine, path: impl AsRef<Path>) -> Result<Listener, Error> {
         self.check(engine)?;
         let path = path.as_ref();
-        let (socket, file) = unix::bind(path, self.socket_mode.unwrap_or(0o600))?;
-        let failed = |error| not_started(&path.display().to_string(), error);
-        socket.set_nonblocking(true).map_err(failed)?;
-        let socket = Socket::Unix(mio::net::UnixListener::from_std(socket), file);
-        self.start(engine, socket, Address::Unix(path.to_owned()))
+        #[cfg(unix)]
+        {
+            let (socket, file) = crate::unix::bind(path, self.socket_mode.unwrap_or(0o600))?;
+            let failed = |error| not_started(&path.display().to_string(), error);
+            socket.set_nonblocking(true).map_err(failed)?;
+            let socket = Socket::Unix(mio::net::UnixListener::from_std(socket), file);
+            self.start(engine, socket, Address::Unix(path.to_owned()))
+        }
+        #[cfg(not(unix))]
+        {
+            let reason = format!(
+                "{} is a Unix socket, which this system does not support; use an address and a port",
+                path.display()
+            );
+            Err(Error::InvalidSetting { setting: "address", reason })
+        }
     }
 
     /// Builds a [`Responder`], which handles requests for an existing HTTP server instead of

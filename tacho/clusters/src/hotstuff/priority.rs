@@ -6,9 +6,8 @@
 
 use std::cell::Cell;
 
-use crate::processor::RESTLESS;
-
 /// The least weight that a thread can ask for.
+#[cfg(target_os = "linux")]
 const LEAST: i32 = 19;
 
 thread_local! {
@@ -25,6 +24,6 @@ pub fn yield_to_all() {
     {
         // Linux means the thread by its number, not the process. Asking for less is always allowed.
         let _ = rustix::process::setpriority_process(Some(rustix::thread::gettid()), LEAST);
-        let _ = rustix::thread::set_name(RESTLESS);
+        let _ = rustix::thread::set_name(crate::processor::RESTLESS);
     }
 }

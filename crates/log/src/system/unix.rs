@@ -1,0 +1,64 @@
+//! File operations on Unix that the standard library does not offer portably.
+
+use rustix::fs::{FlockOperation, flock};
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
+use std::io;
+use std::os::unix::fs::{
+    DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
+    fchown,
+};
+use std::path::Path;
+
+/// Options that create a file which only this user can read.
+pub(crate) fn private() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.mode(0o600);
+    options
+}
+
+/// Creates a directory that only this user can read.
+///
+/// # Errors
+/// Returns the operating system's error, also if the directory exists.
+pub fn create_private_folder(path: &Path) -> io::Result<()> {
+    DirBuilder::new().mode(0o700).create(path)
+}
+
+/// Makes files that were created in, renamed in or removed from `folder` survive a loss of power.
+///
+/// # Errors
+/// Returns the operating system's error.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    File::open(folder)?.sync_all()
+}
+
+pub(crate) fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    file.write_all_at(bytes, offset)
+}
+
+/// Like `File::try_lock`, which needs Rust 1.89.
+pub(crate) fn try_lock(file: &File) -> io::Result<()> {
+    Ok(flock(file, FlockOperation::NonBlockingLockExclusive)?)
+}
+
+pub(crate) fn unlock(file: &File) {
+    let _ = flock(file, FlockOperation::Unlock);
+}
+
+/// Whether `path` still names `file`.
+pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
+    let (opened, named) = (file.metadata()?, fs::metadata(path)?);
+    Ok((opened.dev(), opened.ino()) == (named.dev(), named.ino()))
+}
+
+/// The number of names that `file` has.
+pub(crate) fn links(file: &File) -> io::Result<u64> {
+    Ok(file.metadata()?.nlink())
+}
+
+/// Gives `file` the owner and the mode of `old`, but keeps it writable.
+pub(crate) fn inherit_access(file: &File, old: &Metadata) {
+    // Both are best efforts: only root can give a file away, and some file systems have no modes.
+    let _ = fchown(file, Some(old.uid()), Some(old.gid()));
+    let _ = file.set_permissions(Permissions::from_mode(old.mode() | 0o200));
+}

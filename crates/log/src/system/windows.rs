@@ -1,0 +1,79 @@
+//! File operations on Windows that the standard library does not offer portably.
+//!
+//! New files and directories inherit the access rights of their directory.
+
+use std::fs::{self, File, Metadata, OpenOptions};
+use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
+use std::os::windows::io::AsRawHandle as _;
+use std::path::Path;
+use windows_sys::Win32::Foundation::ERROR_LOCK_VIOLATION;
+use windows_sys::Win32::Storage::FileSystem::{
+    BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle, LockFile, UnlockFile,
+};
+
+/// The upper half of the offset of the byte that is locked. Other processes cannot read a locked byte, so it lies beyond any content.
+const LOCKED_BYTE: u32 = 0x7fff_ffff;
+
+pub(crate) fn private() -> OpenOptions {
+    OpenOptions::new()
+}
+
+/// Creates a directory.
+///
+/// # Errors
+/// Returns the operating system's error, also if the directory exists.
+pub fn create_private_folder(path: &Path) -> io::Result<()> {
+    fs::create_dir(path)
+}
+
+/// Checks that `folder` exists. The file system journals changes to directories, and applications do not sync them.
+///
+/// # Errors
+/// Returns the operating system's error.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    fs::metadata(folder).map(drop)
+}
+
+pub(crate) fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    file.seek(SeekFrom::Start(offset))?;
+    file.write_all(bytes)
+}
+
+pub(crate) fn try_lock(file: &File) -> io::Result<()> {
+    // SAFETY: the handle is open.
+    if unsafe { LockFile(file.as_raw_handle(), 0, LOCKED_BYTE, 1, 0) } != 0 {
+        return Ok(());
+    }
+    let error = io::Error::last_os_error();
+    let is_taken = error.raw_os_error() == Some(ERROR_LOCK_VIOLATION as i32);
+    Err(if is_taken { ErrorKind::WouldBlock.into() } else { error })
+}
+
+pub(crate) fn unlock(file: &File) {
+    // SAFETY: the handle is open.
+    unsafe { UnlockFile(file.as_raw_handle(), 0, LOCKED_BYTE, 1, 0) };
+}
+
+/// Whether `path` still names `file`.
+pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
+    let identity = |file: &File| {
+        information(file).map(|of| (of.dwVolumeSerialNumber, of.nFileIndexHigh, of.nFileIndexLow))
+    };
+    Ok(identity(file)? == identity(&File::open(path)?)?)
+}
+
+/// The number of names that `file` has.
+pub(crate) fn links(file: &File) -> io::Result<u64> {
+    Ok(information(file)?.nNumberOfLinks.into())
+}
+
+pub(crate) fn inherit_access(_: &File, _: &Metadata) {}
+
+fn information(file: &File) -> io::Result<BY_HANDLE_FILE_INFORMATION> {
+    let mut information = BY_HANDLE_FILE_INFORMATION::default();
+    // SAFETY: the handle is open, and the call writes only to `information`.
+    match unsafe { GetFileInformationByHandle(file.as_raw_handle(), &mut information) } {
+        0 => Err(io::Error::last_os_error()),
+        _ => Ok(information),
+    }
+}
