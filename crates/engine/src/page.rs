@@ -8,7 +8,11 @@ use tachometer_kernel::sync::ArcSwap;
 
 /// The values of many series.
 #[derive(Default)]
-pub struct Page(ArcSwap<Values>);
+pub struct Page {
+    values: ArcSwap<Values>,
+    /// Whether its series are counted in this process.
+    is_local: bool,
+}
 
 /// What a page has now. Never shorter than before.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +45,11 @@ impl Versioned {
 crate::debug! { Page {} }
 
 impl Page {
+    /// A page for series that are counted in this process.
+    pub(crate) fn local() -> Page {
+        Page { is_local: true, ..Page::default() }
+    }
+
     /// The page that has the value of a series.
     pub(crate) fn of(foreign: &Foreign) -> &Page {
         foreign.page.downcast_ref().expect("registered by `Registry::exchange`")
@@ -49,13 +58,13 @@ impl Page {
     #[doc(hidden)]
     /// What it has now.
     pub fn values(&self) -> Arc<Values> {
-        self.0.load_full()
+        self.values.load_full()
     }
 
     #[doc(hidden)]
     /// Exchanges all values.
     pub fn set(&self, values: Values) {
-        self.0.store(Arc::new(values));
+        self.values.store(Arc::new(values));
     }
 }
 
@@ -74,6 +83,6 @@ impl Registry {
         gone: Vec<Placed>,
         come: Vec<Newcomer>,
     ) -> Vec<Result<Placed, Error>> {
-        self.replace_foreign(&(page.clone() as _), gone, come)
+        self.replace_foreign(&(page.clone() as _), page.is_local, gone, come)
     }
 }

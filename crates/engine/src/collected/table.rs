@@ -50,7 +50,7 @@ impl Table {
     pub(super) fn new(registry: &Registry) -> Table {
         Table {
             registry: registry.downgrade(),
-            page: Arc::default(),
+            page: Arc::new(Page::local()),
             series: HashMap::new(),
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),

@@ -175,7 +175,10 @@ impl SeriesLayout {
 
     /// Whether the series was zero when it was registered. A scraped series may have been counting long before.
     pub fn starts_at_zero(&self) -> bool {
-        !matches!(self.source, ValueSource::Outside(_))
+        match &self.source {
+            ValueSource::Outside(foreign) => foreign.starts_at_zero,
+            _ => true,
+        }
     }
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct Foreign {
     /// The registry only stores it.
     pub(crate) page: Arc<dyn Any + Send + Sync>,
     pub(crate) place: Place,
+    /// Whether this process has counted it from zero.
+    pub(crate) starts_at_zero: bool,
 }
 
 /// A series that is to come.
@@ -59,6 +61,7 @@ impl Registry {
     pub(crate) fn replace_foreign(
         &self,
         page: &Arc<dyn Any + Send + Sync>,
+        is_local: bool,
         gone: Vec<Placed>,
         come: Vec<Newcomer>,
     ) -> Vec<Result<Placed, Error>> {
@@ -78,7 +81,10 @@ impl Registry {
             .into_iter()
             .map(|checked: Result<_, Error>| {
                 let (definition, labels, place) = checked?;
-                self.inner.lock().enter(definition, labels, Foreign { page: page.clone(), place })
+                // Not a histogram, which starts again with all its values when its form changes.
+                let starts_at_zero = is_local && definition.kind == Kind::Counter;
+                let foreign = Foreign { page: page.clone(), place, starts_at_zero };
+                self.inner.lock().enter(definition, labels, foreign)
             })
             .collect()
     }

@@ -109,7 +109,10 @@ mod of_axum {
             self.first.is_none() && self.rest.is_end_stream()
         }
 
-        #[allow(clippy::clone_on_copy, reason = "`SizeHint` is not `Copy` in older versions of http-body")]
+        #[allow(
+            clippy::clone_on_copy,
+            reason = "`SizeHint` is not `Copy` in older versions of http-body"
+        )]
         fn size_hint(&self) -> SizeHint {
             if self.first.is_some() { self.size.clone() } else { self.rest.size_hint() }
         }

@@ -86,3 +86,50 @@ fn the_rules_section_applies_without_rule_files() {
     drop(builder.config_file(file).start().unwrap());
     assert!(state.is_file());
 }
+
+#[test]
+fn the_first_increment_of_a_float_counter_raises_an_alert() {
+    let rules =
+        "groups: [{name: a, rules: [{alert: Errors, expr: 'increase(errors_total[1m]) > 0'}]}]";
+    let registry = Registry::new();
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.rules(RuleFile::parse("errors.yml", rules).unwrap()).start().unwrap();
+    advance(&monitor, &clock, 3);
+    let errors = registry.metric("errors_total", "Errors.").float_counter().unwrap();
+    errors.add(2.0);
+    advance(&monitor, &clock, 3);
+    assert!(has_alert(&monitor, "Errors"));
+}
+
+#[test]
+fn the_alerts_of_an_unregistered_group_resolve() {
+    let registry = Registry::new();
+    let group = registry.scope([("group", "orders")]).unwrap();
+    let _raft = leaderless(&group);
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.start().unwrap();
+    advance(&monitor, &clock, 8);
+    assert!(has_alert(&monitor, "RaftNoLeader"));
+    group.unregister();
+    advance(&monitor, &clock, 2);
+    assert!(!has_alert(&monitor, "RaftNoLeader"));
+}
+
+#[test]
+fn targets_receive_the_final_value_of_an_unregistered_series() {
+    let receiver = Fake::good("127.0.0.1:0");
+    let text = format!(
+        "push.flush_within = '2m'\n[targets.t]\ntype = 'http'\nformat = 'text'\ninterval = '1h'\nurl = '{}'",
+        receiver.url()
+    );
+    let registry = Registry::new();
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.config_file(config_file("ended", &text)).start().unwrap();
+    let events = registry.counter("events_total", "Events.").unwrap();
+    advance(&monitor, &clock, 2);
+    events.add(7);
+    events.unregister();
+    advance(&monitor, &clock, 5);
+    drop(monitor);
+    assert_eq!(receiver.values("events_total").last(), Some(&7));
+}
