@@ -57,6 +57,9 @@ impl Alerting {
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
         let configured = config.rule_manager().map_err(of("rules"))?;
+        if configured.is_some() && defaults.is_none() {
+            tell(Level::Info, "the configured rules replace the alerts of registered bundles");
+        }
         let follows_bundles = configured.is_none() && defaults.is_none();
         let builder = configured
             .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
