@@ -65,6 +65,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
 
     // A search restricts the panels and the alerts to one group.
     let search = |text: &str| {
+        browser.run("scrollTo(0, 0)");
         browser.wait("the search box", |browser| on_first_screen(browser, "#group"));
         browser.run("document.getElementById('group').focus(); document.activeElement.select()");
         browser.press(&format!("{text}{ENTER}"));
