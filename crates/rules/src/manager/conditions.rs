@@ -57,7 +57,7 @@ impl Conditions {
         }
         let waited_ms = now_ms.saturating_sub(self.last().waiting_ms);
         if waited_ms >= self.lateness_ms {
-            let what = format_args!(
+            let what = format!(
                 "rules were not evaluated for {} s, so alerts are late; see the duration of each rule at /api/v1/rules",
                 waited_ms / 1_000
             );
@@ -76,7 +76,7 @@ impl Conditions {
                     0 => String::new(),
                     others => format!(" and {others} more"),
                 };
-                let what = format_args!("the rule {name}{others} cannot be evaluated: {error}");
+                let what = format!("the rule {name}{others} cannot be evaluated: {error}");
                 self.failing.raise(Level::Warn, what);
             }
         }
