@@ -57,7 +57,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Each path gets a function of its own. Inlined into one, the paths compete for registers, and their counts vary between builds.
+/// `.ci/instructions` counts only what runs inside this function. Each path gets its own copy, so paths do not compete for registers.
 #[inline(never)]
 fn repeat(n: u64, path: impl FnMut(u64)) {
     (0..n).for_each(path);
