@@ -112,7 +112,7 @@ impl SummarySettings {
 }
 
 impl Registry {
-    /// Registers a [`Summary`], which exists for as long as the registry does. To give it labels,
+    /// Registers a [`Summary`], which exists until its scope is unregistered. To give it labels,
     /// register it in a [scope](Registry::scope).
     ///
     /// # Errors
