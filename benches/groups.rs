@@ -18,6 +18,7 @@ use std::time::Duration;
 use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Engine, History, ManualClock, Registry};
+use test_support::process::cpu_time;
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
@@ -55,14 +56,6 @@ fn main() -> Result {
 fn in_fresh_process(args: &[&str]) -> Result {
     let status = Command::new(std::env::current_exe()?).args(args).status()?;
     if status.success() { Ok(()) } else { Err(format!("{args:?} ended with {status}").into()) }
-}
-
-/// The CPU time of all threads of this process.
-fn cpu_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `time` is valid for writing.
-    assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) }, 0);
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 /// A size in /proc/self/status, in bytes.

@@ -10,6 +10,7 @@ use std::error::Error;
 use std::time::Duration;
 use tachometer::catalogue::raft::{PeerMetrics, RaftMetrics, Rpc};
 use tachometer::{Engine, ManualClock, Registry};
+use test_support::process::cpu_time;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -36,13 +37,6 @@ impl Group {
         raft.rpc_duration.at(Rpc::AppendEntries).record(300_000);
         self.peers.iter().for_each(|peer| peer.append_entries_sent.inc());
     }
-}
-
-fn cpu_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the call writes only its argument.
-    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
