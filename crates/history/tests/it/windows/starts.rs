@@ -1,9 +1,13 @@
 //! The first increments of a series count for `rate` and `increase` if the series is known to have started at zero.
 
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Clock as _, Counter, Engine, Histogram, History, ManualClock, Registry};
-use tachometer_engine::inside::{Collected, CollectedFamily, CollectedValue};
+use tachometer_engine::inside::{
+    Collected, CollectedFamily, CollectedValue, Newcomer, Page, Place, Values,
+};
+use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use test_support::by_hand_with;
 
 struct Host {
@@ -124,14 +128,35 @@ fn a_history_that_starts_late_shows_no_spike() {
 }
 
 #[test]
-fn a_scraped_counter_shows_no_spike() {
+fn a_collected_counter_counts_from_zero() {
     let host = Host::new();
     let history = host.history();
     host.run(5);
     let mut collected = Collected::new(&host.registry);
-    let series = vec![(Vec::new(), CollectedValue::Counter(1e6))];
-    let (name, help) = ("requests_total".to_owned(), "Requests.".to_owned());
+    let series = vec![(Vec::new(), CollectedValue::Counter(3.0))];
+    let (name, help) = ("errors_total".to_owned(), "Errors.".to_owned());
     assert!(collected.update(&[CollectedFamily { name, help, series }]).is_empty());
+    host.run(5);
+    assert_eq!(host.ask(&history, "increase(errors_total[1m])"), Some(3.0));
+}
+
+#[test]
+fn a_scraped_counter_shows_no_spike() {
+    let host = Host::new();
+    let history = host.history();
+    host.run(5);
+    let page = Arc::<Page>::default();
+    page.set(Values { scalars: vec![1e6], histograms: Vec::new() });
+    let definition = Definition {
+        name: "requests_total".to_owned(),
+        help: "Requests.".to_owned(),
+        kind: Kind::Counter,
+        unit: Unit::None,
+        precision: Precision::Two,
+        buckets: Buckets::Auto,
+    };
+    let scraped = Newcomer { definition, labels: Vec::new(), place: Place::Scalar(0) };
+    let _placed = host.registry.exchange(&page, Vec::new(), vec![scraped]).remove(0).unwrap();
     host.run(5);
     assert_eq!(host.ask(&history, "requests_total"), Some(1e6));
     assert_eq!(host.ask(&history, "increase(requests_total[1m])"), Some(0.0));
