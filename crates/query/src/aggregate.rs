@@ -1,6 +1,6 @@
 //! Aggregations over the series of an instant vector.
 
-use super::distribution::{Distribution, Fit};
+use super::distribution::{Fit, HistogramSum};
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::functions::number::{Mean, Sum, number_text, quantile};
@@ -116,13 +116,11 @@ enum Total {
     Impossible,
     Sum {
         floats: Option<Sum>,
-        histograms: Option<Distribution>,
-        count: f64,
+        histograms: Option<HistogramSum>,
     },
     Avg {
         mean: Mean,
-        histograms: Option<Distribution>,
-        count: f64,
+        histograms: Option<HistogramSum>,
     },
     /// Of `min` and `max`.
     Extreme {
@@ -142,8 +140,8 @@ enum Total {
 impl Total {
     fn new(op: AggregateOp) -> Total {
         match op {
-            AggregateOp::Sum => Total::Sum { floats: None, histograms: None, count: 0.0 },
-            AggregateOp::Avg => Total::Avg { mean: Mean::default(), histograms: None, count: 0.0 },
+            AggregateOp::Sum => Total::Sum { floats: None, histograms: None },
+            AggregateOp::Avg => Total::Avg { mean: Mean::default(), histograms: None },
             AggregateOp::Min => Total::Extreme { value: None, smallest: true },
             AggregateOp::Max => Total::Extreme { value: None, smallest: false },
             AggregateOp::Stddev | AggregateOp::Stdvar => {
@@ -165,6 +163,7 @@ impl Total {
 
     /// How many more bytes it has then, if it keeps each number; and what is to be said.
     fn add(&mut self, sample: &Sample) -> (usize, Remark) {
+        let is_mean = matches!(self, Total::Avg { .. });
         match (&mut *self, sample) {
             (Total::Quantile(values), Sample::Float(value)) => {
                 let had = values.capacity();
@@ -178,15 +177,14 @@ impl Total {
             }
             (Total::Avg { mean, .. }, Sample::Float(value)) => mean.add(*value),
             (
-                Total::Sum { histograms, count, .. } | Total::Avg { histograms, count, .. },
+                Total::Sum { histograms, .. } | Total::Avg { histograms, .. },
                 Sample::Histogram(histogram),
             ) => {
-                *count += 1.0;
                 let Some(sum) = histograms else {
-                    *histograms = Some(Distribution::clone(histogram));
-                    return (0, Remark::None);
+                    *histograms = Some(HistogramSum::new(histogram, is_mean));
+                    return (HistogramSum::extra_bytes(histogram), Remark::None);
                 };
-                let fit = sum.merge(histogram, 1.0);
+                let fit = sum.add(histogram);
                 if fit == Fit::Impossible {
                     *self = Total::Impossible;
                 }
@@ -216,16 +214,10 @@ impl Total {
         if self.is_mixed() {
             return None;
         }
-        let histogram = |mut sum: Distribution| {
-            sum.compact();
-            Some(Sample::Histogram(Arc::new(sum)))
-        };
         let float = match self {
             Total::Impossible => return None,
-            Total::Sum { histograms: Some(sum), .. } => return histogram(sum),
-            Total::Avg { histograms: Some(mut sum), count, .. } => {
-                sum.divide(count);
-                return histogram(sum);
+            Total::Sum { histograms: Some(sum), .. } | Total::Avg { histograms: Some(sum), .. } => {
+                return Some(Sample::Histogram(Arc::new(sum.finish())));
             }
             Total::Sum { floats, .. } => floats?.total(),
             Total::Avg { mean, .. } => mean.mean(),

@@ -5,8 +5,8 @@
 //! regular steps over a range. The history implements [`Source`]; rules and the listener's HTTP API
 //! evaluate queries.
 //!
-//! The language and its results follow Prometheus 3.14, whose own test cases `tests/promql` can
-//! run. [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, the
+//! The language and its results follow Prometheus 3.14, with the differences listed below.
+//! [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, the
 //! results of 16,000 queries are compared with those of a real server holding the same samples.
 //! They agree within a relative error of 1e-9, or an absolute error of 1e-12 where sums cancel out.
 //!
@@ -47,8 +47,8 @@
 //!
 //! # Supported features
 //!
-//! Everything that Prometheus 3.14 evaluates is supported. `docs/promql.md` in the repository lists
-//! all functions, operators and modifiers. Features that Prometheus keeps behind feature flags
+//! `docs/promql.md` in the repository lists the supported functions, operators and modifiers, and
+//! the results of Prometheus's own test suite. Features that Prometheus keeps behind feature flags
 //! require [`Language::experimental`]. As an extension, a selector can have `or` between its
 //! matchers.
 //!
@@ -64,12 +64,15 @@
 //! - String literals can be enclosed in parentheses.
 //! - Labels are dropped by the operation that removes them, as in Prometheus without the
 //!   `promql-delayed-name-removal` flag.
+//! - `ignoring` and `without` exclude `__type__` and `__unit__`, like the metric name.
+//! - Start timestamps and the counter reset hints of histograms are not stored, so there are no
+//!   warnings about conflicting hints.
 //! - HDR histograms have no schema. Adding two with different precision merges only the buckets
 //!   that overlap.
 //!
-//! `tests/promql/different.rs` lists the remaining differences from Prometheus 2.42.
+//! `tests/it/different.rs` lists the remaining differences from Prometheus 2.42.
 //!
-//! Sums use compensated summation, so they do not depend on the order of the series. As in
+//! Sums use compensated summation, which makes them far less sensitive to the order of the series. As in
 //! Prometheus, an instant query without `sort`, `topk` or `bottomk` returns series in an
 //! unspecified order.
 //!

@@ -40,39 +40,58 @@ pub(super) fn fit<'a>(
     mine: &mut Distribution,
     theirs: &'a Distribution,
 ) -> (Fit, Cow<'a, [Bucket]>) {
-    use Layout::{Custom, Exponential, Free};
-    let as_it_is = Cow::Borrowed(&*theirs.buckets);
-    match (&mine.layout, &theirs.layout) {
-        (a, b) if a == b => (Fit::Good, as_it_is),
-        (&Exponential { schema: a, zero: near }, &Exponential { schema: b, zero: far }) => {
-            let (schema, zero) = (a.min(b), around(near, far, [&mine.buckets, &theirs.buckets]));
-            mine.buckets = exponential(&mine.buckets, a, schema, zero);
-            mine.layout = Exponential { schema, zero };
-            (Fit::Good, exponential(&theirs.buckets, b, schema, zero).into())
+    let unchanged = Cow::Borrowed(&*theirs.buckets);
+    let all = mine.buckets.iter().chain(&theirs.buckets).copied();
+    let (fit, layout) = match common(&mine.layout, &theirs.layout, all) {
+        None => return (Fit::Impossible, unchanged),
+        Some((fit, None)) => return (fit, unchanged),
+        Some((fit, Some(layout))) => (fit, layout),
+    };
+    let converted = |from: &Distribution| {
+        let mut out = Vec::with_capacity(from.buckets.len());
+        for bucket in &from.buckets {
+            let (lower, upper) = bounds_in(bucket, &from.layout, &layout);
+            push(&mut out, Bucket { lower, upper, count: bucket.count });
         }
-        (Custom(a), Custom(b)) => {
-            let both: Arc<[f64]> = a.iter().filter(|bound| b.contains(bound)).copied().collect();
-            mine.buckets = custom(&mine.buckets, &both);
-            let theirs = custom(&theirs.buckets, &both);
-            mine.layout = Custom(both);
-            (Fit::Reconciled, theirs.into())
-        }
-        (Free, _) | (_, Free) => {
-            mine.layout = Free;
-            (Fit::Good, as_it_is)
-        }
-        _ => (Fit::Impossible, as_it_is),
-    }
+        out
+    };
+    mine.buckets = converted(mine);
+    let theirs = converted(theirs);
+    mine.layout = layout;
+    (fit, theirs.into())
 }
 
-/// Where a common bucket around zero ends: not within another one that has values.
-fn around(near: f64, far: f64, all: [&[Bucket]; 2]) -> f64 {
+/// Returns the layout in which two histograms with these `buckets` can be added.
+///
+/// The result is `None` if the layouts are incompatible, and has no layout if they are equal.
+pub(super) fn common(
+    a: &Layout,
+    b: &Layout,
+    buckets: impl Iterator<Item = Bucket> + Clone,
+) -> Option<(Fit, Option<Layout>)> {
+    use Layout::{Custom, Exponential, Free};
+    Some(match (a, b) {
+        (a, b) if a == b => (Fit::Good, None),
+        (&Exponential { schema: a, zero: near }, &Exponential { schema: b, zero: far }) => {
+            (Fit::Good, Some(Exponential { schema: a.min(b), zero: around(near, far, buckets) }))
+        }
+        (Custom(a), Custom(b)) => {
+            let both = a.iter().filter(|bound| b.contains(bound)).copied().collect();
+            (Fit::Reconciled, Some(Custom(both)))
+        }
+        (Free, _) | (_, Free) => (Fit::Good, Some(Free)),
+        _ => return None,
+    })
+}
+
+/// Returns the threshold of a common zero bucket, which must not lie within a populated bucket.
+fn around(near: f64, far: f64, buckets: impl Iterator<Item = Bucket> + Clone) -> f64 {
     let mut zero = near.max(far);
     if near == far {
         return zero;
     }
     loop {
-        let ends = all.iter().copied().flatten().filter(|bucket| !bucket.has_zero());
+        let ends = buckets.clone().filter(|bucket| !bucket.has_zero());
         let ends = ends.map(|bucket| {
             let (a, b) = (bucket.lower.abs(), bucket.upper.abs());
             (a.min(b), a.max(b))
@@ -94,37 +113,24 @@ pub(super) fn bound(schema: i32, index: i64) -> f64 {
     2f64.powi(index.div_euclid(steps) as i32) * within.exp2()
 }
 
-/// Exponential buckets in those of a coarser schema, and of a wider bucket around zero.
-fn exponential(buckets: &[Bucket], from: i32, to: i32, zero: f64) -> Vec<Bucket> {
-    let coarser = |end: f64| {
-        let index = (end.log2() * 2f64.powi(from)).round() as i64;
-        let index = ((index - 1) >> (from - to)) + 1;
-        (bound(to, index - 1), bound(to, index))
-    };
-    let mut out = Vec::with_capacity(buckets.len());
-    for &Bucket { lower, upper, count } in buckets {
-        let end = upper.max(-lower);
-        let (lower, upper) = if end <= zero || (lower <= 0.0 && upper >= 0.0) {
-            (-zero, zero)
-        } else if upper > 0.0 {
-            coarser(end)
-        } else {
-            let (near, far) = coarser(end);
-            (-far, -near)
-        };
-        push(&mut out, Bucket { lower, upper, count });
+/// Returns the bounds of the bucket that contains `bucket` in the coarser layout `to`.
+pub(super) fn bounds_in(bucket: &Bucket, from: &Layout, to: &Layout) -> (f64, f64) {
+    match (from, to) {
+        (&Layout::Exponential { schema: from, .. }, &Layout::Exponential { schema: to, zero }) => {
+            let end = bucket.upper.max(-bucket.lower);
+            if end <= zero || bucket.has_zero() {
+                return (-zero, zero);
+            }
+            let index = (end.log2() * 2f64.powi(from)).round() as i64;
+            let index = ((index - 1) >> (from - to)) + 1;
+            let (near, far) = (bound(to, index - 1), bound(to, index));
+            if bucket.upper > 0.0 { (near, far) } else { (-far, -near) }
+        }
+        (_, Layout::Custom(bounds)) => {
+            between(bounds, bounds.partition_point(|bound| *bound < bucket.upper))
+        }
+        _ => (bucket.lower, bucket.upper),
     }
-    out
-}
-
-/// Buckets in those that end at some of their bounds.
-fn custom(buckets: &[Bucket], bounds: &[f64]) -> Vec<Bucket> {
-    let mut out = Vec::with_capacity(buckets.len());
-    for bucket in buckets {
-        let (lower, upper) = between(bounds, bounds.partition_point(|bound| *bound < bucket.upper));
-        push(&mut out, Bucket { lower, upper, count: bucket.count });
-    }
-    out
 }
 
 /// The ends of the custom bucket at this place.

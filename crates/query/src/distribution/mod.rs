@@ -3,10 +3,12 @@
 
 mod layout;
 mod spread;
+mod sum;
 mod trim;
 
 pub(crate) use layout::Fit;
 pub use layout::Layout;
+pub(crate) use sum::HistogramSum;
 
 use std::fmt;
 use std::sync::Arc;
@@ -213,14 +215,19 @@ impl Distribution {
         self.buckets.iter_mut().for_each(|bucket| bucket.count *= factor);
     }
 
-    /// Divides all counts and the sum. By zero, no bucket is left but one around zero.
+    /// Divides all counts and the sum. As in Prometheus, division by zero leaves only the zero
+    /// bucket, whose count is NaN if it was empty.
     pub(crate) fn divide(&mut self, by: f64) {
         self.count /= by;
         self.sum /= by;
         self.buckets.iter_mut().for_each(|bucket| bucket.count /= by);
         if by == 0.0 {
-            let is_exponential = matches!(self.layout, Layout::Exponential { .. });
-            self.buckets.retain(|bucket| is_exponential && bucket.has_zero());
+            let zeros = self.buckets.iter().find(|bucket| bucket.has_zero());
+            let count = zeros.map_or(f64::NAN, |bucket| bucket.count);
+            self.buckets.clear();
+            if let Layout::Exponential { zero, .. } = self.layout {
+                self.buckets.push(Bucket { lower: -zero, upper: zero, count });
+            }
         }
     }
 

@@ -89,7 +89,7 @@ impl Distribution {
     }
 
     /// How many values of a bucket lie below `value`.
-    pub(super) fn below(&self, bucket: &Bucket, value: f64) -> f64 {
+    fn below(&self, bucket: &Bucket, value: f64) -> f64 {
         if value <= bucket.lower {
             return 0.0;
         }
@@ -121,7 +121,7 @@ impl Distribution {
     }
 
     /// The value that stands for all of a bucket.
-    pub(super) fn middle(&self, bucket: &Bucket) -> f64 {
+    fn middle(&self, bucket: &Bucket) -> f64 {
         let Bucket { lower, upper, .. } = bucket;
         match self.layout {
             Layout::Exponential { .. } if bucket.has_zero() => 0.0,

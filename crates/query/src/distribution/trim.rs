@@ -1,61 +1,88 @@
-//! A distribution without its values above or below a bound: the operators `</` and `>/`.
+//! The trim operators `</` and `>/`, which remove the observations above or below a threshold.
 
-use super::{Bucket, Distribution};
+use super::{Bucket, Distribution, Layout};
 
 impl Distribution {
-    /// The values up to `at`, or those above it. What left the sum is estimated by its bucket.
+    /// Returns the observations below `at`, or those above it.
+    ///
+    /// As in Prometheus 3.14, the sum is estimated from the buckets that remain. If no bucket loses
+    /// anything, the exact count and sum are kept.
     pub(crate) fn trimmed(&self, at: f64, keeps_below: bool) -> Distribution {
-        let mut left = self.clone();
-        let (mut count, mut removed) = (0.0, 0.0);
-        for bucket in &mut left.buckets {
-            let is_within = bucket.lower < at && at < bucket.upper;
-            let is_unknown = bucket.upper.is_infinite() || (bucket.lower.is_infinite() && at < 0.0);
-            let below = match (is_within && is_unknown, keeps_below) {
-                // Nobody knows where its values lie, so none is kept.
-                (true, true) => 0.0,
-                (true, false) => bucket.count,
-                _ => self.below(bucket, at),
-            };
-            let kept = if keeps_below { below } else { bucket.count - below };
-            if kept != bucket.count {
-                removed += (bucket.count - kept) * self.middle_removed(bucket, at, keeps_below);
+        let mut trimmed = self.clone();
+        trimmed.compact();
+        let (mut count, mut sum, mut has_changed) = (0.0, 0.0, false);
+        for bucket in &mut trimmed.buckets {
+            let (share, value) = self.remainder(bucket, at, keeps_below);
+            has_changed |= share != 1.0;
+            if share == 0.0 {
+                bucket.count = 0.0;
+                continue;
             }
-            bucket.count = kept;
-            count += kept;
+            bucket.count *= share;
+            count += bucket.count;
+            sum += bucket.count * value;
         }
-        let negative = self.buckets.iter().any(|bucket| bucket.lower < 0.0);
-        let positive = self.buckets.iter().any(|bucket| bucket.upper > 0.0);
-        let sum = self.sum - removed;
-        let is_impossible = (sum < 0.0 && !negative) || (sum > 0.0 && !positive);
-        left.sum = if count == 0.0 || is_impossible { 0.0 } else { sum };
-        left.count = count;
-        left.compact();
-        left
+        if has_changed {
+            (trimmed.count, trimmed.sum) = (count, sum);
+            trimmed.compact();
+        }
+        trimmed
     }
 
-    /// The value that stands for what a bucket lost.
-    fn middle_removed(&self, bucket: &Bucket, at: f64, keeps_below: bool) -> f64 {
-        let Bucket { lower, upper, .. } = *bucket;
-        if bucket.has_zero() && lower == -upper {
-            return 0.0;
+    /// Returns the share of a bucket that remains, and the value that represents that share.
+    fn remainder(&self, bucket: &Bucket, at: f64, keeps_below: bool) -> (f64, f64) {
+        let is_geometric = self.is_exponential(bucket);
+        let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
+        let (lower, upper) =
+            if is_zero_bucket { self.zero_range(bucket) } else { (bucket.lower, bucket.upper) };
+        // Prometheus removes a zero bucket of width 0 in `</ 0`, but keeps it in `>/ 0`.
+        let is_removed_first = is_zero_bucket && keeps_below && at <= lower;
+        let is_whole = if keeps_below { upper <= at } else { lower >= at };
+        if is_whole && !is_removed_first {
+            return (1.0, midpoint(lower, upper, is_geometric));
         }
-        if lower.is_infinite() || upper.is_infinite() {
-            let end = if lower.is_infinite() { upper } else { lower };
-            let is_within = lower.is_infinite() && at >= 0.0 && at < end;
-            return match (is_within, keeps_below) {
-                (false, _) => end,
-                (true, true) => (at + end) / 2.0,
-                (true, false) => at / 2.0,
-            };
+        let is_split = lower < at && at < upper;
+        if !is_split {
+            return (0.0, 0.0);
         }
-        if !self.is_exponential(bucket) {
-            return self.middle(bucket);
+        let lower = match (lower.is_infinite(), upper.is_infinite()) {
+            (false, false) => lower,
+            // A first bucket with a positive upper bound is taken to start at zero.
+            (true, false) if at >= 0.0 => 0.0,
+            // Other unbounded buckets cannot be interpolated. They remain whole, at the threshold,
+            // if their unbounded side is kept.
+            (true, false) if keeps_below && upper <= 0.0 => return (1.0, at),
+            (false, true) if !keeps_below => return (1.0, at),
+            _ => return (0.0, 0.0),
+        };
+        let scale = |value: f64| if is_geometric { value.abs().log2() } else { value };
+        let (from, to) = if keeps_below { (lower, at) } else { (at, upper) };
+        let share = (scale(to) - scale(from)) / (scale(upper) - scale(lower));
+        (share, midpoint(from, to, is_geometric))
+    }
+
+    /// Returns the range of the zero bucket, which ends at zero if all other observations lie on
+    /// one side of it.
+    fn zero_range(&self, zero: &Bucket) -> (f64, f64) {
+        let others = self.buckets.iter().filter(|other| other.count != 0.0 && !other.has_zero());
+        let has_negative = others.clone().any(|other| other.upper < 0.0);
+        let has_positive = others.clone().any(|other| other.lower > 0.0);
+        match (has_negative, has_positive) {
+            (true, false) => (zero.lower, 0.0),
+            (false, true) => (0.0, zero.upper),
+            _ => (zero.lower, zero.upper),
         }
-        // As Prometheus has both: of a whole bucket the distance from zero, of a part the middle of what is left.
-        if at <= lower || at >= upper {
-            return (lower * upper).sqrt();
-        }
-        let kept = if keeps_below { lower * at } else { at * upper };
-        kept.sqrt().copysign(lower + upper)
+    }
+}
+
+/// Returns the value that represents the observations between two bounds.
+fn midpoint(lower: f64, upper: f64, is_geometric: bool) -> f64 {
+    match (lower.is_infinite(), upper.is_infinite()) {
+        (true, true) => 0.0,
+        (true, false) if upper > 0.0 => upper / 2.0,
+        (true, false) => upper,
+        (false, true) => lower,
+        _ if is_geometric => (lower.abs().sqrt() * upper.abs().sqrt()).copysign(upper),
+        _ => (lower + upper) / 2.0,
     }
 }

@@ -22,7 +22,13 @@ impl Sum {
         self.sum = sum;
     }
 
-    fn scale(&mut self, factor: f64) {
+    /// Adds another sum, including its compensation.
+    pub(crate) fn add_sum(&mut self, other: Sum) {
+        self.add(other.sum);
+        self.error += other.error;
+    }
+
+    pub(crate) fn scale(&mut self, factor: f64) {
         self.sum *= factor;
         self.error *= factor;
     }

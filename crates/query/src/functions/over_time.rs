@@ -1,7 +1,7 @@
 //! Functions that aggregate the samples of a window: `…_over_time`, `resets`, `changes` and smoothing.
 
 use super::super::aggregate::bad_quantile;
-use super::super::distribution::Distribution;
+use super::super::distribution::{Distribution, HistogramSum};
 use super::super::error::{QueryError, Result};
 use super::super::notes;
 use super::super::value::Sample;
@@ -44,19 +44,19 @@ pub(crate) fn time_of(sample: Option<(i64, Sample)>) -> Option<Sample> {
     sample.map(|(time, _)| Sample::Float(time as f64 / 1000.0))
 }
 
-/// The sum of a window's histograms; `None` if they do not fit together.
-fn added(window: &Window<'_>) -> Option<Distribution> {
+/// Returns the sum or mean of a window's histograms, or `None` if their layouts are incompatible.
+fn added(window: &Window<'_>, is_mean: bool) -> Option<Sample> {
     let ((_, first), rest) = window.histograms.split_first()?;
-    let mut sum = Distribution::clone(first);
+    let mut sum = HistogramSum::new(first, is_mean);
     for (_, histogram) in rest {
-        window.joined(sum.merge(histogram, 1.0), "aggregation")?;
+        window.joined(sum.add(histogram), "aggregation")?;
     }
-    Some(sum)
+    Some(Sample::Histogram(Arc::new(sum.finish())))
 }
 
 pub(crate) fn sum(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
-        return Some(Sample::Histogram(Arc::new(added(window)?)));
+        return added(window, false);
     }
     window.floats.first()?;
     let mut sum = Sum::default();
@@ -66,9 +66,7 @@ pub(crate) fn sum(window: &Window<'_>) -> Option<Sample> {
 
 pub(crate) fn avg(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
-        let mut sum = added(window)?;
-        sum.scale(1.0 / window.histograms.len() as f64);
-        return Some(Sample::Histogram(Arc::new(sum)));
+        return added(window, true);
     }
     window.floats.first()?;
     let mut mean = Mean::default();

@@ -140,7 +140,7 @@ impl Question {
             "info" => self.notes.push((Note::Info, text)),
             "no_warn" => self.notes.push((Note::NoWarning, None)),
             "no_info" => self.notes.push((Note::NoInfo, None)),
-            "string" => self.text_value = Some(rest.trim().trim_matches('"').to_owned()),
+            "string" => self.text_value = Some(rest.trim().trim_matches(['"', '`']).to_owned()),
             "range" => {
                 let words: Vec<_> = rest.split_ascii_whitespace().collect();
                 let ["vector", "from", from, "to", to, "step", step] = words[..] else {

@@ -270,6 +270,8 @@ fn questions_are_answered_as_by_prometheus_3() {
         let own = [
             ("values", include_str!("questions/values.test")),
             ("histograms", include_str!("questions/histograms.test")),
+            ("trim", include_str!("questions/trim.test")),
+            ("histogram_sums", include_str!("questions/histogram_sums.test")),
             ("language", include_str!("questions/language.test")),
         ];
         for (name, text) in own {

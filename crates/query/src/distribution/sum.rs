@@ -1,0 +1,165 @@
+//! Compensated sums and overflow-safe means of histograms.
+
+use super::layout::{self, Fit};
+use super::{Bucket, Distribution, Layout, before, overlap};
+use crate::functions::number::Sum;
+
+/// The running sum or mean of histograms. The count, the sum and each bucket use compensated
+/// summation.
+#[derive(Debug)]
+pub(crate) struct HistogramSum {
+    count: Sum,
+    sum: Sum,
+    /// Ascending and not overlapping.
+    buckets: Vec<BucketSum>,
+    layout: Layout,
+    is_gauge: bool,
+    /// Present if the result is the mean.
+    mean: Option<Scaling>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct BucketSum {
+    lower: f64,
+    upper: f64,
+    count: Sum,
+}
+
+/// Keeps the totals of a mean finite, by scaling them down before they can overflow.
+#[derive(Debug)]
+struct Scaling {
+    histograms: f64,
+    /// Applied to every term. It is a power of two, so scaling does not round.
+    factor: f64,
+    /// An upper bound for the magnitude of every finite total.
+    magnitude: f64,
+}
+
+impl BucketSum {
+    fn new((lower, upper): (f64, f64), count: f64) -> BucketSum {
+        let mut sum = Sum::default();
+        sum.add(count);
+        BucketSum { lower, upper, count: sum }
+    }
+
+    fn bucket(&self) -> Bucket {
+        Bucket { lower: self.lower, upper: self.upper, count: self.count.total() }
+    }
+}
+
+impl HistogramSum {
+    /// Starts a sum or, if `is_mean`, a mean.
+    pub(crate) fn new(first: &Distribution, is_mean: bool) -> HistogramSum {
+        let mut total = HistogramSum {
+            count: Sum::default(),
+            sum: Sum::default(),
+            buckets: Vec::new(),
+            layout: first.layout.clone(),
+            is_gauge: false,
+            mean: is_mean.then_some(Scaling { histograms: 0.0, factor: 1.0, magnitude: 0.0 }),
+        };
+        total.add(first);
+        total
+    }
+
+    /// Returns the memory that a sum of `first` needs in addition to [`Distribution::bytes`].
+    pub(crate) fn extra_bytes(first: &Distribution) -> usize {
+        first.buckets.len() * (size_of::<BucketSum>() - size_of::<Bucket>())
+    }
+
+    /// Adds a histogram, unless its layout is incompatible.
+    pub(crate) fn add(&mut self, other: &Distribution) -> Fit {
+        let all = self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
+        let Some((fit, common)) = layout::common(&self.layout, &other.layout, all) else {
+            return Fit::Impossible;
+        };
+        if let Some(common) = common {
+            let moved = std::mem::take(&mut self.buckets).into_iter().map(|own| {
+                let (lower, upper) = layout::bounds_in(&own.bucket(), &self.layout, &common);
+                BucketSum { lower, upper, ..own }
+            });
+            self.buckets = merged(&[], moved);
+            self.layout = common;
+        }
+        let factor = self.factor_for(other);
+        self.is_gauge |= other.is_gauge;
+        self.count.add(other.count * factor);
+        self.sum.add(other.sum * factor);
+        let same = |(a, b): (&BucketSum, &Bucket)| a.lower == b.lower && a.upper == b.upper;
+        let is_same_length = self.buckets.len() == other.buckets.len();
+        if is_same_length && self.buckets.iter().zip(&other.buckets).all(same) {
+            for (own, added) in self.buckets.iter_mut().zip(&other.buckets) {
+                own.count.add(added.count * factor);
+            }
+            return fit;
+        }
+        let is_same_layout = self.layout == other.layout;
+        let added = other.buckets.iter().map(|bucket| {
+            let bounds = match is_same_layout {
+                true => (bucket.lower, bucket.upper),
+                false => layout::bounds_in(bucket, &other.layout, &self.layout),
+            };
+            BucketSum::new(bounds, bucket.count * factor)
+        });
+        self.buckets = merged(&self.buckets, added);
+        fit
+    }
+
+    /// Returns the factor for the terms of `next`. For a mean, this counts `next` and first halves
+    /// the totals as often as needed for it to fit.
+    fn factor_for(&mut self, next: &Distribution) -> f64 {
+        let Some(mean) = &mut self.mean else { return 1.0 };
+        mean.histograms += 1.0;
+        loop {
+            let terms =
+                next.buckets.iter().map(|bucket| bucket.count).chain([next.count, next.sum]);
+            let added: f64 =
+                terms.filter(|term| term.is_finite()).map(|term| term.abs() * mean.factor).sum();
+            if mean.magnitude + added < f64::MAX / 2.0 {
+                mean.magnitude += added;
+                return mean.factor;
+            }
+            mean.factor /= 2.0;
+            mean.magnitude /= 2.0;
+            let buckets = self.buckets.iter_mut().map(|bucket| &mut bucket.count);
+            buckets.chain([&mut self.count, &mut self.sum]).for_each(|total| total.scale(0.5));
+        }
+    }
+
+    /// Returns the sum or the mean, without empty buckets.
+    pub(crate) fn finish(self) -> Distribution {
+        let divisor = self.mean.map_or(1.0, |mean| mean.histograms * mean.factor);
+        let buckets = self.buckets.iter().map(BucketSum::bucket);
+        let buckets = buckets.map(|bucket| Bucket { count: bucket.count / divisor, ..bucket });
+        let mut total = Distribution {
+            count: self.count.total() / divisor,
+            sum: self.sum.total() / divisor,
+            buckets: buckets.collect(),
+            layout: self.layout,
+            is_gauge: self.is_gauge,
+        };
+        total.compact();
+        total
+    }
+}
+
+/// Merges two ascending sequences of buckets, joining those that overlap.
+fn merged(own: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum>) -> Vec<BucketSum> {
+    let mut out: Vec<BucketSum> = Vec::with_capacity(own.len().max(added.len()) + 8);
+    let mut push = |next: BucketSum| match out.last_mut() {
+        Some(last) if overlap(&last.bucket(), &next.bucket()) => {
+            last.upper = last.upper.max(next.upper);
+            last.count.add_sum(next.count);
+        }
+        _ => out.push(next),
+    };
+    let mut own = own.iter().copied().peekable();
+    for next in added {
+        while let Some(earlier) = own.next_if(|own| before(&own.bucket(), &next.bucket())) {
+            push(earlier);
+        }
+        push(next);
+    }
+    own.for_each(push);
+    out
+}
