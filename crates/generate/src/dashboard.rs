@@ -1,7 +1,9 @@
 //! Grafana dashboards: rows of panels, their layout, and the variables that filter them.
 
+use super::name::Name;
 use super::panel;
 use serde_json::{Value, json};
+use tachometer_engine::Kind;
 use tachometer_engine::declare::{Bundle, Panel};
 
 /// Grafana's version of the format, which later ones read.
@@ -18,7 +20,7 @@ const PANEL: (usize, usize) = (12, 8);
 /// ```
 /// use tachometer::declare::{Panel, PanelKind};
 /// use tachometer::generate::Dashboard;
-/// let scrapes = Panel::new("Scrapes", PanelKind::Lines).asks("Who is scraped?").plots("sum by (job) (up)", "{{job}}");
+/// let scrapes = Panel::new("Scrapes", PanelKind::Lines).asks("Which targets are up?").plots("sum by (job) (up)", "{{job}}");
 /// let dashboard = Dashboard::new("Mill").row("Overview", [scrapes]);
 /// let json = dashboard.to_json();
 /// assert_eq!(json["panels"][1]["targets"][0]["expr"], r#"sum by (job) (up{instance=~"$instance",group=~"$group"})"#);
@@ -27,7 +29,8 @@ const PANEL: (usize, usize) = (12, 8);
 #[derive(Clone, Debug, PartialEq)]
 pub struct Dashboard {
     title: String,
-    /// The metric whose labels give the variables their values.
+    pub(super) name: Name,
+    /// The selector whose labels give the variables their values.
     subject: String,
     rows: Vec<Row>,
 }
@@ -42,7 +45,8 @@ struct Row {
 impl Dashboard {
     /// Creates an empty dashboard.
     pub fn new(title: impl Into<String>) -> Dashboard {
-        Dashboard { title: title.into(), subject: "up".to_owned(), rows: Vec::new() }
+        let title = title.into();
+        Dashboard { name: Name::new(&title), title, subject: "up".to_owned(), rows: Vec::new() }
     }
 
     /// Creates a dashboard for one bundle, with its headline panels followed by a row for each
@@ -82,9 +86,12 @@ impl Dashboard {
             .first()
             .and_then(|(bundle, _)| bundle.series().iter().find(|s| s.expression().is_none()))
         {
-            let suffix =
-                if series.kind() == tachometer_engine::Kind::Histogram { "_count" } else { "" };
-            dashboard.subject = format!("{}{suffix}", series.full_name());
+            let name = series.full_name();
+            dashboard.subject = match series.kind() {
+                // A histogram is stored either under its own name or as classic series.
+                Kind::Histogram => format!(r#"{{__name__=~"{name}|{name}_count"}}"#),
+                _ => name.to_owned(),
+            };
         }
         let is_all = headlines.is_empty();
         if !is_all {
@@ -129,13 +136,12 @@ impl Dashboard {
 
     /// Returns the file name: the title in lowercase, with `_` in place of anything but ASCII
     /// letters and digits, followed by `.json`.
+    ///
+    /// A hash of the title is appended if the title is not ASCII, if it is too long for a file
+    /// name, or if [`grafana`](crate::grafana) gave the name to an earlier dashboard. The uid is
+    /// derived in the same way, within Grafana's limit of 40 characters.
     pub fn file_name(&self) -> String {
-        format!("{}.json", self.id())
-    }
-
-    fn id(&self) -> String {
-        let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' };
-        self.title.chars().map(plain).collect()
+        format!("{}.json", self.name.file_stem())
     }
 
     /// Returns all panels, row by row.
@@ -164,7 +170,7 @@ impl Dashboard {
             y += 1 + drawn.len().div_ceil(columns) * height;
         }
         json!({
-            "uid": format!("tachometer-{}", self.id().replace('_', "-")),
+            "uid": self.name.uid(),
             "title": format!("Tachometer / {}", self.title),
             "tags": ["tachometer"],
             "schemaVersion": SCHEMA_VERSION,

@@ -19,6 +19,7 @@
 
 mod dashboard;
 mod filter;
+mod name;
 mod panel;
 mod scrape;
 mod shipped;
@@ -33,12 +34,15 @@ pub mod inside {
     pub use crate::filter::filtered;
 }
 
+use name::Name;
+use std::collections::HashSet;
 use tachometer_engine::declare::Bundle;
 use tachometer_rules::RuleFile;
 use tachometer_rules::recipes::RecipeError;
 
 /// Returns a rule file for each bundle that has derived series or alerts. Each file is named after
-/// the bundle's [id](Bundle::id).
+/// the bundle's [id](Bundle::id). A hash is appended if the bundle's title is not ASCII, or if an
+/// earlier file has the same name.
 ///
 /// # Errors
 ///
@@ -46,9 +50,15 @@ use tachometer_rules::recipes::RecipeError;
 pub fn rules<'a>(
     bundles: impl IntoIterator<Item = &'a Bundle>,
 ) -> Result<Vec<RuleFile>, RecipeError> {
-    let files = bundles
-        .into_iter()
-        .map(|bundle| RuleFile::of_bundles(&format!("{}.yml", bundle.id()), [bundle]));
-    let files: Result<Vec<_>, _> = files.collect();
-    Ok(files?.into_iter().filter(|file| !file.groups().is_empty()).collect())
+    let (mut files, mut taken) = (Vec::new(), HashSet::new());
+    for bundle in bundles {
+        let mut name = Name::new(bundle.title());
+        name.skip_taken(&taken);
+        let file = RuleFile::of_bundles(&format!("{}.yml", name.file_stem()), [bundle])?;
+        if !file.groups().is_empty() {
+            taken.insert(name.file_stem());
+            files.push(file);
+        }
+    }
+    Ok(files)
 }

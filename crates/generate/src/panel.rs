@@ -71,7 +71,12 @@ impl Drawn<'_> {
         };
         let queries: Vec<_> = match self.cells {
             Some(histogram) => {
-                let cells = format!("sum by (le) (increase({histogram}_bucket[{RATE_WINDOW}]))");
+                // A heat map cannot mix both forms, so `on ()` drops the classic buckets if there
+                // is a native histogram.
+                let cells = format!(
+                    "sum(increase({histogram}[{RATE_WINDOW}])) \
+                     or on () sum by (le) (increase({histogram}_bucket[{RATE_WINDOW}]))"
+                );
                 vec![(cells, "{{le}}", "heatmap")]
             }
             None => {

@@ -1,6 +1,7 @@
 //! The shipped dashboards, and which bundles stand on each.
 
 use super::dashboard::Dashboard;
+use std::collections::HashSet;
 use tachometer_engine::declare::{Bundle, Panel, PanelKind, PanelUnit};
 
 /// A bundle's struct and the sections of it that a dashboard has; none for all.
@@ -34,7 +35,7 @@ const DASHBOARDS: &[(&str, &[Part])] = &[
 ///
 /// The consensus, network, storage, system, event store and nodes dashboards are each included if
 /// any of their bundles is given. There is also a dashboard for each application-defined bundle,
-/// and one for the whole fleet.
+/// and one for the whole fleet. Their uids and [file names](Dashboard::file_name) are distinct.
 ///
 /// ```
 /// use tachometer::{catalogue, generate};
@@ -59,6 +60,11 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
     made.extend(bundles.iter().filter(|bundle| !is_shipped(bundle)).map(Dashboard::of_bundle));
     if !bundles.is_empty() {
         made.push(fleet(bundles));
+    }
+    let mut taken = HashSet::new();
+    for dashboard in &mut made {
+        dashboard.name.skip_taken(&taken);
+        taken.insert(dashboard.name.file_stem());
     }
     made
 }

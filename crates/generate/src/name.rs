@@ -1,0 +1,65 @@
+//! File names and Grafana uids, derived from titles.
+
+use std::collections::HashSet;
+
+const UID_PREFIX: &str = "tachometer-";
+/// The longest uid that Grafana accepts.
+const MAX_UID: usize = 40;
+/// Leaves room for an extension in a file name of 255 bytes.
+const MAX_STEM: usize = 250;
+/// The length of a separator and a 64-bit hash in hexadecimal.
+const SUFFIX: usize = 17;
+
+/// The name of a generated dashboard or rule file.
+///
+/// The name is the title in lowercase, with a separator for each character that is not an ASCII
+/// letter or digit. If that loses non-ASCII characters, is too long or is already taken, a hash of
+/// the title is appended. The hash follows a separator that the title cannot produce.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Name {
+    title: String,
+    /// The number of attempts that resulted in a name that was taken.
+    attempt: usize,
+}
+
+impl Name {
+    pub(crate) fn new(title: &str) -> Name {
+        Name { title: title.to_owned(), attempt: 0 }
+    }
+
+    /// Changes the name until its file name is not in `taken`. Names with different file names
+    /// also have different uids.
+    pub(crate) fn skip_taken(&mut self, taken: &HashSet<String>) {
+        while taken.contains(&self.file_stem()) {
+            self.attempt += 1;
+        }
+    }
+
+    /// Returns the file name without its extension.
+    pub(crate) fn file_stem(&self) -> String {
+        self.within(MAX_STEM, '_', '-')
+    }
+
+    pub(crate) fn uid(&self) -> String {
+        format!("{UID_PREFIX}{}", self.within(MAX_UID - UID_PREFIX.len(), '-', '_'))
+    }
+
+    fn within(&self, limit: usize, separator: char, before_hash: char) -> String {
+        let plain =
+            |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { separator };
+        let mut name: String = self.title.chars().map(plain).collect();
+        if self.attempt == 0 && self.title.is_ascii() && name.len() <= limit {
+            return name;
+        }
+        name.truncate(limit - SUFFIX);
+        format!("{name}{before_hash}{:016x}", self.hash())
+    }
+
+    /// FNV-1a. Links to dashboards contain the result, so it must be the same in every release.
+    fn hash(&self) -> u64 {
+        let bytes = self.title.bytes().chain((self.attempt as u64).to_le_bytes());
+        bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+        })
+    }
+}
