@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
-use tachometer_query::inside::calendar::{date, days, parse_rfc3339, rfc3339, rfc3339_millis};
+use tachometer_query::inside::calendar::{parse_rfc3339, rfc3339, rfc3339_millis};
 use tachometer_query::inside::duration::{format, parse};
 use tachometer_query::inside::literal::quoted;
 use tachometer_query::inside::{number_text, quantile_of_sorted};
@@ -269,20 +269,53 @@ fn texts_are_read_as_go_reads_them() {
 
 #[test]
 fn days_have_their_dates() {
-    for (day, civil) in [
-        (0, (1970, 1, 1)),
-        (-1, (1969, 12, 31)),
-        (19_782, (2024, 2, 29)),
-        (11_016, (2000, 2, 29)),
-        (-25_508, (1900, 3, 1)),
-        (-719_528, (0, 1, 1)),
+    for (day, date) in [
+        (0, "1970-01-01"),
+        (-1, "1969-12-31"),
+        (19_782, "2024-02-29"),
+        (11_016, "2000-02-29"),
+        (-25_508, "1900-03-01"),
+        (-719_528, "0000-01-01"),
+        (2_932_896, "9999-12-31"),
     ] {
-        assert_eq!(date(day), civil);
-        assert_eq!(days(civil.0, civil.1, civil.2), day);
+        let text = format!("{date}T00:00:00Z");
+        assert_eq!(rfc3339(day * 86_400_000), text);
+        assert_eq!(parse_rfc3339(&text), Some(day * 86_400_000));
     }
-    for day in (-40_000_000..40_000_000).step_by(9_973) {
-        let (year, month, of_month) = date(day);
-        assert_eq!(days(year, month, of_month), day);
+    for time_ms in (-719_528..2_932_896).step_by(997).map(|day| day * 86_400_000 + 45_296_789) {
+        assert_eq!(parse_rfc3339(&rfc3339(time_ms)), Some(time_ms));
+    }
+    assert_eq!(rfc3339_millis(i64::MAX), "292278994-08-17T07:12:55.807Z");
+    assert_eq!(rfc3339_millis(i64::MIN), "-292275055-05-16T16:47:04.192Z");
+}
+
+#[test]
+fn only_rfc_3339_is_parsed() {
+    for (text, time_ms) in [
+        ("1970-01-01T01:30:00+01:30", 0),
+        ("1970-01-01T00:00:00-23:59", 86_340_000),
+        ("1969-12-31T23:59:59.9999999999999Z", -1),
+        ("1970-01-01T00:00:00.5Z", 500),
+    ] {
+        assert_eq!(parse_rfc3339(text), Some(time_ms), "{text}");
+    }
+    for text in [
+        "2023-02-29T00:00:00Z",
+        "2023-01-01T24:00:00Z",
+        "2016-12-31T23:59:60Z",
+        "2023-01-01 00:00:00Z",
+        "2023-01-01T00:00Z",
+        "2023-01-01T00:00:00",
+        "2023-01-01T00:00:00.Z",
+        "2023-01-01T00:00:00.123xZ",
+        "2023-01-01T00:00:00+24:00",
+        "2023-01-01T00:00:00+01:60",
+        "2023-01-01T00:00:00+0100",
+        "2023-01-01T00:00:00Z01:00",
+        "2023-01-01T00:00:00Z[UTC]",
+        "2023-01-01T00:00:0éZ",
+    ] {
+        assert_eq!(parse_rfc3339(text), None, "{text}");
     }
 }
 

@@ -1,10 +1,11 @@
 //! Times and spans of templates, as Go's package `time` shows and formats them; all times are UTC.
 
 use super::value::Value;
-use tachometer_query::inside::calendar::{date, days};
+use jiff::SignedDuration;
+use jiff::civil::{DateTime, date, datetime};
 
 const SECOND: i64 = 1_000_000_000;
-const DAY: i64 = 86_400 * SECOND;
+const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 
 const MONTHS: [&str; 12] = [
     "January",
@@ -33,75 +34,60 @@ const CHUNKS: [&str; 32] = [
     "1", "2", "3", "4", "5", ".", ",",
 ];
 
-/// The parts of a time, in nanoseconds since 1970, as they are counted.
-struct Parts {
-    year: i64,
-    month: i64,
-    day: i64,
-    of_year: i64,
-    /// From Sunday on.
-    weekday: i64,
-    /// Since midnight.
-    ns: i64,
+/// Converts nanoseconds since the Unix epoch to a date and time.
+fn civil(ns: i64) -> DateTime {
+    EPOCH + SignedDuration::from_nanos(ns)
 }
 
-impl Parts {
-    fn of(ns: i64) -> Parts {
-        let since = ns.div_euclid(DAY);
-        let (year, month, day) = date(since);
-        let (of_year, weekday) = (since - days(year, 1, 1) + 1, (since + 4).rem_euclid(7));
-        Parts { year, month, day, of_year, weekday, ns: ns.rem_euclid(DAY) }
-    }
+/// Formats the field of a time that one of the [`CHUNKS`] stands for.
+fn field(time: DateTime, chunk: &str) -> String {
+    let directive = match chunk {
+        "January" => "%B",
+        "Jan" => "%b",
+        "Monday" => "%A",
+        "Mon" => "%a",
+        "MST" => "UTC",
+        "2006" => "%Y",
+        "_2006" => "_%Y",
+        "06" => return format!("{:02}", time.year() % 100),
+        "002" => "%j",
+        "__2" => "%_j",
+        "01" => "%m",
+        "1" => "%-m",
+        "02" => "%d",
+        "_2" => "%e",
+        "2" => "%-d",
+        "15" => "%H",
+        "03" => "%I",
+        "3" => "%-I",
+        "04" => "%M",
+        "4" => "%-M",
+        "05" => "%S",
+        "5" => "%-S",
+        "PM" => "%p",
+        "pm" => "%P",
+        zone if zone.starts_with('Z') => "Z",
+        zone => return zone.replace('-', "+").replace('7', "0"),
+    };
+    time.strftime(directive).to_string()
+}
 
-    fn hour(&self) -> i64 {
-        self.ns / (3_600 * SECOND)
-    }
-
-    fn minute(&self) -> i64 {
-        self.ns / (60 * SECOND) % 60
-    }
-
-    fn second(&self) -> i64 {
-        self.ns / SECOND % 60
-    }
-
-    fn shown(&self, chunk: &str) -> String {
-        let (month, weekday) = (MONTHS[self.month as usize - 1], WEEKDAYS[self.weekday as usize]);
-        let of_twelve = (self.hour() + 11) % 12 + 1;
-        match chunk {
-            "January" => month.to_owned(),
-            "Jan" => month[..3].to_owned(),
-            "Monday" => weekday.to_owned(),
-            "Mon" => weekday[..3].to_owned(),
-            "MST" => "UTC".to_owned(),
-            "2006" => format!("{:04}", self.year),
-            "_2006" => format!("_{:04}", self.year),
-            "06" => format!("{:02}", self.year.rem_euclid(100)),
-            "002" => format!("{:03}", self.of_year),
-            "__2" => format!("{:3}", self.of_year),
-            "01" => format!("{:02}", self.month),
-            "1" => self.month.to_string(),
-            "02" => format!("{:02}", self.day),
-            "_2" => format!("{:2}", self.day),
-            "2" => self.day.to_string(),
-            "15" => format!("{:02}", self.hour()),
-            "03" => format!("{of_twelve:02}"),
-            "3" => of_twelve.to_string(),
-            "04" => format!("{:02}", self.minute()),
-            "4" => self.minute().to_string(),
-            "05" => format!("{:02}", self.second()),
-            "5" => self.second().to_string(),
-            "PM" => if self.hour() < 12 { "AM" } else { "PM" }.to_owned(),
-            "pm" => if self.hour() < 12 { "am" } else { "pm" }.to_owned(),
-            zone if zone.starts_with('Z') => "Z".to_owned(),
-            zone => zone.replace('-', "+").replace('7', "0"),
-        }
-    }
+/// `Time.AddDate`: days beyond the end of a month carry over into the next one. The result
+/// saturates.
+fn add_date(ns: i64, amounts: [i64; 3]) -> i64 {
+    // Both clamps apply only far outside the range of the result.
+    let [years, months, days] = amounts.map(|amount| amount.clamp(-200_000, 200_000));
+    let time = civil(ns);
+    let months = i64::from(time.month()) - 1 + months;
+    let year = (i64::from(time.year()) + years + months.div_euclid(12)).clamp(0, 9_999);
+    let first = date(year as i16, months.rem_euclid(12) as i8 + 1, 1).to_datetime(time.time());
+    let days = SignedDuration::from_hours(24 * (i64::from(time.day()) - 1 + days));
+    (first.duration_since(EPOCH) + days).as_nanos().clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }
 
 /// `Time.Format`.
 fn format(ns: i64, layout: &str) -> String {
-    let (parts, mut out, mut rest) = (Parts::of(ns), String::new(), layout);
+    let (time, mut out, mut rest) = (civil(ns), String::new(), layout);
     while let Some(first) = rest.chars().next() {
         let chunk = CHUNKS.iter().find(|chunk| rest.starts_with(**chunk)).copied();
         let after = &rest[chunk.map_or(first.len_utf8(), str::len)..];
@@ -112,7 +98,7 @@ fn format(ns: i64, layout: &str) -> String {
         rest = after;
         match chunk {
             Some("." | ",") if is_fraction => {
-                let decimals = format!("{:09}", parts.ns % SECOND);
+                let decimals = format!("{:09}", time.subsec_nanosecond());
                 let shown = &decimals[..count.min(9)];
                 let shown = if digit == Some('9') { shown.trim_end_matches('0') } else { shown };
                 if !shown.is_empty() {
@@ -126,7 +112,7 @@ fn format(ns: i64, layout: &str) -> String {
                 out += chunk.unwrap_or_default();
             }
             None | Some("." | ",") => out.push(first),
-            Some(chunk) => out += &parts.shown(chunk),
+            Some(chunk) => out += &field(time, chunk),
         }
     }
     out
@@ -188,13 +174,7 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
             Value::Time(ns.saturating_add(*span))
         }
         (Value::Time(ns), "AddDate", [Value::Int(years), Value::Int(months), Value::Int(more)]) => {
-            let Parts { year, month, day, ns, .. } = Parts::of(*ns);
-            // Further away there is no time.
-            let [years, months, more] =
-                [years, months, more].map(|by| by.clamp(&-200_000, &200_000));
-            let months = month - 1 + months;
-            let first = days(year + years + months.div_euclid(12), months.rem_euclid(12) + 1, 1);
-            Value::Time((first + day - 1 + more).saturating_mul(DAY).saturating_add(ns))
+            Value::Time(add_date(*ns, [*years, *months, *more]))
         }
         (Value::Time(a), _, [Value::Time(b)]) => match name {
             "Sub" => Value::Span(a.saturating_sub(*b), false),
@@ -215,20 +195,18 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
 fn method(value: &Value, name: &str) -> Option<Value> {
     Some(match value {
         Value::Time(ns) => {
-            let parts = Parts::of(*ns);
-            let named = |number: i64, first: i64, names: &[&'static str]| {
-                Value::Named(number, names[(number - first) as usize])
-            };
+            let time = civil(*ns);
+            let (month, weekday) = (time.month(), time.weekday().to_sunday_zero_offset());
             match name {
-                "Year" => Value::Int(parts.year),
-                "Month" => named(parts.month, 1, &MONTHS),
-                "Day" => Value::Int(parts.day),
-                "YearDay" => Value::Int(parts.of_year),
-                "Weekday" => named(parts.weekday, 0, &WEEKDAYS),
-                "Hour" => Value::Int(parts.hour()),
-                "Minute" => Value::Int(parts.minute()),
-                "Second" => Value::Int(parts.second()),
-                "Nanosecond" => Value::Int(parts.ns % SECOND),
+                "Year" => Value::Int(time.year().into()),
+                "Month" => Value::Named(month.into(), MONTHS[month as usize - 1]),
+                "Day" => Value::Int(time.day().into()),
+                "YearDay" => Value::Int(time.day_of_year().into()),
+                "Weekday" => Value::Named(weekday.into(), WEEKDAYS[weekday as usize]),
+                "Hour" => Value::Int(time.hour().into()),
+                "Minute" => Value::Int(time.minute().into()),
+                "Second" => Value::Int(time.second().into()),
+                "Nanosecond" => Value::Int(time.subsec_nanosecond().into()),
                 "Unix" => Value::Int(ns.div_euclid(SECOND)),
                 "UnixMilli" => Value::Int(ns.div_euclid(1_000_000)),
                 "UnixMicro" => Value::Int(ns.div_euclid(1_000)),
@@ -252,4 +230,34 @@ fn method(value: &Value, name: &str) -> Option<Value> {
         },
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_field_of_a_layout_is_formatted() {
+        let layout = "January Jan Monday Mon MST 2006 _2006 06 002 __2 01 1 02 _2 2 15 03 3 04 4 05 5 PM pm -07:00 Z07 .000";
+        assert_eq!(
+            format(981_173_106_007_000_000, layout),
+            "February Feb Saturday Sat UTC 2001 _2001 01 034  34 02 2 03  3 3 04 04 4 05 5 06 6 AM am +00:00 Z .007"
+        );
+        assert_eq!(format(0, "03 3 4 5 PM"), "12 12 0 0 AM");
+        assert_eq!(shown(-1), "1969-12-31 23:59:59.999999999 +0000 UTC");
+        assert_eq!(format(i64::MIN, "2006-01-02 06"), "1677-09-21 77");
+        assert_eq!(format(i64::MAX, "2006-01-02 3pm"), "2262-04-11 11pm");
+    }
+
+    #[test]
+    fn adding_a_date_carries_over_and_saturates() {
+        let january_31 = (30 * 86_400 + 1) * SECOND;
+        let added = |amounts| format(add_date(january_31, amounts), "2006-01-02 15:04:05");
+        assert_eq!(added([0, 1, 0]), "1970-03-03 00:00:01");
+        assert_eq!(added([2, 1, 0]), "1972-03-02 00:00:01");
+        assert_eq!(added([0, -1, -31]), "1969-11-30 00:00:01");
+        assert_eq!(added([10_000, -120_000, 0]), "1970-01-31 00:00:01");
+        assert_eq!(add_date(0, [i64::MAX, 0, i64::MIN]), i64::MAX);
+        assert_eq!(add_date(0, [i64::MIN, 0, i64::MAX]), i64::MIN);
+    }
 }
