@@ -78,7 +78,7 @@ impl Scrape {
     /// a control character such as a line break, or if the interval is shorter than a millisecond.
     pub fn to_yaml(&self) -> Result<String, ScrapeError> {
         let interval = match self.interval.as_millis() {
-            0 => Err("no time at all".to_owned()),
+            0 => Err("must be at least 1ms".to_owned()),
             _ => duration::format(self.interval),
         };
         let interval = interval.map_err(|why| ScrapeError(format!("interval: {why}")))?;
@@ -107,14 +107,18 @@ fn check_target(target: &str) -> Result<String, ScrapeError> {
     });
     match is_target {
         true => quoted("target", target),
-        false => Err(ScrapeError(format!("target {target:?} is no host:port, as 127.0.0.1:9464"))),
+        false => Err(ScrapeError(format!(
+            "target {target:?} must have the form host:port, such as 127.0.0.1:9464"
+        ))),
     }
 }
 
 /// A single-quoted YAML string.
 fn quoted(what: &str, text: &str) -> Result<String, ScrapeError> {
     match text.is_empty() || text.chars().any(char::is_control) {
-        true => Err(ScrapeError(format!("{what}: {text:?} is empty, or has a control character"))),
+        true => {
+            Err(ScrapeError(format!("{what}: {text:?} is empty or contains a control character")))
+        }
         false => Ok(format!("'{}'", text.replace('\'', "''"))),
     }
 }

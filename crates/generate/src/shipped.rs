@@ -80,18 +80,20 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
     let has = |name: &str| bundles.iter().any(|bundle| is_shipped(bundle) && bundle.name() == name);
     let mut first = vec![
         Panel::new("Targets", PanelKind::Timeline)
-            .asks("Who is there?")
+            .asks("Which targets are up?")
             .plots("up", "{{job}} {{instance}}")
             .states(&[(0.0, "down"), (1.0, "up")]),
-        Panel::new("Alerts that fire", PanelKind::Lines).asks("What is wrong, and where?").plots(
-            "count by (alertname, severity, instance) (ALERTS{alertstate=\"firing\"})",
-            "{{alertname}} {{instance}}",
-        ),
+        Panel::new("Firing alerts", PanelKind::Lines)
+            .asks("Which alerts are firing, and on which instances?")
+            .plots(
+                "count by (alertname, severity, instance) (ALERTS{alertstate=\"firing\"})",
+                "{{alertname}} {{instance}}",
+            ),
     ];
     if has("RaftMetrics") {
         first.push(
             Panel::new("Raft: commits by instance", PanelKind::Lines)
-                .asks("Which group and instance commits how much?")
+                .asks("How many entries does each group commit on each instance?")
                 .plots(
                     // Several replicas of an instance commit the same entries.
                     "max by (instance, group) (rate(raft_entries_committed_total[$window]))",
@@ -101,7 +103,7 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
         );
         first.push(
             Panel::new("Raft: slowest followers", PanelKind::Lines)
-                .asks("Which follower is slow against the quorum?")
+                .asks("Which followers lag behind the quorum?")
                 .plots("topk(5, raft_follower_lag_seconds)", "{{instance}} {{group}} {{follower}}")
                 .shown_in(PanelUnit::Seconds),
         );
@@ -109,26 +111,26 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
     if has("ConsensusMetrics") {
         first.push(
             Panel::new("HotStuff: committed height by instance", PanelKind::Lines)
-                .asks("Which replica stays behind?")
+                .asks("Is any replica falling behind?")
                 .plots("hotstuff_committed_height", "{{instance}}"),
         );
     }
     if has("ProcessMetrics") {
         first.push(
             Panel::new("Memory by instance", PanelKind::Lines)
-                .asks("Whose memory grows?")
+                .asks("How much memory does each instance use?")
                 .plots("process_resident_memory_bytes", "{{instance}}")
                 .shown_in(PanelUnit::Bytes),
         );
         first.push(
-            Panel::new("Processors by instance", PanelKind::Lines)
-                .asks("Who is busy?")
+            Panel::new("CPU usage by instance", PanelKind::Lines)
+                .asks("How many CPU cores does each instance use?")
                 .plots("rate(process_cpu_seconds_total[$window])", "{{instance}}"),
         );
     }
     first.push(
         Panel::new("Scrape duration", PanelKind::Lines)
-            .asks("Is anybody slow to answer?")
+            .asks("Is any target slow to respond?")
             .plots("scrape_duration_seconds", "{{job}} {{instance}}")
             .shown_in(PanelUnit::Seconds),
     );

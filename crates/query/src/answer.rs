@@ -238,7 +238,7 @@ impl Query {
             return Err(QueryError::TooMany {
                 what: "steps in a range query",
                 limit: MAX_QUERY_STEPS,
-                advice: "use a longer step or a shorter time",
+                advice: "use a longer step or a shorter time range",
             });
         }
         let found = self.root.returns();
@@ -276,7 +276,9 @@ impl Query {
 fn samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRange>> {
     let windows = evaluation.windows(node)?;
     if windows.beyond != (0, 0) {
-        return Err(QueryError::invalid("anchored and smoothed are for rate() and its like"));
+        return Err(QueryError::invalid(
+            "a range selector with anchored or smoothed must be the argument of a function such as rate()",
+        ));
     }
     let to = windows.end(evaluation.steps.start_ms);
     let from = evaluation.settings.oldest(to, windows.range_ms);

@@ -88,12 +88,14 @@ impl fmt::Display for QueryError {
             }
             QueryError::TimedOut { limit_ms } => write!(
                 f,
-                "the query took longer than {limit_ms} ms: ask for fewer series, a shorter time or a longer step, or raise \
-                 the time limit"
+                "the query took longer than {limit_ms} ms: select fewer series, use a shorter time range or a longer \
+                 step, or raise the timeout"
             ),
-            QueryError::Canceled => f.write_str("the query was ended: whoever asked has left"),
+            QueryError::Canceled => {
+                f.write_str("the query was canceled because the client disconnected")
+            }
             QueryError::Unavailable { reason } => {
-                write!(f, "the series cannot be read now: {reason}")
+                write!(f, "the series are temporarily unavailable: {reason}")
             }
             QueryError::Source { reason } => write!(f, "the series cannot be read: {reason}"),
         }

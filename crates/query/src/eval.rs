@@ -248,7 +248,7 @@ impl<'a> Evaluation<'a> {
             return Err(QueryError::TooMany {
                 what: "steps in a subquery",
                 limit: MAX_QUERY_SUBSTEPS,
-                advice: "use a longer step or a shorter range: [1d:1m]",
+                advice: "use a longer step or a shorter range, such as [1d:1m]",
             });
         }
         let steps = Steps { start_ms, step_ms, count: count as usize };
@@ -257,7 +257,7 @@ impl<'a> Evaluation<'a> {
         }
         let outer = std::mem::replace(&mut self.steps, steps);
         let Value::Vector(lines) = self.eval(&subquery.inner)? else {
-            let reason = "a subquery is for instant vectors, not for scalars: use vector()";
+            let reason = "a subquery requires an instant vector; convert the scalar with vector()";
             return Err(QueryError::invalid(reason));
         };
         self.steps = outer;
@@ -270,6 +270,6 @@ pub(crate) fn too_many_points(limit: u64) -> QueryError {
     QueryError::TooMany {
         what: "points in a result",
         limit,
-        advice: "ask for fewer series, a shorter time or a longer step, or aggregate",
+        advice: "select fewer series, aggregate them, or use a shorter time range or a longer step",
     }
 }

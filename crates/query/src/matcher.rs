@@ -168,7 +168,7 @@ fn refused(pattern: &str, error: regex::Error) -> QueryError {
         regex::Error::CompiledTooBig(_) => QueryError::TooMany {
             what: "bytes of a compiled regular expression",
             limit: MAX_QUERY_REGEX_BYTES as u64,
-            advice: "use a simpler one, with smaller repetitions",
+            advice: "simplify the expression or use smaller repetition counts",
         },
         error => QueryError::invalid(format!("regular expression {pattern:?}: {error}")),
     }

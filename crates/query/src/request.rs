@@ -98,7 +98,7 @@ impl Request {
         Err(QueryError::TooMany {
             what: "bytes of memory for one request",
             limit: self.max_bytes as u64,
-            advice: "ask for fewer series, a shorter time or a longer step, or raise the limit: query_bytes of the listener, max_bytes in [queries]",
+            advice: "select fewer series, use a shorter time range or a longer step, or raise the listener's query_bytes or max_bytes in [queries]",
         })
     }
 
@@ -114,8 +114,8 @@ impl Request {
         let quarters = if self.asker.is_some() { 2 } else { 3 };
         room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(
-                "queries and answers have taken the {limit} bytes that they may together; ask later, or raise the budget's \
-                 memory"
+                "queries and responses have exhausted their shared memory budget of {limit} bytes; retry later, or raise \
+                 the budget's memory limit"
             ),
         })
     }
@@ -147,7 +147,7 @@ impl Request {
         Err(QueryError::TooMany {
             what: "samples for one request",
             limit: self.settings.max_samples,
-            advice: "ask for fewer series or a shorter time, or raise the limit max_samples",
+            advice: "select fewer series, use a shorter time range, or raise max_samples",
         })
     }
 
@@ -164,8 +164,8 @@ impl Request {
             self.check_asker()?;
             if self.settings.clock.elapsed() > deadline.min(self.deadline) {
                 return Err(if waited {
-                    let reason = "queries have used up the processor time that they may take; ask later, or for less, or raise the \
-                                  budget's processor";
+                    let reason = "queries have exhausted their CPU budget; retry later, query less data, or raise \
+                                  the budget's processor limit";
                     QueryError::Unavailable { reason: reason.to_owned() }
                 } else {
                     QueryError::TimedOut { limit_ms: limit.as_millis() as u64 }

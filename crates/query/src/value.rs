@@ -219,8 +219,8 @@ pub(crate) enum Value {
 
 pub(crate) fn same_labels() -> QueryError {
     QueryError::execution(
-        "vector cannot contain metrics with the same labelset: two series differ in nothing but what the expression takes \
-         away, the metric's name for example; select or aggregate so that one of them is left",
+        "vector cannot contain metrics with the same labelset: two series differ only in labels that the expression \
+         removes, such as the metric name; select one of them or aggregate them",
     )
 }
 

@@ -45,19 +45,19 @@ fn found_nothing(
     if let Some(one) = found.first() {
         let name = one.labels().metric().unwrap_or_default();
         if !found.iter().any(|series| has_samples(&**series, from, to)) {
-            return Ok(Some(format!("{name} has no samples there")));
+            return Ok(Some(format!("{name} has no samples in this time range")));
         }
         let only_histograms = found.iter().all(|series| series.content() == Content::Histograms);
         return Ok(only_histograms.then(|| {
             format!(
-                "{name} is a histogram, not a number: ask for histogram_quantile(0.99, rate({name}[5m])), or its histogram_count, \
+                "{name} is a histogram, not a number: use histogram_quantile(0.99, rate({name}[5m])), histogram_count, \
                  histogram_sum or histogram_avg"
             )
         }));
     }
     let is_named = |matcher: &&Matcher| matcher.metric().is_some_and(|name| !name.is_empty());
     let Some(name) = matchers.iter().find(is_named) else {
-        return Ok(Some(format!("no series matches {} there", text())));
+        return Ok(Some(format!("no series matches {} in this time range", text())));
     };
     let metric = name.value();
     if !source.select(std::slice::from_ref(name), from, to)?.is_empty() {
@@ -65,10 +65,14 @@ fn found_nothing(
     }
     let names = source.label_values(METRIC_NAME, &[], from, to)?;
     Ok(Some(match nearest(metric, names.iter().map(String::as_str)) {
-        _ if names.iter().any(|name| name == metric) => format!("{metric} has no samples there"),
-        Some(near) => format!("nothing is recorded of {metric} then; did you mean {near}?"),
+        _ if names.iter().any(|name| name == metric) => {
+            format!("{metric} has no samples in this time range")
+        }
+        Some(near) => {
+            format!("no series named {metric} exists in this time range; did you mean {near}?")
+        }
         // One that is registered has no series before its first record.
-        None => format!("nothing is recorded of {metric} then"),
+        None => format!("no series named {metric} exists in this time range"),
     }))
 }
 

@@ -67,7 +67,7 @@ fn the_command_writes_what_is_asked_for() {
     }
     for (line, reason) in [
         ("grafana --bundle raf-t", "there is no bundle \"raf-t\"; there are raft, "),
-        ("prometheus --target http://host", "is no host:port"),
+        ("prometheus --target http://host", "must have the form host:port"),
     ] {
         let (is_right, said) = generate(line, &out.join("wrong"));
         assert!(!is_right && said.contains(reason), "{line}: {said}");

@@ -22,7 +22,7 @@ pub(crate) fn info(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec
             all.partition(|matcher| matcher.name() == METRIC_NAME)
         }
         Some(_) => {
-            let reason = "the second argument of info() is labels in braces: {data=~\".+\"}";
+            let reason = "the second argument of info() must be label matchers in braces, such as {data=~\".+\"}";
             return Err(QueryError::invalid(reason));
         }
         None => (Vec::new(), Vec::new()),
@@ -80,7 +80,9 @@ fn infos_at(evaluation: &mut Evaluation<'_>, selector: &Selector) -> Result<Info
     let values = evaluation.instant(selector, false)?;
     let is_number = |point: &Point| point.value.as_float().is_some();
     if !values.iter().flat_map(|line| &line.points).all(is_number) {
-        return Err(QueryError::execution("an info metric is a number, not a histogram"));
+        return Err(QueryError::execution(
+            "an info metric must have float samples, not histograms",
+        ));
     }
     let mut infos = Infos::new();
     for Line { labels, points } in evaluation.instant(selector, true)? {

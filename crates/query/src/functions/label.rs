@@ -37,9 +37,9 @@ pub(super) fn check_sorted(evaluation: &Evaluation<'_>, args: &[Node]) {
 fn with(request: &Request, labels: &Labels, name: &str, value: &str) -> Result<Labels> {
     if value.len() > MAX_LABEL_VALUE_BYTES {
         return Err(QueryError::TooMany {
-            what: "bytes in a label's value",
+            what: "bytes in a label value",
             limit: MAX_LABEL_VALUE_BYTES as u64,
-            advice: "put less of other labels into it",
+            advice: "build the value from fewer or shorter labels",
         });
     }
     request.take(labels.bytes() + value.len())?;

@@ -387,7 +387,7 @@ impl Slide {
                 .map(|ms| crate::inside::duration::canonical(ms.unsigned_abs()));
             notes::warn(|| {
                 format!(
-                    "samples are {apart} apart there, and this needs two of them: [{range}] is too short, [{enough}] is not{place}"
+                    "the range [{range}] is too short: the function needs two samples, and they are {apart} apart; use [{enough}]{place}"
                 )
             });
         }

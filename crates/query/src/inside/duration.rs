@@ -19,14 +19,14 @@ const LONGEST: u64 = i64::MAX as u64 / 1_000_000;
 /// Reads a duration.
 pub fn parse(text: &str) -> Result<Duration, String> {
     match text {
-        "" => Err("an empty duration: write one like 30s, 5m or 1h30m".to_owned()),
+        "" => Err("the duration is empty: use a value such as 30s, 5m or 1h30m".to_owned()),
         "0" => Ok(Duration::ZERO),
         _ => match milliseconds(text) {
             Some(millis) if millis > LONGEST => {
-                Err(format!("{text:?} is too long: at most 292 years"))
+                Err(format!("{text:?} is too long: the maximum is 292 years"))
             }
             Some(millis) => Ok(Duration::from_millis(millis)),
-            None => Err(format!("{text:?} is no duration: write one like 30s, 5m or 1h30m")),
+            None => Err(format!("{text:?} is no duration: use a value such as 30s, 5m or 1h30m")),
         },
     }
 }
@@ -76,10 +76,10 @@ fn in_units(mut millis: u64) -> String {
 pub fn format(duration: Duration) -> Result<String, String> {
     let total = u64::try_from(duration.as_millis()).ok().filter(|total| *total <= LONGEST);
     let Some(total) = total else {
-        return Err(format!("{duration:?} is too long: at most 292 years"));
+        return Err(format!("{duration:?} is too long: the maximum is 292 years"));
     };
     if !duration.subsec_nanos().is_multiple_of(1_000_000) {
-        return Err(format!("{duration:?} is no whole number of milliseconds"));
+        return Err(format!("{duration:?} is not a whole number of milliseconds"));
     }
     Ok(in_units(total))
 }

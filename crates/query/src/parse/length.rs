@@ -39,7 +39,11 @@ impl Parser<'_> {
         if ms.abs() <= LONGEST_MS as f64 {
             return Ok(ms as i64);
         }
-        Err(super::invalid(self.text, at, "a duration is a number, and at most 1,000 years"))
+        Err(super::invalid(
+            self.text,
+            at,
+            "a duration must be a finite number of at most 1,000 years",
+        ))
     }
 
     /// Operators that bind at least as tightly as `least`, and their operands.
@@ -67,7 +71,12 @@ impl Parser<'_> {
                 Op::Div => value / other,
                 Op::Mod => value % other,
                 Op::Pow => value.powf(other),
-                _ => return Err(self.invalid(place, "durations have + - * / % and ^ only")),
+                _ => {
+                    return Err(self.invalid(
+                        place,
+                        "duration expressions support only the operators + - * / % and ^",
+                    ));
+                }
             };
         }
         Ok(value)
@@ -81,7 +90,7 @@ impl Parser<'_> {
             let ms = || duration::milliseconds(token.text).map(|ms| ms as f64 / 1000.0);
             return token.number().or_else(ms).ok_or_else(|| {
                 let reason = format!(
-                    "{:?} is no duration: write one like 5m or 1h30m, of at most 1,000 years",
+                    "{:?} is not a duration of at most 1,000 years: use a value such as 5m or 1h30m",
                     token.text
                 );
                 self.invalid(token, &reason)
@@ -111,6 +120,6 @@ impl Parser<'_> {
                 return Ok(of(first, second));
             }
         }
-        Err(self.expected("a duration like 5m or 1h30m"))
+        Err(self.expected("a duration such as 5m or 1h30m"))
     }
 }

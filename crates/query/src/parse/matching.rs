@@ -51,7 +51,7 @@ impl Parser<'_> {
             labels.push(match token.kind {
                 Kind::Word if !token.text.contains(':') => self.take().text.to_owned(),
                 Kind::Text => self.string()?,
-                _ => return Err(self.expected("a label's name or \")\"")),
+                _ => return Err(self.expected("a label name or \")\"")),
             });
             if !self.token().is(")") {
                 self.expect(",")?;

@@ -66,7 +66,7 @@ pub(crate) fn parse(text: &str, times: Option<(f64, f64)>) -> Result<(Node, bool
     let (node, _) = parser.expression(0, 0)?;
     match parser.token().kind {
         Kind::End => Ok((node, parser.is_timed)),
-        _ => Err(parser.expected("an operator or the end")),
+        _ => Err(parser.expected("an operator or the end of the query")),
     }
 }
 
@@ -136,7 +136,7 @@ impl<'a> Parser<'a> {
             return Ok(());
         }
         let reason = format!(
-            "{what} is experimental in Prometheus, and off: `experimental = true` in [queries] turns it on"
+            "{what} is experimental and disabled: set `experimental = true` in [queries] to enable it"
         );
         Err(self.invalid(place, &reason))
     }
@@ -190,20 +190,20 @@ impl<'a> Parser<'a> {
         let is_on = matches!(matching.labels, Grouping::Only(_));
         let twice = matching.include.iter().find(|label| is_on && labels.contains(label));
         let reason = if *return_bool && !op.is_comparison() {
-            "the modifier bool is for comparisons only"
+            "the bool modifier can only be used with comparison operators"
         } else if op.is_set() && scalars > 0 {
-            "set operators are for instant vectors, not for scalars"
+            "set operators require instant vectors, not scalars"
         } else if scalars == 2 && op.is_comparison() && !return_bool {
-            "comparisons between scalars must use the modifier bool"
+            "comparisons between scalars must use the bool modifier"
         } else if scalars > 0 && !labels.is_empty() {
-            "labels are matched between instant vectors only"
+            "vector matching is only allowed between instant vectors"
         } else if op.is_set() && (matching.side != ManySide::None || matching.fills()) {
-            "set operators take no group_left, group_right or fill"
+            "set operators cannot be used with group_left, group_right or fill"
         } else if scalars > 0 && matching.fills() {
-            "a fill is for series that one of two instant vectors lacks"
+            "fill modifiers are only allowed between instant vectors"
         } else if let Some(label) = twice {
             return Err(
-                self.invalid(place, &format!("the label {label:?} is both matched on and copied"))
+                self.invalid(place, &format!("the label {label:?} must not occur in both on() and group_left() or group_right()"))
             );
         } else {
             return Ok(());
@@ -255,18 +255,20 @@ impl<'a> Parser<'a> {
                 {
                     node = Node::Matrix(selector, range_ms);
                 } else {
-                    let reason = "a range follows a selector, before `offset` and `@`; a subquery has a colon: [5m:]";
+                    let reason = "a range must directly follow a selector, before `offset` and `@`; for a subquery, add a colon: [5m:]";
                     return Err(self.invalid(place, reason));
                 }
                 self.expect("]")?;
             } else if place.is("offset") || place.is("@") {
                 self.take();
                 let Some(shift) = node.shift_mut() else {
-                    let reason = format!("`{}` follows a selector or a subquery", place.text);
+                    let reason = format!("`{}` must follow a selector or a subquery", place.text);
                     return Err(self.invalid(place, &reason));
                 };
                 if if place.is("@") { shift.at.is_some() } else { shift.offset_ms != 0 } {
-                    return Err(self.invalid(place, &format!("`{}` stands here twice", place.text)));
+                    return Err(
+                        self.invalid(place, &format!("`{}` cannot be specified twice", place.text))
+                    );
                 }
                 if place.is("@") {
                     shift.at = Some(self.time()?);
@@ -288,7 +290,7 @@ impl<'a> Parser<'a> {
                         selector.ends = ends;
                     }
                     _ => {
-                        let reason = format!("`{}` follows a selector with a range", ends.name());
+                        let reason = format!("`{}` must follow a range selector", ends.name());
                         return Err(self.invalid(place, &reason));
                     }
                 }
@@ -316,7 +318,7 @@ impl<'a> Parser<'a> {
     fn string(&mut self) -> Result<String, QueryError> {
         let token = self.token();
         if token.kind != Kind::Text {
-            return Err(self.expected("a text in quotes"));
+            return Err(self.expected("a quoted string"));
         }
         self.take();
         let read = literal::quoted(token.text).map_err(|why| self.invalid(token, &why));
@@ -342,7 +344,7 @@ impl<'a> Parser<'a> {
         // Others can be a metric's name, too.
         let keywords = ["bool", "on", "ignoring", "group_left", "group_right", "atan2"];
         if place.kind != Kind::Word || keywords.iter().any(|keyword| place.is(keyword)) {
-            return Err(self.expected("a metric, a function, a number, a text or \"(\""));
+            return Err(self.expected("a metric, a function, a number, a string or \"(\""));
         }
         self.take();
         let follows = self.token();
@@ -386,7 +388,7 @@ impl<'a> Parser<'a> {
         let Some(function) = Function::named(name.text) else {
             let names = Function::names().chain(AggregateOp::names());
             let reason =
-                format!("there is no function {}(){}", name.text, suggestion(name.text, names));
+                format!("unknown function {}(){}", name.text, suggestion(name.text, names));
             return Err(self.invalid(name, &reason));
         };
         if function.is_experimental(name.text) {
@@ -444,9 +446,9 @@ impl<'a> Parser<'a> {
 fn checked(depth: usize) -> Result<usize, QueryError> {
     if depth > MAX_QUERY_DEPTH {
         return Err(QueryError::TooMany {
-            what: "expressions within each other",
+            what: "nested expressions",
             limit: MAX_QUERY_DEPTH as u64,
-            advice: "use parentheses to make chains of operators balanced, or split the query",
+            advice: "use parentheses to balance long chains of operators, or split the query",
         });
     }
     Ok(depth)

@@ -43,11 +43,10 @@ impl<'a> Parser<'a> {
     ) -> Result<Arc<[Matcher]>, QueryError> {
         let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME;
         if names > 0 && matchers[names..].iter().any(is_name) {
-            return Err(self.invalid(place, "the metric's name is set twice"));
+            return Err(self.invalid(place, "the metric name is set twice"));
         }
         if !self.is_in_info && matchers.iter().all(|matcher| matcher.matches_value("")) {
-            let reason =
-                "a selector must have a name, or a matcher that an empty value does not match";
+            let reason = "a selector must have a metric name or at least one matcher that does not match the empty string";
             return Err(self.invalid(place, reason));
         }
         Ok(matchers.into())
@@ -58,7 +57,7 @@ impl<'a> Parser<'a> {
         let name = match place.kind {
             Kind::Word if !place.text.contains(':') => self.take().text.to_owned(),
             Kind::Text => self.string()?,
-            _ => return Err(self.expected("a label's name or \"}\"")),
+            _ => return Err(self.expected("a label name or \"}\"")),
         };
         let sign = self.token();
         let ops = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
@@ -96,10 +95,12 @@ impl<'a> Parser<'a> {
         let place = self.token();
         let seconds = self
             .number()
-            .ok_or_else(|| self.expected("a time in seconds since 1970, start() or end()"))?;
+            .ok_or_else(|| self.expected("a Unix timestamp in seconds, start() or end()"))?;
         let ms = (seconds * 1000.0).round();
         if !(0.0..=LONGEST_MS as f64).contains(&ms) {
-            return Err(self.invalid(place, "a time after `@` is at most 1,000 years from 1970"));
+            return Err(
+                self.invalid(place, "the timestamp after `@` must be within 1,000 years of 1970")
+            );
         }
         Ok(At::Time(sign * ms as i64))
     }

@@ -36,7 +36,7 @@ fn errors_say_what_was_probably_meant() {
         ("histogram_quantil(0.9, x)", "did you mean histogram_quantile?"),
         ("sum(x) bye (y)", "did you mean by?"),
         ("x + on(a) grop_left y", "did you mean group_left?"),
-        ("ofset(x)", "there is no function ofset()"),
+        ("ofset(x)", "unknown function ofset()"),
     ] {
         let error = Query::parse(query).unwrap_err().to_string();
         assert!(error.contains(meant), "{query}: {error}");
@@ -59,7 +59,7 @@ fn the_manual_has_all_functions() {
         for name in &names {
             let error = Query::parse(&format!("{name}(1, 2, 3, 4, 5, 6, 7)")).map(|_| ());
             let error = error.map_or_else(|error| error.to_string(), |()| String::new());
-            assert!(!error.contains("there is no function"), "{name}: {error}");
+            assert!(!error.contains("unknown function"), "{name}: {error}");
         }
         // What nearly is a name is answered with it, so none is missing from the manual if each answer is in it.
         for letter in 'a'..='z' {

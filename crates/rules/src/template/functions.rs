@@ -112,7 +112,7 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
             let replaced = regex.replace_all(text(2)?, text(1)?).into_owned();
             match replaced.len() <= MAX_TEMPLATE_BYTES {
                 true => Ok(Value::Text(replaced)),
-                false => Err(format!("the text is longer than {MAX_TEMPLATE_BYTES} bytes")),
+                false => Err(format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes")),
             }
         }),
         "stripPort" => Ok(Value::Text(host_port(text(0)?).0.to_owned())),

@@ -94,7 +94,7 @@ impl<'a> Parser<'a> {
             self.spaces();
             if self.rest().starts_with("/*") {
                 let Some(end) = self.rest().find("*/") else {
-                    return self.fail("a comment without its end");
+                    return self.fail("unclosed comment");
                 };
                 self.at += end + 2;
             } else {
@@ -104,7 +104,7 @@ impl<'a> Parser<'a> {
         }
         match self.frames.is_empty() {
             true => Ok((self.items, self.defined)),
-            false => self.fail("unexpected end: `{{end}}` is missing"),
+            false => self.fail("unexpected end of template: `{{end}}` is missing"),
         }
     }
 
@@ -168,7 +168,7 @@ impl<'a> Parser<'a> {
         let at = self.at;
         let (name, length) = match quoted(self.rest()) {
             Ok(found) if self.rest().starts_with(['"', '`']) => found,
-            _ => return self.fail("the name of a template in quotes was expected"),
+            _ => return self.fail("expected a quoted template name"),
         };
         self.at += length;
         self.spaces();
@@ -179,11 +179,11 @@ impl<'a> Parser<'a> {
     fn define(&mut self, word: &'a str) -> Result<(), String> {
         self.nest()?;
         if word == "define" && !self.frames.is_empty() {
-            return self.fail("define within another action");
+            return self.fail("define is not allowed within another action");
         }
         let (name, pipe) = self.named()?;
         if (word == "block") == pipe.commands.is_empty() {
-            return self.fail(format!("{word} takes a name, and only block a value"));
+            return self.fail("define takes only a name, and block takes a name and a value");
         }
         // It has no variables but `$`.
         let defines = Some((name, mem::replace(&mut self.variables, vec![String::new()])));
@@ -270,7 +270,7 @@ impl<'a> Parser<'a> {
             self.spaces();
             let command = self.command(depth)?;
             if !commands.is_empty() && matches!(command.args[0].kind, ArgKind::Constant(_)) {
-                return self.fail("a constant cannot take what the pipeline gives it");
+                return self.fail("a constant cannot be a later stage of a pipeline");
             }
             commands.push(command);
             self.spaces();

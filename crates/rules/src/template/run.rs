@@ -98,7 +98,7 @@ impl Run<'_> {
 
     fn print(&mut self, text: &str, at: usize) -> Result<Flow, Failure> {
         if self.out.len() + text.len() > MAX_TEMPLATE_BYTES {
-            let reason = format!("the text is longer than {MAX_TEMPLATE_BYTES} bytes");
+            let reason = format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes");
             return Err(Failure::new(at, at, reason));
         }
         self.out.push_str(text);

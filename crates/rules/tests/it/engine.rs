@@ -261,7 +261,7 @@ fn templates_are_bounded() {
     let evaluation = rules.evaluate(5_000, &many);
     let annotations = &evaluation.transitions[0].alert.annotations;
     assert_eq!(annotations.get("long").unwrap().len(), 1_800);
-    assert!(annotations.get("longer").unwrap().contains("the text is longer than 65536 bytes"));
+    assert!(annotations.get("longer").unwrap().contains("the output is longer than 65536 bytes"));
     assert!(annotations.get("calls").unwrap().contains("exceeded maximum template depth (128)"));
     assert!(!annotations.get("far").unwrap().contains("error"));
     assert!(annotations.get("turns").unwrap().contains("takes more than 100000 steps"));

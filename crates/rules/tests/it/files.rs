@@ -89,7 +89,7 @@ const BAD: &[(&str, &str)] = &[
         "for: \"5 minutes\" is no duration",
     ),
     ("groups: [{name: g, rules: [{alert: A, expr: up, for: 1m1h}]}]", "is no duration"),
-    ("groups: [{name: g, rules: [{alert: A, expr: up, for: 300y}]}]", "at most 292 years"),
+    ("groups: [{name: g, rules: [{alert: A, expr: up, for: 300y}]}]", "the maximum is 292 years"),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, fro: 5m}]}]",
         "unknown key \"fro\" in a rule",
@@ -157,7 +157,7 @@ const BAD: &[(&str, &str)] = &[
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ $value | 5 }}'}}]}]",
-        "a constant cannot take",
+        "a constant cannot be a later stage",
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, annotations: {a: '{{ break }}'}}]}]",
@@ -234,7 +234,7 @@ fn a_mistake_is_told_with_its_place() {
     assert_eq!(error.0[0].line, 6);
     assert_eq!(
         error.to_string(),
-        "rules.yml:6: group \"g\", rule 1, \"A\": for: \"soon\" is no duration: write one like 30s, 5m or 1h30m (column 10)"
+        "rules.yml:6: group \"g\", rule 1, \"A\": for: \"soon\" is no duration: use a value such as 30s, 5m or 1h30m (column 10)"
     );
 }
 
