@@ -114,7 +114,7 @@ impl Request {
         let quarters = if self.asker.is_some() { 2 } else { 3 };
         room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(
-                "queries and responses have exhausted their shared memory budget of {limit} bytes; retry later, or raise \
+                "the memory budget is exhausted: queries and responses may use {limit} bytes in total; retry later, or raise \
                  the budget's memory limit"
             ),
         })
