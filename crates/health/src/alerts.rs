@@ -37,6 +37,8 @@ struct Candidates<'a> {
     pending: Vec<Candidate<'a>>,
     silenced: Vec<Candidate<'a>>,
     informational: Vec<Candidate<'a>>,
+    /// Whether all its alerting rules lack data. `None` if it has no such rules.
+    has_no_data: Option<bool>,
 }
 
 /// The components found so far, within the limit.
@@ -86,7 +88,10 @@ pub(super) fn read(
             // One that is a template is known only by its alerts.
             let named = rule.labels().find(|(name, _)| *name == "component");
             if let Some((_, name)) = named.filter(|(_, name)| !name.contains("{{")) {
-                names.at(Some(name).filter(|name| !name.is_empty()));
+                let (component, _) = names.at(Some(name).filter(|name| !name.is_empty()));
+                if rule.is_alert() {
+                    *component.has_no_data.get_or_insert(true) &= state.has_no_data;
+                }
             }
             if let Some(error) = &status.last_error {
                 counts.failing_rules += 1;
@@ -138,6 +143,7 @@ impl Candidates<'_> {
         let state = self.issues.iter().map(|one| one.state).max().unwrap_or_default();
         let mut report =
             ComponentReport { name: name.to_owned(), state, ..ComponentReport::default() };
+        report.no_data = self.has_no_data == Some(true);
         (report.issues, report.issues_left_out) = listed(self.issues);
         (report.pending, report.pending_left_out) = listed(self.pending);
         (report.silenced, report.silenced_left_out) = listed(self.silenced);

@@ -157,6 +157,11 @@ pub struct ComponentReport {
     pub name: String,
     /// The worst state among the component's issues and checks.
     pub state: HealthState,
+    /// Whether nothing is known about the component: it has no checks, and none of its alerting
+    /// rules found any series. The dashboard then shows a healthy component as unknown. Omitted
+    /// from JSON if `false`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub no_data: bool,
     /// The time the current state began, in milliseconds since the Unix epoch. Serialized as
     /// `since`, in seconds.
     #[serde(rename = "since", serialize_with = "seconds")]

@@ -192,6 +192,7 @@ impl RollUp {
         let mut status = HealthState::Healthy;
         for component in &mut components {
             shorten(component);
+            component.no_data &= component.checks.is_empty() && component.name != METRICS;
             status = status.max(component.state);
         }
         if key.starting.is_some() {

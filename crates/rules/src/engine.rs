@@ -3,6 +3,7 @@
 use super::alert::{Alert, AlertState, Transition};
 use super::evaluate::{Context, millis};
 use super::file::{Group, RuleFile};
+use super::inputs::Inputs;
 use super::missing::Metrics;
 use super::named::{Named, ended};
 use super::recorded::{Overlay, Recorded};
@@ -124,6 +125,8 @@ pub struct RuleState {
     pub alerts: BTreeMap<Labels, Alert>,
     /// Alerts that had no place in the last evaluation.
     pub left_out: usize,
+    /// Whether the last evaluation of an alerting rule found none of the series that it selects.
+    pub has_no_data: bool,
     /// When alerts of an earlier process were taken over.
     pub(crate) restored_ms: Option<i64>,
     /// The series of its last evaluation, to end those that it no longer records.
@@ -261,8 +264,9 @@ impl Rules {
                 let reads_missing = reads_any(&rule.query, &missing);
                 let is_blind = !is_fresh || reads_missing;
                 let restored_ms = state.restored_ms;
+                let inputs = Inputs::new(&overlay);
                 let context = Context {
-                    source: &overlay,
+                    source: if rule.is_alert() { &inputs } else { &overlay },
                     settings,
                     now_ms,
                     at_ms,
@@ -278,6 +282,7 @@ impl Rules {
                         samples.map(|samples| (samples, Vec::new(), 0))
                     }
                 };
+                state.has_no_data = inputs.are_absent();
                 if reads_missing || result.is_err() {
                     missing.insert(rule.makes());
                 }

@@ -92,6 +92,9 @@ mod error;
 mod evaluate;
 #[cfg(feature = "rules")]
 mod file;
+#[cfg(feature = "rules")]
+mod inputs;
+#[cfg(feature = "rules")]
 #[cfg(all(feature = "history", feature = "rules"))]
 mod manager;
 #[cfg(feature = "rules")]

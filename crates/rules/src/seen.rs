@@ -74,7 +74,7 @@ impl InReach {
 }
 
 /// Whether the last sample in this time is one, and no mark of the series' end.
-fn is_there(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
+pub(crate) fn is_there(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);
     let last = floats.last().map(|(time, value)| (*time, !is_stale(*value)));

@@ -112,7 +112,7 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     let mut second: Vec<Span<'_>> = Vec::new();
     for component in &health.components {
         second.push(Span::from(format!("{} ", component.name)));
-        second.push(Span::styled(component.status.clone(), of_severity(&component.status)));
+        second.push(Span::styled(component.shown(), of_severity(component.shown())));
         second.push(Span::from("  "));
     }
     if let Some(why) = &health.why {

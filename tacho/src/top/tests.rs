@@ -43,7 +43,11 @@ fn view() -> View {
             generation: Some(7),
             age_seconds: Some(0.25),
             interval_seconds: Some(1.0),
-            components: vec![Component { name: "consensus".into(), status: "critical".into() }],
+            components: vec![Component {
+                name: "consensus".into(),
+                status: "critical".into(),
+                no_data: false,
+            }],
             ..Health::default()
         },
         alerts: vec![Alert {

@@ -109,6 +109,14 @@ pub struct Component {
     pub name: String,
     #[serde(rename = "state")]
     pub status: String,
+    pub no_data: bool,
+}
+
+impl Component {
+    /// Its status, or `unknown` if it is healthy only because its rules have no data.
+    pub fn shown(&self) -> &str {
+        if self.no_data && self.status == "healthy" { "unknown" } else { &self.status }
+    }
 }
 
 /// Alerts of one cause that are pending or fire, as the first of them tells it.

@@ -212,3 +212,18 @@ fn a_report_tells_of_the_last_evaluation_though_nothing_changed() {
         assert!(rules.age.is_zero());
     }
 }
+
+#[test]
+fn a_component_whose_rules_have_no_series_has_no_data() {
+    let ended = [1.0, 1.0, 1.0, tachometer::query::STALE];
+    let mut stand = Stand::new(LEADER).series("leader", &ended).series("disk", &[0.5; 30]);
+    let without_data = |report: &tachometer::health::HealthReport| -> Vec<String> {
+        report.components.iter().filter(|one| one.no_data).map(|one| one.name.clone()).collect()
+    };
+    let report = stand.until(2);
+    assert_eq!(without_data(&report), [""; 0], "one rule with data is enough");
+    assert!(!report.to_json().contains("no_data"));
+    let report = stand.until(3);
+    assert_eq!(without_data(&report), ["consensus"]);
+    assert!(report.to_json().contains(r#""name":"consensus","state":"healthy","no_data":true"#));
+}

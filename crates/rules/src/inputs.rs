@@ -1,0 +1,80 @@
+//! Notes whether a rule's selectors found any data. A rule without data has no alerts, which does not mean that all is well.
+
+use super::seen::is_there;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tachometer_query::{
+    Answer, Ends, InstantSample, Labels, Matcher, Query, QueryError, Series, Settings, Source,
+    Times,
+};
+
+/// A source that notes what one rule reads from another.
+pub(crate) struct Inputs<'a> {
+    source: &'a dyn Source,
+    has_read: AtomicBool,
+    has_found: AtomicBool,
+}
+
+impl<'a> Inputs<'a> {
+    pub(crate) fn new(source: &'a dyn Source) -> Inputs<'a> {
+        Inputs { source, has_read: AtomicBool::new(false), has_found: AtomicBool::new(false) }
+    }
+
+    /// Whether series were selected, and all of them were absent or had ended.
+    pub(crate) fn are_absent(&self) -> bool {
+        self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
+    }
+
+    fn note(&self, has_found: impl FnOnce() -> bool) {
+        self.has_read.store(true, Ordering::Relaxed);
+        if !self.has_found.load(Ordering::Relaxed) && has_found() {
+            self.has_found.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Source for Inputs<'_> {
+    fn select(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+        let all = self.source.select(matchers, from_ms, to_ms)?;
+        self.note(|| all.iter().any(|series| is_there(&**series, from_ms, to_ms)));
+        Ok(all)
+    }
+
+    fn latest(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
+        let all = self.source.latest(matchers, from_ms, to_ms)?;
+        Ok(all.inspect(|all| self.note(|| !all.is_empty())))
+    }
+
+    fn ends(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
+        let all = self.source.ends(matchers, from_ms, to_ms)?;
+        Ok(all.inspect(|all| self.note(|| !all.is_empty())))
+    }
+
+    fn evaluate(
+        &self,
+        query: &Query,
+        times: Times,
+        settings: &Settings,
+    ) -> Option<Result<Answer, QueryError>> {
+        self.source.evaluate(query, times, settings)
+    }
+
+    fn evaluates(&self) -> bool {
+        self.source.evaluates()
+    }
+}
