@@ -1,6 +1,7 @@
 //! The source that reads CPU, memory, disk and network of the machine from `/proc`.
 
 use super::{PollLimits, Sample, SampleKind, Samples, Source, SourceError};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -15,7 +16,7 @@ use tachometer_engine::LabelEnum;
 /// | `node_cpu_usage`: the fraction of total CPU time that was not idle since the previous poll, 0–1 | `/proc/stat` |
 /// | `node_memory_usage`: the fraction of memory that is not available to programs, 0–1 | `MemTotal` and `MemAvailable` in `/proc/meminfo` |
 /// | `node_disk_usage`: the used fraction of a file system, excluding space reserved for root, 0–1 | `statvfs` on [`disk`](HostSource::disk) |
-/// | `node_network_io_bytes_total{direction}`: the total for all interfaces except `lo`, in the procfs's network namespace | `/proc/net/dev` |
+/// | `node_network_io_bytes_total{direction}`: the total for all interfaces except `lo`, in the procfs's network namespace. It does not fall when an interface disappears | `/proc/net/dev` |
 /// | `system_uptime_seconds` | `/proc/uptime` |
 ///
 /// Every series has a `node_id` label if one is [set](HostSource::node_id). A series is omitted if
@@ -37,6 +38,29 @@ pub struct HostSource {
     node_id: Option<String>,
     /// CPU time at the poll before: in all, and idle.
     last: Option<(f64, f64)>,
+    traffic: Traffic,
+}
+
+/// Received and sent bytes, accumulated per interface so that the totals do not fall when one disappears or is reset.
+#[derive(Clone, Debug, Default)]
+struct Traffic {
+    interfaces: BTreeMap<String, [f64; 2]>,
+    totals: [f64; 2],
+}
+
+impl Traffic {
+    /// Adds what the interfaces in the text of `/proc/net/dev` have gained. Returns `None` if there has never been an interface.
+    fn update(&mut self, devices: &str) -> Option<[f64; 2]> {
+        let now: BTreeMap<_, _> = devices.lines().filter_map(interface).collect();
+        for (name, counts) in &now {
+            let before = self.interfaces.get(name).copied().unwrap_or_default();
+            for ((total, now), before) in self.totals.iter_mut().zip(*counts).zip(before) {
+                *total += if now < before { now } else { now - before };
+            }
+        }
+        self.interfaces = now;
+        (!self.interfaces.is_empty() || self.totals != [0.0; 2]).then_some(self.totals)
+    }
 }
 
 impl HostSource {
@@ -48,6 +72,7 @@ impl HostSource {
             disk: "/".into(),
             node_id: None,
             last: None,
+            traffic: Traffic::default(),
         };
         source.begin();
         source
@@ -116,20 +141,20 @@ impl Source for HostSource {
         };
         // Without it this is no procfs.
         let now = cpu(&self.text("stat", limits.bytes)?);
-        let help = "The part of all CPUs' time that was not idle, since the reading before.";
+        let help = "The fraction of CPU time that was not idle since the previous poll.";
         gauge("node_cpu_usage", help, busy(self.last, now));
         self.last = now;
         let memory = self.text("meminfo", limits.bytes).unwrap_or_default();
-        let help = "The part of the memory that programs cannot have any more.";
+        let help = "The fraction of memory that is not available to programs.";
         gauge("node_memory_usage", help, used(&memory));
-        let help = "The part of the file system that is full.";
+        let help = "The used fraction of the file system.";
         gauge("node_disk_usage", help, full(&self.disk));
         let uptime = self.text("uptime", limits.bytes).unwrap_or_default();
-        let help = "How long the machine has run.";
+        let help = "The time since the machine started.";
         gauge("system_uptime_seconds", help, first(&uptime));
-        let devices = self.text("net/dev", limits.bytes).unwrap_or_default();
-        if let Some((received, sent)) = octets(&devices) {
-            let help = "Bytes over all network interfaces but the loopback, by direction.";
+        let devices = self.text("net/dev", limits.bytes).ok();
+        if let Some([received, sent]) = devices.and_then(|text| self.traffic.update(&text)) {
+            let help = "Bytes transferred by all network interfaces except loopback, by direction.";
             let family = samples.family("node_network_io_bytes_total", SampleKind::Counter, help);
             family.series.push(number(received, Some(Flow::VALUES[Flow::Received.index()])));
             family.series.push(number(sent, Some(Flow::VALUES[Flow::Sent.index()])));
@@ -168,21 +193,11 @@ fn used(meminfo: &str) -> Option<f64> {
     Some((1.0 - after(meminfo, "MemAvailable:")? / all).clamp(0.0, 1.0))
 }
 
-fn octets(devices: &str) -> Option<(f64, f64)> {
-    let mut total = None;
-    for line in devices.lines() {
-        let Some((name, numbers)) = line.split_once(':') else { continue };
-        if name.trim() == "lo" {
-            continue;
-        }
-        let mut numbers = numbers.split_whitespace().map(|word| word.parse::<f64>().ok());
-        let (Some(Some(received)), Some(Some(sent))) = (numbers.next(), numbers.nth(7)) else {
-            continue;
-        };
-        let (all_received, all_sent) = total.unwrap_or((0.0, 0.0));
-        total = Some((all_received + received, all_sent + sent));
-    }
-    total
+/// Parses a line of `/proc/net/dev` into a name and the received and sent bytes. Skips the loopback interface.
+fn interface(line: &str) -> Option<(String, [f64; 2])> {
+    let (name, numbers) = line.split_once(':').filter(|(name, _)| name.trim() != "lo")?;
+    let mut numbers = numbers.split_whitespace().map(|word| word.parse::<f64>().ok());
+    Some((name.trim().to_owned(), [numbers.next()??, numbers.nth(7)??]))
 }
 
 /// The first number behind `name` at the beginning of a line.

@@ -81,3 +81,22 @@ fn this_machine_is_on_the_page() {
         assert!(page.contains(series), "{series}\n{page}");
     }
 }
+
+#[test]
+fn network_bytes_do_not_fall_when_an_interface_disappears() {
+    let root = tree("interfaces");
+    let mut host = HostSource::new("host").root(&root);
+    let mut received = |interfaces: &[(&str, u64)]| {
+        let line = |(name, bytes): &(&str, u64)| format!("{name}: {bytes} 0 0 0 0 0 0 0 1 0\n");
+        fs::write(root.join("net/dev"), interfaces.iter().map(line).collect::<String>()).unwrap();
+        let samples = host.poll(&PollLimits::default()).unwrap();
+        let labels = [("direction", "received")];
+        samples.get("node_network_io_bytes_total", &labels).and_then(Sample::as_number)
+    };
+    assert_eq!(received(&[("eth0", 100), ("veth1", 900)]), Some(1_000.0));
+    assert_eq!(received(&[("eth0", 110)]), Some(1_010.0));
+    assert_eq!(received(&[("eth0", 120), ("veth1", 5)]), Some(1_025.0));
+    assert_eq!(received(&[("eth0", 3), ("veth1", 6)]), Some(1_029.0), "eth0 was recreated");
+    assert_eq!(received(&[]), Some(1_029.0));
+    fs::remove_dir_all(&root).unwrap();
+}
