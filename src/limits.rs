@@ -42,7 +42,7 @@
 //! | [`DEFAULT_SOURCE_SERIES`] of a source, unless set | its poll has failed | `tachometer_source_failures_total{reason="too_many_series"}` |
 //! | [`MAX_NAME_BYTES`], [`MAX_LABELS`], [`MAX_LABEL_VALUE_BYTES`] of a series that a source gives | the series is left out, for the engine and for receivers | `tachometer_source_left_out_total{reason="invalid"}` |
 //! | [`MAX_HELP_BYTES`] of a help that a source gives | the engine shows its beginning | nowhere |
-//! | [`SOURCE_STALE_INTERVALS`] without a good poll, unless set | the series of the source end | `tachometer_source_age_seconds` |
+//! | [`SOURCE_STALE_INTERVALS`] without a completed poll, or one failed poll, unless `stale_after` is set | the series of the source end | `tachometer_source_age_seconds` |
 //! | [`MAX_MAPPING_METRICS`], [`MAX_MAPPING_STEPS`] of a mapping of JSON | making it returns an error | the error |
 //! | [`MAX_SOURCE_MESSAGE_BYTES`] of what a server or command says | an error shows its beginning, or its end | nowhere |
 //! | [`MAX_OTLP_ATTRIBUTES`] of a resource or scope, [`MIN_OTLP_BUCKETS`] | `OtlpEncoder`'s setter returns an error that names the limit | the error |
@@ -57,6 +57,7 @@
 //! | [`HTTP_HEADER_TIMEOUT`] for a request | 408, and the connection is closed | `tachometer_http_requests_total{code="408"}` |
 //! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] of a connection | it is closed | `tachometer_http_connections_closed_total` |
 //! | [`MAX_HTTP_FILTERS`] of one scrape | 400 | `tachometer_http_requests_total{code="400"}` |
+//! | [`MAX_RECEIVED_BUCKET_LISTS`] lists of bucket bounds from other processes | further histograms are exported with the default bounds | a warning in the log |
 //! | [`MAX_ENDED_SUMS`] sums over a label that contain ended series | those without a live series are no longer exported | `tachometer_degradations` |
 //! | [`MAX_HTTP_RENDERS`] different pages at once | further scrapes wait for the next turn | – |
 //! | [`MAX_HTTP_PAGES`] being sent at once | the connections that still read the oldest are closed | `tachometer_http_connections_closed_total{limit="pages"}` |

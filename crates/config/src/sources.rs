@@ -37,7 +37,8 @@ settings! {
         pub interval: Option<Span>,
         /// The timeout for a poll.
         pub time_limit: Option<Span>,
-        /// How long after the last successful poll the source's series expire.
+        /// How long after the last successful poll the source's series expire. By default they
+        /// end at the first failed poll.
         pub stale_after: Option<Span>,
         /// The maximum number of bytes that a poll reads.
         #[serde(deserialize_with = "crate::size::some")]

@@ -74,7 +74,7 @@ pub mod inside {
     pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
     pub use crate::collected::{Collected, CollectedFamily, CollectedValue, is_summary};
     pub use crate::degraded::{Condition, Degradation, Part};
-    pub use crate::page::{Page, Values, Versioned};
+    pub use crate::page::{Page, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned};
     pub use crate::process::ShardUse;
     pub use crate::record::float::bounds::Bounds;
     pub use crate::record::float::map::LabelMap;
@@ -89,6 +89,9 @@ pub mod inside {
         Changes, FamilyLayout, Identity, Labels, Layout, SeriesLayout,
     };
     pub use crate::registry::outside::{Newcomer, Place, Placed};
+    pub use crate::registry::scraped::{
+        SCRAPED_COUNTER, counter_holds, is_scraped_counter, reported_kind,
+    };
     pub use crate::registry::settings::check_pattern;
     pub use crate::registry::{HeldSlot, REJECTED_RECORDS, checked_labels, layout};
     pub use crate::snapshot::gain::{Gain, Gains};

@@ -63,3 +63,6 @@ pub const MIN_BUDGET_MEMORY: usize = 1 << 20;
 pub const MIN_BUDGET_PROCESSOR: f64 = 0.001;
 /// What rules and histories leave out within a budget of processor time: they still have a turn in each such time.
 pub const LONGEST_STEP: Duration = Duration::from_secs(15);
+/// The maximum number of different lists of bucket bounds that are accepted from other processes. Histograms with further lists are
+/// exported with the default bounds, and a warning is logged.
+pub const MAX_RECEIVED_BUCKET_LISTS: usize = 1_024;

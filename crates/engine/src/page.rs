@@ -6,12 +6,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
 
+/// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. It is the first scalar of a
+/// [scraped](Page::scraped) page, and the history reads it to give that page's samples their timestamps.
+pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
+/// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source adds to its series.
+pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
+
 /// The values of many series.
 #[derive(Default)]
 pub struct Page {
     values: ArcSwap<Values>,
     /// Whether its series are counted in this process.
     is_local: bool,
+    is_scraped: bool,
 }
 
 /// What a page has now. Never shorter than before.
@@ -50,6 +57,17 @@ impl Page {
         Page { is_local: true, ..Page::default() }
     }
 
+    /// A page for the series of a source. Its first scalar is reserved for [`SCRAPE_TIME`].
+    pub fn scraped() -> Page {
+        let page = Page { is_scraped: true, ..Page::default() };
+        page.set(Values { scalars: vec![f64::NAN], histograms: Vec::new() });
+        page
+    }
+
+    pub(crate) fn is_scraped(&self) -> bool {
+        self.is_scraped
+    }
+
     /// The page that has the value of a series.
     pub(crate) fn of(foreign: &Foreign) -> &Page {
         foreign.page.downcast_ref().expect("registered by `Registry::exchange`")
@@ -83,6 +101,21 @@ impl Registry {
         gone: Vec<Placed>,
         come: Vec<Newcomer>,
     ) -> Vec<Result<Placed, Error>> {
-        self.replace_foreign(&(page.clone() as _), page.is_local, gone, come)
+        self.replace_foreign(&(page.clone() as _), page.is_local, (gone, come), || (), &[])
+    }
+
+    /// Like [`Registry::exchange`], but also replaces the page's `values`, so that no snapshot has the new values with the old
+    /// series. `counters` names the metrics with a value that their current form may not hold.
+    ///
+    /// A histogram family from outside gains the bounds of its newcomers.
+    #[doc(hidden)]
+    pub fn exchange_scraped(
+        &self,
+        page: &Arc<Page>,
+        values: Values,
+        series: (Vec<Placed>, Vec<Newcomer>),
+        counters: &[String],
+    ) -> Vec<Result<Placed, Error>> {
+        self.replace_foreign(&(page.clone() as _), false, series, || page.set(values), counters)
     }
 }

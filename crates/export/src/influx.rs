@@ -188,7 +188,8 @@ fn unsigned(out: &mut Vec<u8>, value: u64) {
 
 fn scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
     match row.kind {
-        Kind::Counter if row.unit.divisor() == 1 => unsigned(out, bits),
+        // InfluxDB rejects a field whose type changes.
+        Kind::Counter if row.unit.divisor() == 1 && !row.is_scraped => unsigned(out, bits),
         Kind::UpDownCounter if row.unit.divisor() == 1 => {
             number::integer(out, bits as i64);
             out.push(b'i');

@@ -8,6 +8,7 @@ use super::template::Template;
 use std::collections::HashSet;
 use std::hash::BuildHasher as _;
 use tachometer_engine::inside::Layout;
+use tachometer_engine::inside::is_scraped_counter;
 use tachometer_engine::{Definition, Kind, Unit};
 
 /// The label that tells apart series that a format would write alike.
@@ -20,6 +21,8 @@ pub(super) type Rows = Template<Row>;
 pub(super) struct Row {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
+    /// Whether it is a scraped counter, whose next value may have a fraction.
+    pub(super) is_scraped: bool,
     /// Index among the snapshot's scalars, or among its histograms.
     pub(super) at: usize,
     /// Index of the family in the layout.
@@ -109,7 +112,8 @@ impl Rows {
                     render(&mut self.fixed, named);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                self.mark(Row { kind, unit, at: series.value, family: index });
+                let is_scraped = is_scraped_counter(definition);
+                self.mark(Row { kind, unit, is_scraped, at: series.value, family: index });
             }
         }
         true

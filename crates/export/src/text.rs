@@ -7,7 +7,7 @@ use super::template::{Number, Template, rejected};
 use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
 use std::collections::HashMap;
 use std::io;
-use tachometer_engine::inside::{FamilyLayout, SeriesLayout, is_summary};
+use tachometer_engine::inside::{FamilyLayout, SeriesLayout, is_summary, reported_kind};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// Encodes snapshots in the Prometheus text format.
@@ -97,7 +97,7 @@ fn is_total(definition: &Definition) -> bool {
 }
 
 fn header(template: &mut Template<Number>, definition: &Definition) {
-    let kind = match definition.kind {
+    let kind = match reported_kind(definition) {
         _ if is_summary(definition) => "summary",
         Kind::Counter => "counter",
         Kind::UpDownCounter | Kind::Gauge | Kind::Info | Kind::StateSet => "gauge",

@@ -10,6 +10,7 @@ pub(crate) mod interest;
 mod joined;
 pub(crate) mod known;
 pub(crate) mod recorded;
+pub(crate) mod scrapes;
 pub(crate) mod windows;
 mod zeros;
 
@@ -17,10 +18,11 @@ use crate::History;
 use crate::reading::{Reading, Total};
 use crate::store::series::Series as Stored;
 use joined::Joined;
+use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::Kind;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::inside::{Gain, reported_kind};
 use tachometer_query::inside::{counts_from_zero, take};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
@@ -34,6 +36,8 @@ struct Queried {
     reading: Reading,
     /// The times at which it has an additional sample of zero.
     zeros: Vec<i64>,
+    /// The times of its samples, if they are not those of the rows.
+    scrapes: Option<Scrapes>,
     /// How many it had at each time, once somebody asks.
     counts: OnceLock<Vec<(i64, u64)>>,
     /// What windows came to, and how many bytes those may take.
@@ -43,11 +47,19 @@ struct Queried {
 impl Queried {
     fn new(
         (series, labels): (&Stored, Labels),
-        reading: Reading,
+        (reading, scrapes): (Reading, Option<Scrapes>),
         windows: &(Arc<Windows>, usize),
     ) -> Queried {
-        let zeros = if series.has_zeros() && counts_from_zero() { reading.zeros() } else { vec![] };
-        Queried { labels, reading, zeros, counts: OnceLock::new(), windows: windows.clone() }
+        let has_zeros = scrapes.is_none() && series.has_zeros() && counts_from_zero();
+        let zeros = if has_zeros { reading.zeros() } else { vec![] };
+        Queried {
+            labels,
+            reading,
+            zeros,
+            scrapes,
+            counts: OnceLock::new(),
+            windows: windows.clone(),
+        }
     }
 
     fn zeros(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
@@ -65,21 +77,36 @@ impl Source for History {
         let store = self.store();
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
         let windows = self.shared.held.known().windows(&store);
-        let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        for (series, labels) in self.shared.held.known().select(&store, matchers)? {
-            let Some(reading) = store.read(series, &rows) else { continue };
+        let mut scraped = None;
+        let mut read = |series: &Stored, labels| -> Result<Option<Queried>, QueryError> {
+            if store.may_be_scraped(series) {
+                let reader = match &mut scraped {
+                    Some(reader) => reader,
+                    None => {
+                        let known = &mut self.shared.held.known();
+                        scraped.insert(scrapes::Reader::new(&store, known, (from_ms, to_ms))?)
+                    }
+                };
+                if let Some((reading, scrapes)) = reader.read(series)? {
+                    let has_begun = !scrapes.within(i64::MIN, to_ms).is_empty();
+                    let read = (reading, Some(scrapes));
+                    return Ok(has_begun.then(|| Queried::new((series, labels), read, &windows)));
+                }
+            }
+            let Some(reading) = store.read(series, &rows) else { return Ok(None) };
             take(reading.heap())?;
-            found.push(Arc::new(Queried::new((series, labels), reading, &windows)));
+            Ok(Some(Queried::new((series, labels), (reading, None), &windows)))
+        };
+        let mut found: Vec<Arc<dyn Series>> = Vec::new();
+        let selected = self.shared.held.known().select(&store, matchers)?;
+        for (series, labels) in selected {
+            found.extend(read(series, labels)?.map(|one| Arc::new(one) as _));
         }
         if let Some(asked) = classic::Asked::of(matchers).filter(|_| found.is_empty()) {
-            for (series, labels) in self.shared.held.known().select(&store, &asked.matchers)? {
-                let Some(reading) = store.read(series, &rows) else { continue };
-                if series.key.is_histogram() {
-                    take(reading.heap())?;
-                    found.extend(
-                        asked
-                            .series(Queried::new((series, labels), reading, &windows), matchers)?,
-                    );
+            let selected = self.shared.held.known().select(&store, &asked.matchers)?;
+            for (series, labels) in selected.into_iter().filter(|one| one.0.key.is_histogram()) {
+                if let Some(histogram) = read(series, labels)? {
+                    found.extend(asked.series(histogram, matchers)?);
                 }
             }
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
@@ -87,7 +114,7 @@ impl Source for History {
         Ok(Joined::all(found))
     }
 
-    /// Supports only float series whose definition has not changed. Columns of closed blocks are
+    /// Supports only float series that are not scraped and whose definition has not changed. Columns of closed blocks are
     /// read in place.
     fn ends(
         &self,
@@ -103,7 +130,10 @@ impl Source for History {
         let (parts, mut stretches) = (parts.collect::<Vec<_>>(), Vec::new());
         let zeros = counts_from_zero().then_some(&rows);
         for (series, labels) in selected {
-            if series.key.is_histogram() || found.last().is_some_and(|last| last.0 == labels) {
+            if series.key.is_histogram()
+                || store.may_be_scraped(series)
+                || found.last().is_some_and(|last| last.0 == labels)
+            {
                 return Ok(None);
             }
             found.extend(
@@ -136,6 +166,11 @@ impl Source for History {
             }
             // A series that the last generation does not have has ended.
             let Some(bits) = store.shown(series) else { continue };
+            let time_ms = match store.may_be_scraped(series) {
+                true => store.last_scrape(series, time_ms).filter(|time| *time >= from_ms),
+                false => Some(time_ms),
+            };
+            let Some(time_ms) = time_ms else { return Ok(None) };
             let value = Sample::Float(series.key.exported(bits));
             samples.push(InstantSample { labels, time_ms, value });
         }
@@ -176,7 +211,7 @@ impl Source for History {
             if metric.is_some_and(|metric| metric != definition.name) {
                 continue;
             }
-            let kind = match definition.kind {
+            let kind = match reported_kind(definition) {
                 Kind::Counter => "counter",
                 Kind::Histogram => "histogram",
                 Kind::Info => "info",
@@ -209,7 +244,7 @@ impl History {
         let (parts, mut stretches) = ([(part, part.hi - 1..part.hi)], Vec::new());
         let mut samples = Vec::new();
         for (series, labels) in self.shared.held.known().select(&store, matchers)? {
-            if series.key.is_histogram() {
+            if series.key.is_histogram() || store.may_be_scraped(series) {
                 return Ok(None);
             }
             if let Some(Ends { last: (time_ms, value), .. }) =
@@ -234,6 +269,15 @@ impl Queried {
             return;
         }
         let parts = &self.reading.rows.parts;
+        if let Some(scrapes) = &self.scrapes {
+            let points = scrapes.within(from_ms, to_ms);
+            let Some(first) = points.first() else { return };
+            let first = parts.partition_point(|part| part.times[part.hi - 1] < first.row);
+            let mut time_of = times_of(points);
+            return self.reading.cumulative(first, add, |row, total| {
+                time_of(row).into_iter().for_each(|time| each(time, total));
+            });
+        }
         let first = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
         let mut zeros = self.zeros(from_ms, to_ms).peekable();
         self.reading.cumulative(first, add, |time, total| {
@@ -252,6 +296,36 @@ impl Queried {
         let rows = found.iter().map(|stretch| stretch.rows as u64).sum();
         Some((found.first()?.first.time, found.last()?.last.time, rows))
     }
+
+    /// [`Series::floats`] of a scraped series.
+    fn scraped_floats(&self, scrapes: &Scrapes, range: (i64, i64), out: &mut Vec<(i64, f64)>) {
+        let (key, start) = (&self.reading.key, out.len());
+        if !key.is_histogram() {
+            let mut time_of = times_of(scrapes.within(range.0, range.1));
+            self.reading.scalars(|row, value| {
+                out.extend(time_of(row).zip(value.map(|bits| key.exported(bits))));
+            });
+        }
+        out.extend(scrapes.ends(range.0, range.1).map(|time| (time, STALE)));
+        out[start..].sort_by_key(|(time, _)| *time);
+    }
+
+    /// [`Series::increase`] of a scraped histogram.
+    fn scraped_increase(&self, scrapes: &Scrapes, from_ms: i64, to_ms: i64) -> Option<Increase> {
+        let points = scrapes.within(from_ms, to_ms);
+        let [first, .., last] = points else { return None };
+        if self.reading.stretches(first.row - 1, last.row).len() > 1 {
+            // After a failed scrape, only the values tell whether the target was restarted.
+            let mut all = Vec::new();
+            self.histograms(from_ms, to_ms, &mut all);
+            return Increase::of(&all);
+        }
+        let (windows, bytes) = &self.windows;
+        let span = to_ms.saturating_sub(from_ms);
+        let delta = windows.gained(&self.reading, span, (first.row, last.row), *bytes);
+        let samples = points.len() as u64;
+        Some(Increase { first_ms: first.time, last_ms: last.time, samples, delta })
+    }
 }
 
 impl Series for Queried {
@@ -264,6 +338,9 @@ impl Series for Queried {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        if let Some(scrapes) = &self.scrapes {
+            return self.scraped_floats(scrapes, (from_ms, to_ms), out);
+        }
         let asked = |time: i64| (from_ms..=to_ms).contains(&time);
         let (key, mut there) = (&self.reading.key, false);
         let mut zeros = self.zeros(from_ms, to_ms).filter(|_| !key.is_histogram()).peekable();
@@ -295,8 +372,11 @@ impl Series for Queried {
     }
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
-        let (_, last, _) = self.seen(from_ms, to_ms)?;
-        if let Some(latest) = self.reading.latest_at(last) {
+        let (last, row) = match &self.scrapes {
+            Some(scrapes) => scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row))?,
+            None => self.seen(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
+        };
+        if let Some(latest) = self.reading.latest_at(row) {
             return Some((last, Arc::new(Distribution::of_snapshot(latest))));
         }
         let mut all = Vec::with_capacity(1);
@@ -305,6 +385,9 @@ impl Series for Queried {
     }
 
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
+        if let Some(scrapes) = self.scrapes.as_ref().filter(|_| self.reading.key.is_histogram()) {
+            return self.scraped_increase(scrapes, from_ms, to_ms);
+        }
         let (first_ms, last_ms, samples) = self.seen(from_ms, to_ms)?;
         let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
         let samples = samples + self.zeros(from_ms, last_ms).count() as u64;
@@ -319,6 +402,11 @@ impl Series for Queried {
 
     fn counts(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let counts = self.counts.get_or_init(|| self.reading.counts()).iter();
+        if let Some(scrapes) = &self.scrapes {
+            let mut time_of = times_of(scrapes.within(from_ms, to_ms));
+            out.extend(counts.filter_map(|(row, count)| Some((time_of(*row)?, *count as f64))));
+            return;
+        }
         let asked = counts.filter(|(time, _)| (from_ms..=to_ms).contains(time));
         out.extend(asked.map(|(time, count)| (*time, *count as f64)));
     }
@@ -327,6 +415,7 @@ impl Series for Queried {
         if self.zeros.contains(&time_ms) {
             return 0.0;
         }
-        self.reading.count_at(time_ms, enough.ceil() as u64) as f64
+        let point = self.scrapes.as_ref().and_then(|all| all.within(time_ms, time_ms).first());
+        self.reading.count_at(point.map_or(time_ms, |point| point.row), enough.ceil() as u64) as f64
     }
 }

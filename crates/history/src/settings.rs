@@ -95,6 +95,8 @@ impl HistoryBuilder {
         let tiers = self.checked()?;
         let claim = Claim::new(Kept::History, self.max_bytes);
         let store = Store::new(&tiers, claim.limit());
+        #[cfg(feature = "promql")]
+        engine.registry().request_scrape_times();
         let (handle, run) = (engine.handle(), engine.registry().run());
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let found = directory.as_ref().and_then(|directory| directory.as_ref().ok());

@@ -106,6 +106,9 @@ pub(crate) struct Store {
     /// Series that rules record, which no layout has.
     #[cfg(feature = "promql")]
     pub(crate) recorded: Recorded,
+    /// Whether it has ever had a series of scrape times.
+    #[cfg(feature = "promql")]
+    pub(crate) has_scrapes: bool,
     pub(crate) axis: Axis,
     /// What came before the series of the first generation. All later ones are new.
     pub(crate) first: Origin,

@@ -496,10 +496,10 @@ pub const DEFAULT_SOURCE_TIME_LIMIT: Duration = Duration::from_secs(10);
 pub const MIN_SOURCE_TIME: Duration = Duration::from_millis(1);
 /// The maximum interval and timeout of a source.
 pub const MAX_SOURCE_TIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// The default number of intervals without a successful poll after which a source's series expire.
+/// The default number of intervals without a completed poll after which a source's series expire. A
+/// failed poll ends them immediately, unless the source sets `stale_after`.
 pub const SOURCE_STALE_INTERVALS: u32 = 3;
-/// The maximum backoff after failed polls. The backoff is also limited to eight intervals, but is
-/// never shorter than one interval.
+/// Has no effect: a source that fails is polled again at its usual interval.
 pub const SOURCE_RETRY_LONGEST: Duration = Duration::from_secs(60);
 /// The default maximum number of bytes that a poll reads, after decompression.
 pub const DEFAULT_SOURCE_BYTES: usize = 16 << 20;

@@ -5,6 +5,7 @@ use super::{
 };
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
+use tachometer_engine::inside::{SCRAPED_COUNTER, counter_holds};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_export::inside::canonical;
@@ -41,11 +42,7 @@ fn one<'a>(family: &'a SampleFamily, sample: &'a Sample, each: &mut impl FnMut(F
     let labels = &sample.labels[..];
     let mut give = |suffix, extra, kind, number| {
         let value = FlatValue::Number(number);
-        let mut flat = Flat { family, labels, suffix, extra, kind, value };
-        if kind == Kind::Counter && !flat.counts(number) {
-            flat.kind = Kind::Gauge;
-        }
-        each(flat);
+        each(Flat { family, labels, suffix, extra, kind, value });
     };
     // What is in a gauge histogram may leave it again.
     let counts = match family.kind {
@@ -131,27 +128,34 @@ impl Flat<'_> {
         }
     }
 
+    /// The metric's name in the engine.
+    pub(super) fn name(&self) -> String {
+        valid_name(&self.family.name, true) + self.suffix
+    }
+
     pub(super) fn definition(&self) -> Definition {
         let help = &self.family.help;
-        let precision = match self.value {
-            FlatValue::Histogram(histogram) => histogram.precision(),
-            FlatValue::Number(_) => Precision::Two,
+        let (precision, buckets) = match self.value {
+            FlatValue::Histogram(histogram) => (histogram.precision(), histogram.exported_bounds()),
+            FlatValue::Number(_) if self.kind == Kind::Counter => (Precision::Two, SCRAPED_COUNTER),
+            FlatValue::Number(_) => (Precision::Two, Buckets::Auto),
         };
         Definition {
-            name: valid_name(&self.family.name, true) + self.suffix,
+            name: self.name(),
             help: cut(help, MAX_HELP_BYTES).to_owned(),
             kind: self.kind,
             unit: self.unit(),
             precision,
-            buckets: Buckets::Auto,
+            buckets,
         }
     }
 
-    /// Whether a counter of the engine can hold the number: a whole one, of seconds one of nanoseconds.
-    fn counts(&self, number: f64) -> bool {
-        let divisor = self.unit().divisor() as f64;
-        (0.0..2f64.powi(64)).contains(&(number * divisor))
-            && (divisor > 1.0 || number.fract() == 0.0)
+    /// One bit for each kind of counter that cannot hold the value. A gauge counts too, because another source may report the
+    /// same metric as a counter.
+    pub(super) fn misfits(&self) -> u8 {
+        let FlatValue::Number(value) = self.value else { return 0 };
+        let misfit = |unit| u8::from(!counter_holds(unit, value));
+        misfit(Unit::None) | misfit(Unit::Billionths) << 1 | misfit(Unit::Nanoseconds) << 2
     }
 }
 

@@ -49,9 +49,8 @@
 //! is discarded. The source is not polled again until that call returns, so it never uses more than
 //! one thread.
 //!
-//! After a failure, the first retry comes after half an interval. The delay then grows, up to eight
-//! intervals or one minute, whichever is shorter (or one interval, if that exceeds a minute).
-//! Random jitter keeps sources from retrying in lockstep.
+//! A source is polled at a fixed interval, whether or not its polls succeed, so a target that comes
+//! back is noticed within one interval. A random offset spreads out sources that start together.
 //!
 //! If the engine uses a manual clock, there are no threads. Call [`Sources::poll_due`] to poll, on
 //! the calling thread, the sources that are due by that clock. [`Sources::poll_all`] polls every
@@ -63,19 +62,23 @@
 //! snapshots, and therefore on `/metrics`, in history and in exports. All samples from one poll
 //! enter a snapshot together.
 //!
-//! A series ends when the source stops returning it. All of a source's series end when it has had
-//! no successful poll [for too long](PollSettings::stale_after), when it is removed, or when the
-//! last handle to its `Sources` is dropped.
+//! A series ends when the source stops returning it. All of a source's series end at its first
+//! failed poll (unless [`PollSettings::stale_after`] is set), when it is removed, or when the last
+//! handle to its `Sources` is dropped.
+//!
+//! Queries of a history see one sample per poll, at the time when the poll started. For that, an
+//! engine with a history also gets a `scrape_timestamp_seconds` series for each source. A sample is
+//! repeated every four minutes until the next poll, so that it stays within PromQL's lookback.
 //!
 //! The engine's own series take precedence. A sample is skipped and counted if it has the same name
 //! and labels as one of them, or if its metric is registered with a different definition.
 //!
 //! | Sample | In the engine |
 //! |---|---|
-//! | Counter | A counter. Counters store integers, in nanoseconds for `…_seconds` and `…_seconds_total`. If a value cannot be stored that way, all series of that name become gauges |
+//! | Counter | A counter. Counters store integers: nanoseconds for `…_seconds` and `…_seconds_total`, and billionths once any series of the name has had a fraction. If neither holds a value, such as NaN, snapshots have the metric as a gauge, but the Prometheus formats still report a counter |
 //! | Gauge, state set or unknown type | A gauge |
 //! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
-//! | tachometer histogram | A histogram with identical buckets |
+//! | tachometer histogram | A histogram with identical buckets. It exports the `le` bounds of all sources that have the metric |
 //! | Histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as counters, `NAME_sum` as a gauge |
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
 //! | Summary | `NAME{quantile}` and `NAME_sum` as gauges, `NAME_count` as a counter |
@@ -266,8 +269,7 @@ pub trait Receiver: Send + Sync {
     /// Called when a poll completes or fails.
     fn polled(&self, polled: &Polled<'_>);
 
-    /// Called when a source's series end, because it has had no successful poll for too long or was
-    /// removed.
+    /// Called when a source's series end, because it is stale or was removed.
     fn ended(&self, _source: &str, _time: Moment) {}
 }
 

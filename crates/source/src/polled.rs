@@ -8,12 +8,12 @@
 use super::own::{OwnSource, Sources};
 use super::shown::{LeftOut, Shown, Why};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::Registry;
 use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
-use tachometer_limits::SOURCE_RETRY_LONGEST;
 use tachometer_net::retry::Backoff;
 
 pub(super) struct PolledSource {
@@ -23,6 +23,8 @@ pub(super) struct PolledSource {
     pub(super) call: Mutex<Box<dyn Source>>,
     standing: Mutex<Standing>,
     pub(super) own: OwnSource,
+    /// Whether the last poll's result is waiting for a snapshot.
+    is_unseen: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -38,8 +40,11 @@ struct Standing {
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
-    backoff: Backoff,
+    /// The source of the random offset of the schedule.
+    jitter: Backoff,
     shown: Option<Shown>,
+    /// The `up` series, if the other series outlive a failed poll.
+    separate_up: Option<Shown>,
     /// `None` once it was removed, or if the caller reports problems.
     condition: Option<Condition>,
 }
@@ -67,7 +72,7 @@ impl PolledSource {
         let shown =
             settings.shown.then(|| Shown::new(registry, &name, &settings, source.is_distinct()));
         let interval = settings.interval;
-        let longest = interval.saturating_mul(8).min(SOURCE_RETRY_LONGEST).max(interval);
+        let is_separate = settings.up_metric && settings.stale_after.is_some();
         let standing = Standing {
             asked: None,
             hangs: false,
@@ -75,11 +80,11 @@ impl PolledSource {
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
-            backoff: Backoff::new(interval / 2, longest),
+            jitter: Backoff::new(interval, interval),
+            separate_up: shown.as_ref().filter(|_| is_separate).map(Shown::for_up),
             shown,
-            condition: reports.then(|| {
-                engine.condition(Part::Source, format!("source {name:?} is read completely again"))
-            }),
+            condition: reports
+                .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
         };
         PolledSource {
             own: OwnSource::new(own, &name),
@@ -87,6 +92,7 @@ impl PolledSource {
             settings,
             call: Mutex::new(source),
             standing: Mutex::new(standing),
+            is_unseen: AtomicBool::new(false),
         }
     }
 
@@ -103,6 +109,11 @@ impl PolledSource {
         self.lock().asked.is_some()
     }
 
+    /// Whether no snapshot has been taken since the last poll changed the series.
+    pub(super) fn is_unseen(&self) -> bool {
+        self.is_unseen.load(Ordering::Relaxed)
+    }
+
     /// A poll begins; `false` if the source was removed.
     pub(super) fn begin(&self, now: Moment) -> bool {
         let mut standing = self.lock();
@@ -113,14 +124,14 @@ impl PolledSource {
         !standing.removed
     }
 
-    /// The poll that began is over. Returns when it began, how long it took, and what came of it; `None` if that was told
-    /// already, or nobody wants to know any more. `steady` leaves chance out of when the next one is due.
+    /// Completes the poll that began. Returns its start, duration and result, and whether it ended the series; or `None` if it
+    /// was already reported as timed out, or the source was removed. `steady` disables the random offset of the schedule.
     pub(super) fn end(
         &self,
         now: Moment,
         result: Result<Samples, SourceError>,
         steady: bool,
-    ) -> Option<(Moment, Duration, Result<Samples, SourceError>)> {
+    ) -> Option<(Moment, Duration, Result<Samples, SourceError>, bool)> {
         let mut standing = self.lock();
         let asked = standing.asked.take()?;
         let hung = std::mem::take(&mut standing.hangs);
@@ -137,40 +148,28 @@ impl PolledSource {
             }
             result => result,
         };
-        let first = standing.status.polls == 0;
-        match &mut result {
-            Ok(samples) => {
-                standing.backoff.reset();
-                standing.due = asked.elapsed.saturating_add(self.settings.interval);
-                if first && !steady {
-                    // Those that began together should not be polled together for ever.
-                    let part = standing.backoff.part_of(self.settings.interval);
-                    standing.due = asked.elapsed.saturating_add(part);
-                }
-                samples.remove_empty_labels();
-                let oversized = samples.drop_oversized();
-                let left_out = standing.good(asked, samples, oversized);
-                self.own.left_out(left_out.counts.iter().map(|count| count.0));
-            }
-            Err(_) => {
-                let pause = match steady {
-                    true => standing.backoff.whole_pause(),
-                    false => standing.backoff.pause(),
-                };
-                standing.due = now.elapsed.saturating_add(pause);
-            }
-        }
+        standing.schedule(asked.elapsed, self.settings.interval, steady);
         if hung {
-            // Too late, and told already.
             return None;
         }
+        let ended = match &mut result {
+            Ok(samples) => {
+                samples.remove_empty_labels();
+                let oversized = samples.drop_oversized();
+                let left_out = standing.good(asked, samples, oversized, &self.settings);
+                self.own.left_out(left_out.counts.iter().map(|count| count.0));
+                false
+            }
+            Err(_) => standing.failed(asked, &self.settings),
+        };
+        self.is_unseen.store(standing.shown.is_some(), Ordering::Relaxed);
         standing.count(took, result.as_ref().err());
         self.own.polled(took, result.as_ref().err());
         let problem = result.as_ref().map_or_else(Some, |samples| samples.malformed().next());
         standing.status.problem = problem.map(ToString::to_string);
         self.own.tell(standing.status.problem.as_deref());
         standing.report();
-        Some((asked, took, result))
+        Some((asked, took, result, ended))
     }
 
     /// Looks whether a poll's time or that of the series is over.
@@ -186,6 +185,8 @@ impl PolledSource {
             if now > end {
                 let error = SourceError::TimedOut { limit };
                 standing.hangs = true;
+                found.ended = standing.failed(asked, &self.settings);
+                self.is_unseen.store(standing.shown.is_some(), Ordering::Relaxed);
                 standing.count(limit, Some(&error));
                 self.own.polled(limit, Some(&error));
                 standing.status.problem = Some(error.to_string());
@@ -212,6 +213,7 @@ impl PolledSource {
     /// Before a generation.
     pub(super) fn show(&self, now: Duration) {
         let standing = self.lock();
+        self.is_unseen.store(false, Ordering::Relaxed);
         if !standing.removed {
             let age = standing.last_good.map(|good| now.saturating_sub(good.elapsed));
             let series = standing.shown.as_ref().map_or(0, Shown::len);
@@ -221,10 +223,8 @@ impl PolledSource {
 
     /// Ends its series in a forked child, where nobody polls it.
     pub(super) fn end_in_child(&self) {
-        if let Ok(mut standing) = self.standing.try_lock()
-            && !std::mem::replace(&mut standing.status.stale, true)
-        {
-            standing.shown.iter_mut().for_each(Shown::end);
+        if let Ok(mut standing) = self.standing.try_lock() {
+            standing.end_series();
         }
     }
 
@@ -232,8 +232,7 @@ impl PolledSource {
     pub(super) fn remove(&self) -> bool {
         let mut standing = self.lock();
         (standing.removed, standing.condition) = (true, None);
-        standing.shown.iter_mut().for_each(Shown::end);
-        !std::mem::replace(&mut standing.status.stale, true)
+        standing.end_series()
     }
 
     pub(super) fn status(&self, now: Duration) -> SourceStatus {
@@ -248,10 +247,49 @@ impl PolledSource {
 }
 
 impl Standing {
-    fn good(&mut self, asked: Moment, samples: &Samples, oversized: u64) -> LeftOut {
-        let mut left_out =
-            self.shown.as_mut().map_or_else(LeftOut::default, |shown| shown.update(samples));
-        let long = || "a name or label is too long, or there are too many".to_owned();
+    /// Sets when the next poll is due, after one that started at `asked`. Polls keep their phase, whether or not they succeed.
+    fn schedule(&mut self, asked: Duration, interval: Duration, steady: bool) {
+        let next = self.due.saturating_add(interval);
+        self.due = if self.status.polls == 0 && !steady {
+            // Spreads out sources that started together.
+            asked.saturating_add(self.jitter.part_of(interval))
+        } else if (self.due..next).contains(&asked) {
+            next
+        } else {
+            asked.saturating_add(interval)
+        };
+    }
+
+    /// Ends all series, including `up`. Returns whether the source was not stale before.
+    fn end_series(&mut self) -> bool {
+        self.shown.iter_mut().chain(&mut self.separate_up).for_each(Shown::end);
+        !std::mem::replace(&mut self.status.stale, true)
+    }
+
+    /// Publishes a failed poll. Returns whether that ended the source's series.
+    fn failed(&mut self, asked: Moment, settings: &PollSettings) -> bool {
+        let ends = settings.stale_after.is_none();
+        let shown = if ends { &mut self.shown } else { &mut self.separate_up };
+        if let Some(shown) = shown {
+            shown.update(asked.unix, &Samples::new(), settings.up_metric.then_some(false));
+        }
+        ends && !std::mem::replace(&mut self.status.stale, true)
+    }
+
+    fn good(
+        &mut self,
+        asked: Moment,
+        samples: &Samples,
+        oversized: u64,
+        settings: &PollSettings,
+    ) -> LeftOut {
+        let mut up = settings.up_metric.then_some(true);
+        if let Some(separate) = &mut self.separate_up {
+            separate.update(asked.unix, &Samples::new(), up.take());
+        }
+        let update = |shown: &mut Shown| shown.update(asked.unix, samples, up);
+        let mut left_out = self.shown.as_mut().map_or_else(LeftOut::default, update);
+        let long = || "a name or label is too long, or there are too many labels".to_owned();
         left_out.add(Why::Invalid, oversized, long);
         for error in samples.malformed() {
             left_out.add(Why::Malformed, 1, || error.to_string());

@@ -86,7 +86,7 @@ impl SourcesBuilder {
     /// different definition.
     pub fn start(self, engine: &Engine) -> Result<Sources, Error> {
         if !engine.is_running() {
-            let why = "nobody would show what sources give; start an engine first";
+            let why = "sources need a running engine; start one first";
             return Err(Error::NotRunning(why));
         }
         let shared = Arc::new(SourceSet {
@@ -133,14 +133,14 @@ impl Sources {
     pub fn add(&self, source: impl Source + 'static, settings: PollSettings) -> Result<(), Error> {
         let shared = &self.shared;
         if shared.engine.is_foreign() {
-            return Err(Error::NotRunning("these sources are those of the parent of this process"));
+            return Err(Error::NotRunning("these sources belong to the parent process"));
         }
         let name = source.name().to_owned();
         let invalid = |reason: String| Err(Error::InvalidSetting { setting: "source", reason });
         if name.is_empty() || name.len() > MAX_SOURCE_NAME_BYTES {
             let bytes = name.len();
             let limit = MAX_SOURCE_NAME_BYTES;
-            return invalid(format!("a name has 1 to {limit} bytes, this one {bytes}"));
+            return invalid(format!("the name must have 1 to {limit} bytes, but has {bytes}"));
         }
         settings.check(&name)?;
         let entry = {
@@ -152,7 +152,7 @@ impl Sources {
                 return Err(Error::TooMany {
                     what: "sources".to_owned(),
                     limit: MAX_SOURCES,
-                    advice: "let one source read several pages, or another process poll some of them",
+                    advice: "combine several endpoints in one source, or poll some from another process",
                 });
             }
             let source = Box::new(source);
@@ -264,9 +264,12 @@ impl SourceSet {
         let result = result.unwrap_or(Err(SourceError::Panicked));
         let ended = entry.end(self.engine.now(), result, self.engine.is_by_hand());
         self.wake_watch(entry);
-        if let Some((time, took, result)) = ended {
+        if let Some((time, took, result, is_stale)) = ended {
             let polled = Polled { source: &entry.name, time, took, outcome: result.as_ref() };
             self.each_receiver(entry, |receiver| receiver.polled(&polled));
+            if is_stale {
+                self.ended(entry, time);
+            }
         }
     }
 
@@ -321,6 +324,13 @@ impl SourceSet {
     fn poll_if_due(&self, entry: &PolledSource) -> Duration {
         let left = || entry.due().saturating_sub(self.engine.now().elapsed).min(LONG);
         if left().is_zero() {
+            if entry.is_unseen()
+                && entry.settings.interval >= self.engine.interval().min(SHORTEST_STORED)
+                && self.registry.needs_scrape_times()
+            {
+                // The history would otherwise miss the previous poll.
+                self.engine.refresh();
+            }
             self.poll(entry);
             // Somebody else may be polling it: then it is due until that is over.
             if entry.is_asked() {
@@ -342,6 +352,8 @@ impl SourceSet {
 
 /// How long a thread waits at most before it looks whether the engine is still there.
 const LONG: Duration = Duration::from_secs(3_600);
+/// The shortest interval at which a source causes extra snapshots, so that the history has each of its polls.
+const SHORTEST_STORED: Duration = Duration::from_secs(1);
 /// How long a thread waits for another one that polls its source.
 const BUSY: Duration = Duration::from_millis(5);
 

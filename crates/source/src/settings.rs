@@ -38,7 +38,7 @@ impl Default for PollLimits {
 ///     .label("zone", "b");
 /// ```
 #[derive(Clone, Debug, PartialEq)]
-#[must_use = "it is to be given to `SourcesBuilder::source` or `Sources::add`"]
+#[must_use = "pass the settings to `SourcesBuilder::source` or `Sources::add`"]
 pub struct PollSettings {
     pub(super) interval: Duration,
     pub(super) limits: PollLimits,
@@ -46,6 +46,7 @@ pub struct PollSettings {
     pub(super) labels: Vec<(String, String)>,
     pub(super) source_label: Option<bool>,
     pub(super) shown: bool,
+    pub(super) up_metric: bool,
 }
 
 impl Default for PollSettings {
@@ -64,6 +65,7 @@ impl PollSettings {
             labels: Vec::new(),
             source_label: None,
             shown: true,
+            up_metric: false,
         }
     }
 
@@ -81,8 +83,11 @@ impl PollSettings {
         /// Sets the maximum number of series that a poll may return. Each bucket and quantile
         /// counts as one. The default is [`DEFAULT_SOURCE_SERIES`].
         max_series(series: usize) => limits.series;
-        /// Sets how long the source's series are kept without a successful poll. The default is
-        /// [`SOURCE_STALE_INTERVALS`] intervals.
+        /// Keeps the source's series through failed polls, until this long after the last
+        /// successful one.
+        ///
+        /// By default they end at the first failed poll, as in Prometheus, or after
+        /// [`SOURCE_STALE_INTERVALS`] intervals in which no poll has completed.
         stale_after(span: Duration) => stale_after;
     }
 
@@ -104,6 +109,9 @@ impl PollSettings {
         /// history and pushes. The default is `true`. [Receivers](super::Receiver) get the samples
         /// either way.
         shown(shown: bool) => shown;
+        /// Sets whether to add Prometheus's `up` series, which has the source's labels and is 1 if
+        /// the last poll succeeded and 0 if it failed. The default is `false`.
+        up_metric(wanted: bool) => up_metric;
     }
 
     /// After how long without a good poll the series end.
@@ -129,13 +137,13 @@ impl PollSettings {
                 _ if span > MAX_SOURCE_TIME => format!("above {MAX_SOURCE_TIME:?}"),
                 _ => continue,
             };
-            return invalid(setting, format!("of source {name:?} it is {span:?}, {wrong}"));
+            return invalid(setting, format!("{span:?} for source {name:?} is {wrong}"));
         }
-        for (setting, most, what) in
-            [("max_bytes", self.limits.bytes, "read"), ("max_series", self.limits.series, "give")]
+        for (setting, most) in
+            [("max_bytes", self.limits.bytes), ("max_series", self.limits.series)]
         {
             if most == 0 {
-                let reason = format!("source {name:?} may {what} nothing: give more than 0");
+                let reason = format!("the limit for source {name:?} must be greater than 0");
                 return invalid(setting, reason);
             }
         }

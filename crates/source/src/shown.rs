@@ -2,12 +2,15 @@
 //! ends and restarts them.
 
 use super::flat::{Flat, FlatValue, flatten, valid_name};
-use super::{PollSettings, Samples};
-use std::collections::HashMap;
+use super::{PollSettings, Sample, SampleKind, Samples};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::inside::{Newcomer, Page, Place, Placed, Values, Versioned};
-use tachometer_engine::{Kind, LabelEnum as _, Registry};
+use tachometer_engine::inside::{
+    Newcomer, Page, Place, Placed, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned,
+};
+use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Registry, Unit};
 use tachometer_export::inside::canonical;
 
 tachometer_engine::labels! {
@@ -43,16 +46,24 @@ impl LeftOut {
 
 /// The label that says which source a series is of.
 const SOURCE: &str = "source";
+/// The metric that says whether the last poll succeeded.
+const UP: &str = "up";
 
 #[derive(Debug)]
 pub(super) struct Shown {
     registry: Registry,
+    name: String,
     added: Vec<(String, String)>,
     page: Arc<Page>,
     series: HashMap<Box<str>, Slot, foldhash::fast::RandomState>,
     free: Free,
     /// Rises with each poll.
     turn: u64,
+    /// The series of [`SCRAPE_TIME`].
+    time: Option<Placed>,
+    /// The time of the last poll, in milliseconds since the Unix epoch.
+    time_ms: u64,
+    has_up: bool,
 }
 
 #[derive(Debug)]
@@ -62,6 +73,8 @@ struct Slot {
     /// `None` while it is on its way.
     placed: Option<Placed>,
     turn: u64,
+    /// The [`Flat::misfits`] of all its values so far.
+    misfits: u8,
 }
 
 impl Shown {
@@ -78,29 +91,54 @@ impl Shown {
         }
         Shown {
             registry: registry.clone(),
+            name: name.to_owned(),
             added,
-            page: Arc::default(),
+            page: Arc::new(Page::scraped()),
             series: HashMap::default(),
             free: Free::default(),
             turn: 0,
+            time: None,
+            time_ms: 0,
+            has_up: false,
         }
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.series.len()
+    /// Returns an empty set with the same labels, for an `up` that changes while these series do not.
+    pub(super) fn for_up(&self) -> Shown {
+        let settings = PollSettings { labels: self.added.clone(), ..PollSettings::new() };
+        Shown::new(&self.registry, &format!("{}/{UP}", self.name), &settings, true)
     }
 
-    pub(super) fn update(&mut self, samples: &Samples) -> LeftOut {
+    pub(super) fn len(&self) -> usize {
+        self.series.len().saturating_sub(usize::from(self.has_up))
+    }
+
+    /// Replaces all series by the `samples` of the poll that began at `time`, and by `up` if it is given.
+    pub(super) fn update(
+        &mut self,
+        time: Duration,
+        samples: &Samples,
+        up: Option<bool>,
+    ) -> LeftOut {
         self.turn += 1;
         let mut change = Change::of(&self.page);
+        self.set_time(time, &mut change);
+        let mut status = Samples::new();
+        if let Some(up) = up {
+            let help = "Whether the last scrape of the target succeeded: 1 or 0.";
+            let sample = Sample::number([], f64::from(up));
+            status.family(UP, SampleKind::Gauge, help).series.push(sample);
+        }
         let mut left_out = LeftOut::default();
         let mut key = String::new();
-        flatten(samples, |flat| {
-            flat.write_key(&mut key);
-            if let Err(why) = self.place(flat, &key, &mut change) {
-                left_out.add(why, 1, || flat.shown());
-            }
-        });
+        for samples in [&status, samples] {
+            flatten(samples, |flat| {
+                flat.write_key(&mut key);
+                if let Err(why) = self.place(flat, &key, &mut change) {
+                    left_out.add(why, 1, || flat.shown());
+                }
+            });
+        }
         let turn = self.turn;
         self.series.retain(|_, slot| {
             if slot.turn != turn {
@@ -110,11 +148,36 @@ impl Shown {
             slot.turn == turn
         });
         self.exchange(change, &mut left_out);
+        self.has_up = up.is_some() && self.series.contains_key(UP);
         left_out
+    }
+
+    /// Writes the time of a poll, and publishes it if a history needs it.
+    fn set_time(&mut self, time: Duration, change: &mut Change) {
+        let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        // The history tells polls apart by their times. A larger step back is a change of the clock.
+        let is_taken = self.time_ms.checked_sub(now).is_some_and(|behind| behind < 1_000);
+        self.time_ms = if is_taken && self.turn > 1 { self.time_ms + 1 } else { now };
+        change.values.scalars[0] = self.time_ms as f64 / 1e3;
+        let is_published = self.time.as_ref().is_some_and(|placed| !placed.is_evicted());
+        if is_published || !self.registry.needs_scrape_times() {
+            return;
+        }
+        let definition = Definition {
+            name: SCRAPE_TIME.to_owned(),
+            help: "When the source's last scrape started, in seconds since the Unix epoch.".into(),
+            kind: Kind::Gauge,
+            unit: Unit::Seconds,
+            precision: Precision::Two,
+            buckets: Buckets::Auto,
+        };
+        let labels = [&self.added[..], &[(SCRAPE_TIME_SOURCE.into(), self.name.clone())]].concat();
+        change.time = Some(Newcomer { definition, labels, place: Place::Scalar(0) });
     }
 
     pub(super) fn end(&mut self) {
         let mut change = Change::of(&self.page);
+        change.gone.extend(self.time.take());
         for (_, slot) in self.series.drain() {
             change.freed.push(slot.place);
             change.gone.extend(slot.placed);
@@ -123,28 +186,32 @@ impl Shown {
     }
 
     /// Finds a place for the value of `flat`, and puts it there.
-    fn place(&mut self, mut flat: Flat<'_>, key: &str, change: &mut Change) -> Result<(), Why> {
+    fn place(&mut self, flat: Flat<'_>, key: &str, change: &mut Change) -> Result<(), Why> {
+        let misfits = flat.misfits();
         if let Some(slot) = self.series.get_mut(key) {
             if slot.turn == self.turn {
                 return Err(Why::Twice);
             }
             slot.turn = self.turn;
-            if slot.kind == Kind::Gauge && flat.kind == Kind::Counter {
-                // It had a fraction before, and may have one again.
-                flat.kind = Kind::Gauge;
-            }
             let there = slot.placed.as_ref().is_some_and(|placed| !placed.is_evicted());
             if there && slot.kind == flat.kind && change.write(&flat, slot.place) {
+                if misfits & !slot.misfits != 0 {
+                    slot.misfits |= misfits;
+                    change.counters.insert(flat.name());
+                }
                 return Ok(());
             }
             // It begins anew, in another place: a snapshot that does not know yet sees the last value of the old one.
             change.gone.extend(slot.placed.take());
             change.freed.push(slot.place);
         }
+        if misfits != 0 {
+            change.counters.insert(flat.name());
+        }
         let place = self.free.place(&flat, &mut change.values);
         let (definition, labels) = (flat.definition(), self.labels(&flat));
         change.come.push((key.into(), Newcomer { definition, labels, place }));
-        let slot = Slot { place, kind: flat.kind, placed: None, turn: self.turn };
+        let slot = Slot { place, kind: flat.kind, placed: None, turn: self.turn, misfits };
         self.series.insert(key.into(), slot);
         Ok(())
     }
@@ -169,13 +236,20 @@ impl Shown {
     }
 
     fn exchange(&mut self, change: Change, left_out: &mut LeftOut) {
-        let Change { values, gone, come, freed } = change;
-        self.page.set(values);
-        if !(gone.is_empty() && come.is_empty()) {
-            let (keys, newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();
+        let Change { values, gone, come, time, counters, freed } = change;
+        if gone.is_empty() && come.is_empty() && time.is_none() && counters.is_empty() {
+            self.page.set(values);
+        } else {
+            let (keys, mut newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();
             let names: Vec<_> =
                 newcomers.iter().map(|newcomer| newcomer.definition.name.clone()).collect();
-            let placed = self.registry.exchange(&self.page, gone, newcomers);
+            newcomers.extend(time);
+            let (series, counters) = ((gone, newcomers), Vec::from_iter(counters));
+            let mut placed = self.registry.exchange_scraped(&self.page, values, series, &counters);
+            if let Some(time) = placed.split_off(keys.len()).pop() {
+                // Without it, the history uses the times of snapshots.
+                self.time = time.ok();
+            }
             for ((key, name), placed) in keys.into_iter().zip(names).zip(placed) {
                 let error = match placed {
                     Ok(placed) => {
@@ -240,18 +314,22 @@ impl Extend<Place> for Free {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Change {
     values: Values,
     gone: Vec<Placed>,
     come: Vec<(Box<str>, Newcomer)>,
+    /// The series of [`SCRAPE_TIME`], if it is new.
+    time: Option<Newcomer>,
+    /// The metrics with a value that a counter may not hold.
+    counters: BTreeSet<String>,
     freed: Vec<Place>,
 }
 
 impl Change {
     fn of(page: &Page) -> Change {
         let values = Values::clone(&page.values());
-        Change { values, gone: Vec::new(), come: Vec::new(), freed: Vec::new() }
+        Change { values, ..Change::default() }
     }
 
     /// Writes a series' next value; `false` if it begins anew: what only rises is lower, or a histogram is another one.
@@ -259,13 +337,16 @@ impl Change {
         match (flat.value, place) {
             (FlatValue::Number(now), Place::Scalar(at)) => {
                 let then = &mut self.values.scalars[at];
-                let goes_on = flat.kind != Kind::Counter || now >= *then;
+                let has_fallen = now < *then;
+                let goes_on = flat.kind != Kind::Counter || !has_fallen;
                 *then = if goes_on { now } else { *then };
                 goes_on
             }
             (FlatValue::Histogram(now), Place::Histogram(at)) => {
                 let then = &self.values.histograms[at].histogram;
-                let alike = now.precision() == then.precision() && now.unit() == then.unit();
+                let alike = now.precision() == then.precision()
+                    && now.unit() == then.unit()
+                    && now.exported_bounds() == then.exported_bounds();
                 let goes_on = alike && now.count() >= then.count();
                 if goes_on && **then != **now {
                     self.values.histograms[at] = Versioned::new(now.clone());

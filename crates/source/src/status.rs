@@ -12,8 +12,8 @@ pub struct SourceStatus {
     /// Whether the last poll succeeded. This is `false` before the first poll, and while a poll
     /// hangs past its timeout.
     pub up: bool,
-    /// Whether the source's series have ended because it has had no successful poll for too long.
-    /// This is also `true` before the first successful poll.
+    /// Whether the source's series have ended because a poll failed, or because
+    /// [`stale_after`](crate::PollSettings::stale_after) has passed. This is also `true` before the first successful poll.
     pub stale: bool,
     /// The time elapsed since the last successful poll, or `None` if there has been none.
     pub age: Option<Duration>,

@@ -54,7 +54,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .context("signals cannot be waited for")?;
+        .context("cannot listen for signals")?;
     runtime.block_on(crate::run::ended(None))?;
     fleet.stop();
     Ok(())
@@ -98,7 +98,7 @@ impl Fleet {
         let wanted = targets::wanted(&args.targets, &config, args.interval)?;
         anyhow::ensure!(
             !wanted.is_empty() || args.config.is_some(),
-            "there is nobody to read; give --target URL, or a --config with [sources.NAME]"
+            "no targets; pass --target URL, or a --config file with [sources.NAME]"
         );
         let rules = alerts::rule_files(&args.rules)?;
         let uses_shipped_rules = rules.is_none() && !has_rules(&config);
@@ -113,9 +113,7 @@ impl Fleet {
             (Some(backend), _) => Arc::new(backend),
             (None, Some(source)) => source,
             (None, None) => {
-                anyhow::bail!(
-                    "a fleet answers from a history, or with --backend URL; neither is there"
-                )
+                anyhow::bail!("a fleet needs a history or --backend URL; enable one of them")
             }
         };
         let own = Own::register(&registry, &args.event_store_prefix)?;
@@ -182,7 +180,7 @@ fn has_rules(config: &Config) -> bool {
 fn configured(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
-        // Snapshots between two polls would show nothing new.
+        // Rules are evaluated with each snapshot. A source takes an extra one if its scrape would be missed.
         config.engine.interval = Span(args.interval);
     }
     if let Some(url) = &args.backend {

@@ -7,19 +7,18 @@ use tachometer::catalogue::event_store::{ControlPlaneMetrics, CoreNodeMetrics, E
 use tachometer::catalogue::fleet::{FleetMetrics, Reload};
 use tachometer::limits::SOURCE_STALE_INTERVALS;
 use tachometer::source::{Source, SourceStatus};
-use tachometer::{Counter, EnumFamily, Family, Gauge, Registry, Snapshot, Value};
+use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
 
 use super::dashboard::Node;
 use super::known::{Checked, Known};
 use super::peers::Slowness;
+use super::targets::Wanted;
 
 /// The handles. Series of targets and peers live as long as these are kept here.
 #[derive(Debug)]
 pub struct Own {
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
-    /// `up`, as a Prometheus that reads the same targets has it.
-    up: Family<Gauge, 1>,
     known: Known,
     /// The series that says that an instance is an event store.
     events: String,
@@ -31,7 +30,7 @@ pub struct Own {
 
 #[derive(Debug)]
 struct TargetHandles {
-    up: [Gauge; 2],
+    up: Gauge,
     stale: Gauge,
     age: Gauge,
     series: Gauge,
@@ -45,9 +44,6 @@ impl Own {
         Ok(Self {
             known: Known::of(&bundles),
             fleet: FleetMetrics::register(registry)?,
-            up: registry
-                .metric("up", "Whether the target was read: 1 or 0.")
-                .family(["instance"])?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             events: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
@@ -73,23 +69,27 @@ impl Own {
     }
 
     /// Takes over how targets do. Series of those that are targets no more end.
-    pub fn show_targets(&mut self, status: &[SourceStatus]) {
+    pub fn show_targets(&mut self, status: &[SourceStatus], targets: &Wanted) {
         let names: BTreeSet<&str> = status.iter().map(|one| &*one.name).collect();
         self.targets.retain(|name, _| names.contains(&**name));
         self.nodes.retain(|name, _| names.contains(&**name));
         self.fleet.targets.set(status.len() as f64);
-        let (fleet, standard) = (&self.fleet, &self.up);
+        let fleet = &self.fleet;
         // Of one that was not polled yet, nobody can say whether it is up.
         for one in status.iter().filter(|one| one.polls > 0) {
             let handles = self.targets.entry(one.name.clone()).or_insert_with(|| TargetHandles {
-                up: [fleet.target_up.member([&one.name]), standard.member([&one.name])],
+                up: fleet.target_up.member([&one.name]),
                 stale: fleet.target_stale.member([&one.name]),
                 age: fleet.target_age.member([&one.name]),
                 series: fleet.target_series.member([&one.name]),
             });
-            handles.up.iter().for_each(|up| up.set(f64::from(one.up)));
-            // Of one that never was up nothing has ended; it is given as many polls as others.
-            let had_time = one.age.is_some() || one.polls > u64::from(SOURCE_STALE_INTERVALS);
+            handles.up.set(f64::from(one.up));
+            // One failed scrape ends a target's series, but should not raise this alert too.
+            let interval = targets.get(&one.name).and_then(|target| target.interval);
+            let had_time = match one.age.zip(interval) {
+                Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
+                None => one.polls > u64::from(SOURCE_STALE_INTERVALS),
+            };
             handles.stale.set(f64::from(one.stale && had_time));
             handles.age.set(one.age.map_or(f64::NAN, |age| age.as_secs_f64()));
             handles.series.set(one.series as f64);

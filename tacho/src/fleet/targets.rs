@@ -69,7 +69,7 @@ pub fn wanted(targets: &[Target], config: &Config, interval: Duration) -> anyhow
         source.labels.entry(INSTANCE.to_owned()).or_insert_with(|| name.clone());
         anyhow::ensure!(
             wanted.insert(name.clone(), source).is_none(),
-            "there are two targets of the name {name:?}; name one as NAME=URL"
+            "two targets are named {name:?}; rename one with NAME=URL"
         );
     }
     Ok(wanted)
@@ -95,13 +95,14 @@ pub fn follow(
         if now.contains_key(name) {
             continue;
         }
-        let added =
-            config.source(name).and_then(|(source, poll)| sources.add(checked(source), poll));
+        let added = config
+            .source(name)
+            .and_then(|(source, poll)| sources.add(checked(source), poll.up_metric(true)));
         match added {
             Ok(()) => drop(now.insert(name.clone(), config.clone())),
             Err(error) => {
                 result =
-                    result.and(Err(error).with_context(|| format!("target {name} cannot be read")));
+                    result.and(Err(error).with_context(|| format!("cannot scrape target {name}")));
             }
         }
     }

@@ -57,7 +57,7 @@ impl Watch {
             }
         };
         let thread = thread::Builder::new().name("tacho-fleet".to_owned()).spawn(run);
-        Ok(Self { stop, thread: thread.context("the fleet's thread cannot be started")? })
+        Ok(Self { stop, thread: thread.context("cannot start the fleet's thread")? })
     }
 
     pub(super) fn stop(self) {
@@ -114,7 +114,7 @@ impl Watcher {
             // Not at the first look: where the fleet listens is said before.
             self.tell(&status);
         }
-        self.following.own.show_targets(&status);
+        self.following.own.show_targets(&status, &self.following.now);
         let up: BTreeSet<_> =
             status.iter().filter(|one| one.up).map(|one| one.name.clone()).collect();
         if up != self.up {
@@ -140,7 +140,7 @@ impl Watcher {
         let mut now = BTreeMap::new();
         for one in status {
             if self.told.get(&one.name) != one.problem.as_ref() {
-                let said = one.problem.as_deref().unwrap_or("all of it is read now");
+                let said = one.problem.as_deref().unwrap_or("recovered");
                 terminal::note_line(format_args!("target {}: {said}", one.name));
             }
             now.extend(one.problem.clone().map(|problem| (one.name.clone(), problem)));
@@ -182,7 +182,7 @@ impl Watcher {
             Err(error) => {
                 reloads.at(Reload::Refused).inc();
                 terminal::note(format_args!(
-                    "tacho: {} changed, and is not taken over: {error:#}",
+                    "tacho: {} changed, but was not applied: {error:#}",
                     file.display()
                 ));
             }

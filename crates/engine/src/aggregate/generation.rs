@@ -168,6 +168,8 @@ impl Generations {
                             let is_same = known.last.unit() == histogram.unit();
                             let same =
                                 known.counts.filter(|_| is_same && known.version == Some(*version));
+                            // Another source may have added bounds to the family.
+                            let same = same.filter(|counts| counts.len() == family.bounds.len());
                             let counts = || histogram.cumulative(&family.bounds);
                             all.push(HistogramRow {
                                 cumulative: same.unwrap_or_else(counts),

@@ -148,6 +148,10 @@ impl Buckets {
     #[doc(hidden)]
     pub fn check(self, name: &str) -> Result<(), Error> {
         let Buckets::Fixed(bounds) = self else { return Ok(()) };
+        Buckets::check_bounds(bounds, name)
+    }
+
+    pub(super) fn check_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
         let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
         if bounds.len() > MAX_BUCKETS {
             return Err(invalid(format!(

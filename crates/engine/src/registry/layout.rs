@@ -173,6 +173,20 @@ impl SeriesLayout {
         Identity { life: self.life, slot: self.source.slot() }
     }
 
+    /// For a scraped series, a number that it shares with exactly the other series of its source in this layout.
+    pub fn scraped_page(&self) -> Option<usize> {
+        let ValueSource::Outside(foreign) = &self.source else { return None };
+        let page = crate::page::Page::of(foreign);
+        page.is_scraped().then(|| std::ptr::from_ref(page).addr())
+    }
+
+    /// Whether this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) of its page.
+    pub fn is_scrape_time(&self) -> bool {
+        let first = super::outside::Place::Scalar(0);
+        self.scraped_page().is_some()
+            && matches!(&self.source, ValueSource::Outside(foreign) if foreign.place == first)
+    }
+
     /// Whether the series was zero when it was registered. A scraped series may have been counting long before.
     pub fn starts_at_zero(&self) -> bool {
         match &self.source {

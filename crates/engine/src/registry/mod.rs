@@ -6,7 +6,7 @@
 
 mod attached;
 mod bind;
-mod bounds;
+pub(crate) mod bounds;
 mod collectors;
 pub(crate) mod definition;
 pub(crate) mod durations;
@@ -22,6 +22,7 @@ pub(crate) mod members;
 pub mod outside;
 mod scan;
 mod scope;
+pub(crate) mod scraped;
 pub(crate) mod settings;
 mod state;
 

@@ -8,8 +8,10 @@
 //! its [`Placed`] says so ([`Placed::is_evicted`]).
 
 use super::interner::Key;
-use super::{Definition, Family, Kind, Life, Registry, Tables, checked_labels};
+use super::scraped::{counter_holds, is_scraped_counter};
+use super::{Buckets, Definition, Family, Kind, Life, Registry, Tables, checked_labels};
 use crate::Error;
+use crate::page::Page;
 use crate::registry::layout::{Labels, ValueSource};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -58,12 +60,15 @@ impl Placed {
 
 impl Registry {
     /// Removes the series of `gone` and adds those of `come`, between two snapshots. See [`Registry::exchange`].
+    ///
+    /// `set_values` is called between the same two snapshots, and the `counters` are then fitted to their values.
     pub(crate) fn replace_foreign(
         &self,
         page: &Arc<dyn Any + Send + Sync>,
         is_local: bool,
-        gone: Vec<Placed>,
-        come: Vec<Newcomer>,
+        (gone, come): (Vec<Placed>, Vec<Newcomer>),
+        set_values: impl FnOnce(),
+        counters: &[String],
     ) -> Vec<Result<Placed, Error>> {
         let checked: Vec<_> = come
             .into_iter()
@@ -76,8 +81,9 @@ impl Registry {
             .collect();
         // No layout is built meanwhile, so the registry can be unlocked between series.
         let _cutter = locks::cutter();
+        set_values();
         gone.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
-        checked
+        let placed = checked
             .into_iter()
             .map(|checked: Result<_, Error>| {
                 let (definition, labels, place) = checked?;
@@ -86,7 +92,21 @@ impl Registry {
                 let foreign = Foreign { page: page.clone(), place, starts_at_zero };
                 self.inner.lock().enter(definition, labels, foreign)
             })
-            .collect()
+            .collect();
+        counters.iter().for_each(|name| self.inner.lock().fit_counter(name));
+        placed
+    }
+
+    /// Notes that a history stores this registry's series, so that sources publish the time of each scrape.
+    #[doc(hidden)]
+    pub fn request_scrape_times(&self) {
+        self.inner.lock().has_history = true;
+    }
+
+    /// Whether [`Registry::request_scrape_times`] was called.
+    #[doc(hidden)]
+    pub fn needs_scrape_times(&self) -> bool {
+        self.inner.lock().has_history
     }
 }
 
@@ -116,19 +136,39 @@ impl Tables {
         match self.families.get_mut(&definition.name) {
             Some(Family { definition: known, series, outside, .. }) => {
                 let kinds = (known.kind, definition.kind);
-                if *outside && kinds == (Kind::Counter, Kind::Gauge) {
+                let is_scraped = is_scraped_counter(known);
+                if *outside && !is_scraped && kinds == (Kind::Counter, Kind::Gauge) {
                     *known = Arc::new(definition.clone());
                     self.edits.stop();
                 }
-                let alike = known.kind == definition.kind
-                    && known.unit == definition.unit
-                    && (known.kind != Kind::Histogram || known.precision == definition.precision)
-                    || *outside && kinds == (Kind::Gauge, Kind::Counter);
+                let is_from_source = Page::of(&foreign).is_scraped();
+                let alike = match kinds {
+                    (_, Kind::Counter | Kind::Gauge) if is_scraped && is_from_source => true,
+                    (Kind::Counter, Kind::Counter) if is_from_source => {
+                        foreign.number().is_some_and(|value| counter_holds(known.unit, value))
+                    }
+                    (Kind::Gauge, Kind::Counter) => *outside,
+                    _ => {
+                        known.kind == definition.kind
+                            && known.unit == definition.unit
+                            && (known.kind != Kind::Histogram
+                                || known.precision == definition.precision)
+                    }
+                };
                 if !alike {
                     return conflict(known.to_string());
                 }
                 if series.contains_key(&Key::of(&labels)) {
                     return conflict(format!("{known} with the same labels"));
+                }
+                if *outside
+                    && is_from_source
+                    && known.kind == Kind::Histogram
+                    && let Some(buckets) =
+                        Buckets::extended(known.buckets, definition.buckets, known.unit)
+                {
+                    *known = Arc::new(Definition { buckets, ..(**known).clone() });
+                    self.edits.stop();
                 }
             }
             None => {

@@ -38,10 +38,13 @@ impl<'a> Delta<'a> {
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
         // For the error, and its advice.
         self.later.counter_with(name, labels)?;
+        // A scraped counter changes to billionths at its first fraction.
+        let had = self.earlier.select(name, &[]).next().map(|one| one.definition.unit.divisor());
         let rise = |series: super::SeriesView<'_>| {
+            let factor = series.definition.unit.divisor() / had.unwrap_or(1);
             let Value::Counter(now) = series.value else { return 0 };
             let then = match self.before(&series) {
-                Some(Value::Counter(then)) => then,
+                Some(Value::Counter(then)) => then.saturating_mul(factor),
                 _ => 0,
             };
             now.checked_sub(then).unwrap_or(now)

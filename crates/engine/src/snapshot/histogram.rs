@@ -6,6 +6,7 @@ pub mod parts;
 mod scale;
 
 use crate::Error;
+use crate::registry::bounds::Received;
 use crate::registry::durations::DurationScale;
 use crate::registry::{Definition, Precision, Unit};
 use parts::HistogramCells;
@@ -24,6 +25,8 @@ pub struct HistogramSnapshot {
     unit: Unit,
     /// What [`Unit::Billionths`] are parts of, if the metric's name ends in a unit of time. Formats do not carry it.
     scale: DurationScale,
+    /// The bounds that the process that sent it exports.
+    bounds: Option<Received>,
     counts: Arc<Counts>,
 }
 
@@ -43,7 +46,7 @@ impl HistogramSnapshot {
 
     pub(crate) fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self {
         let scale = DurationScale::NANOSECONDS;
-        HistogramSnapshot { precision, unit, scale, counts: counts.into() }
+        HistogramSnapshot { precision, unit, scale, bounds: None, counts: counts.into() }
     }
 
     /// A histogram of the metric `definition` that shares `counts`.
@@ -54,7 +57,19 @@ impl HistogramSnapshot {
             Unit::Billionths => DurationScale::of(definition),
             _ => DurationScale::NANOSECONDS,
         };
-        HistogramSnapshot { precision, unit, scale, counts }
+        HistogramSnapshot { precision, unit, scale, bounds: None, counts }
+    }
+
+    /// Attaches the bounds that the process that sent this histogram exports. Invalid bounds are ignored.
+    #[doc(hidden)]
+    pub fn set_exported_bounds(&mut self, bounds: &[f64]) {
+        self.bounds = Received::new(bounds);
+    }
+
+    /// Returns the bounds from [`HistogramSnapshot::set_exported_bounds`], or the default ones.
+    #[doc(hidden)]
+    pub fn exported_bounds(&self) -> crate::Buckets {
+        self.bounds.map_or(crate::Buckets::Auto, Received::buckets)
     }
 
     /// The buckets and totals.

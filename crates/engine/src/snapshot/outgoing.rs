@@ -231,7 +231,10 @@ impl Last {
                 columns.scalars.push(count);
                 columns.scalars.len() - 1
             }
-            Recorded::Histogram(row) => {
+            Recorded::Histogram(mut row) => {
+                if **bounds != *self.bounds {
+                    row.cumulative = row.histogram.cumulative(bounds);
+                }
                 columns.push(row);
                 columns.histograms.len() - 1
             }

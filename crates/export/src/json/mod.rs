@@ -11,7 +11,7 @@ use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io::{self, Write as _};
 use tachometer_engine::inside::FamilyLayout;
 use tachometer_engine::inside::hdr_v2::HdrV2;
-use tachometer_engine::{HistogramSnapshot, Kind, Snapshot, Unit};
+use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes snapshots as lossless JSON. Requires the `json` feature.
 ///
@@ -39,6 +39,8 @@ use tachometer_engine::{HistogramSnapshot, Kind, Snapshot, Unit};
 ///   [`HistogramSnapshot::to_hdr_v2`]), encoded as Base64.
 /// - `octave_sums` contains the exact sum of each non-empty power-of-two bucket range, in ascending
 ///   order. Readers that do not subtract snapshots can ignore it.
+/// - A histogram family with [its own bounds](Buckets::Fixed) lists them in `bounds`, in the
+///   exported unit. The field is optional.
 /// - `min` and `max` are `null` for an empty histogram.
 /// - `rejected` lists the `static` handles that could not be registered, with the number of updates
 ///   made through each.
@@ -144,6 +146,16 @@ fn render(
     for (key, value) in fields {
         template.fixed.extend_from_slice(key.as_bytes());
         string(&mut template.fixed, value);
+    }
+    if let (Kind::Histogram, Buckets::Fixed(bounds)) = (definition.kind, definition.buckets) {
+        template.fixed.extend_from_slice(b",\"bounds\":[");
+        for (at, bound) in bounds.iter().enumerate() {
+            if at > 0 {
+                template.fixed.push(b',');
+            }
+            number::float(&mut template.fixed, *bound);
+        }
+        template.fixed.push(b']');
     }
     template.fixed.extend_from_slice(b",\"series\":[");
     for (index, one) in series.iter().enumerate() {

@@ -9,6 +9,7 @@ use super::node::{self, Node};
 use crate::KINDS;
 use std::time::Duration;
 use tachometer_engine::inside::{Parts, Sums, hdr_v2};
+use tachometer_engine::limits::MAX_BUCKETS;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_input::Allowance;
 use tachometer_limits::MAX_DECODED_BYTES;
@@ -161,11 +162,19 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
     let unit = named(&node.field("unit")?, &UNITS)?;
     let name = node.field("name")?.text()?.to_owned();
     let help = node.field("help")?.text()?.to_owned();
+    let bounds = node.optional("bounds").filter(|_| kind == Kind::Histogram);
+    // One more than the limit is enough to be found invalid.
+    let read =
+        |list: Node<'_>| list.items()?.take(MAX_BUCKETS + 1).map(|one| one.float()).collect();
+    let bounds: Option<Vec<f64>> = bounds.map(read).transpose()?;
     let mut all = Vec::new();
     for node in node.field("series")?.items()? {
         let mut series = series(&node, kind, unit, allowance)?;
         if let JsonValue::Histogram(histogram) = &mut series.value {
             histogram.set_time_unit(&name);
+            if let Some(bounds) = &bounds {
+                histogram.set_exported_bounds(bounds);
+            }
         }
         take(allowance, series_bytes(&name, &series.labels), &node)?;
         if allowance.used() <= keep_bytes {

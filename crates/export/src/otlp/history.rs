@@ -52,7 +52,7 @@ impl History {
             let then = self.matches.histogram(at).and_then(|at| before.histograms.get(at)?.clone());
             self.proposed.histograms[at] = then;
         } else {
-            let then = self.matches.scalar(at).and_then(|at| before.scalars.get(at).copied());
+            let then = self.matches.scalar(at, &before.scalars);
             self.proposed.scalars[at] = then.unwrap_or(0);
         }
     }
@@ -94,8 +94,7 @@ impl History {
     /// The acknowledged time and value of the scalar that is at `now`.
     #[inline]
     pub(super) fn scalar(&self, now: usize) -> Option<(u64, u64)> {
-        let at = self.matches.scalar(now)?;
-        Some((self.acknowledged.time, *self.acknowledged.scalars.get(at)?))
+        Some((self.acknowledged.time, self.matches.scalar(now, &self.acknowledged.scalars)?))
     }
 
     /// The acknowledged time and value of the histogram that is at `now`.

@@ -252,7 +252,9 @@ impl Parts {
 #[inline]
 fn counted(count: u64, unit: Unit) -> Number {
     match unit {
-        Unit::Nanoseconds => Number::Double(count as f64 / unit.divisor() as f64),
+        Unit::Nanoseconds | Unit::Billionths => {
+            Number::Double(count as f64 / unit.divisor() as f64)
+        }
         _ => count.into(),
     }
 }

@@ -212,8 +212,9 @@ impl StatsdEncoder {
             }
             Kind::Counter => {
                 let now = snapshot.columns().scalars[row.at];
-                let before = self.matches.scalar(row.at);
-                let then = sent.zip(before).map_or(0, |(sent, at)| sent.columns().scalars[at]);
+                let then =
+                    sent.and_then(|sent| self.matches.scalar(row.at, &sent.columns().scalars));
+                let then = then.unwrap_or(0);
                 let (part, divisor) = match self.whole_counters {
                     true => (row.unit.divisor(), 1),
                     false => (1, row.unit.divisor()),

@@ -9,6 +9,8 @@ use crate::promql::interest::Interests;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use tachometer_engine::Definition;
+#[cfg(feature = "promql")]
+use tachometer_engine::inside::SCRAPE_TIME;
 use tachometer_engine::inside::{Identity, Labels};
 
 /// The number of generations between attempts to admit refused series.
@@ -56,6 +58,12 @@ impl Store {
     /// explain what is missing, so they have priority too.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
         let own = u32::from(definition.name.starts_with("tachometer_"));
+        #[cfg(feature = "promql")]
+        if definition.name == SCRAPE_TIME {
+            // Any series that a rule reads may take its timestamps from this one.
+            let longest = self.admission.interests.longest(i64::MAX).unwrap_or(0);
+            return u32::try_from(longest).unwrap_or(u32::MAX).max(1);
+        }
         #[cfg(feature = "promql")]
         return self.admission.interests.reach(definition, labels).max(own);
         #[cfg(not(feature = "promql"))]
@@ -138,6 +146,10 @@ impl Store {
             self.series.push(None);
             (self.series.len() - 1) as u32
         });
+        #[cfg(feature = "promql")]
+        {
+            self.has_scrapes |= key.definition.name == SCRAPE_TIME;
+        }
         self.by_key.insert(key.clone(), id);
         self.admission.inserted += 1;
         let mut series = Series::new((id, key), identity, origin, self.tiers.len());

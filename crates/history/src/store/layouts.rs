@@ -118,6 +118,10 @@ impl Store {
         self.admit_all(layout, origin_of);
         let is_newly_refused = |(id, had): &(&u32, &Option<u32>)| **id == REFUSED && had.is_none();
         self.counts.refused += self.ids.iter().zip(&found).filter(is_newly_refused).count() as u64;
+        #[cfg(feature = "promql")]
+        if self.has_scrapes {
+            Store::link_scrapes(&mut self.series, layout, &self.ids);
+        }
         self.layout = layout.clone();
         self.assign_columns();
     }
@@ -134,6 +138,9 @@ impl Store {
             series.restart(origin(self.anew));
         } else if series.seen + 1 != self.counts.generations || series.identity != one.identity() {
             series.restart(origin(Origin::New));
+        }
+        if series.key.definition.buckets != definition.buckets {
+            series.key.definition = definition.clone();
         }
         (series.identity, series.live) = (one.identity(), true);
         series.starts_at_zero = one.starts_at_zero();

@@ -123,6 +123,8 @@ pub(crate) struct Series {
     /// Whether it is known to be zero when it starts, unlike a scraped series.
     #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) starts_at_zero: bool,
+    #[cfg(feature = "promql")]
+    pub(crate) clock: crate::promql::scrapes::Clock,
     /// Its column among the last generation's numbers or histograms, if it has one.
     pub(crate) column: Option<u32>,
     /// Whether its numbers are bits of floats.
@@ -160,6 +162,8 @@ impl Series {
             reach: 0,
             owns_labels: true,
             starts_at_zero: true,
+            #[cfg(feature = "promql")]
+            clock: crate::promql::scrapes::Clock::UNKNOWN,
             column: None,
             floats,
             identity,

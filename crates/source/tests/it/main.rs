@@ -11,6 +11,7 @@ mod include;
 mod mapping;
 mod pages;
 mod real;
+mod scraped;
 mod set;
 mod threads;
 

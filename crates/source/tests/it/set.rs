@@ -12,7 +12,9 @@ use tachometer::source::{
 use tachometer::{HistogramSnapshot, Moment, Value};
 
 /// A source that gives what it was given last; `Err` as long as that is nothing.
-fn fed(name: &str) -> (Arc<Mutex<Option<Samples>>>, impl tachometer::source::Source + 'static) {
+pub(crate) fn fed(
+    name: &str,
+) -> (Arc<Mutex<Option<Samples>>>, impl tachometer::source::Source + 'static) {
     let next = Arc::new(Mutex::new(None));
     let given = next.clone();
     let source = from_fn(name, move |_| {
@@ -25,7 +27,7 @@ fn fed(name: &str) -> (Arc<Mutex<Option<Samples>>>, impl tachometer::source::Sou
 fn samples_are_series_until_nobody_gives_them_any_more() {
     let stand = Stand::new(false);
     let (next, source) = fed("tank");
-    stand.add(source);
+    stand.sources.add(source, PollSettings::new().stale_after(Duration::from_secs(45))).unwrap();
     *next.lock().unwrap() = Some(level(7.5));
     stand.after(0);
     let now = stand.engine.refresh();
@@ -36,7 +38,7 @@ fn samples_are_series_until_nobody_gives_them_any_more() {
     assert_eq!(stand.engine.refresh().gauge("level"), Ok(7.5));
     stand.after(1);
     assert_eq!(stand.engine.refresh().gauge("level"), Ok(8.0));
-    // It fails: its series stay for three intervals after the last good poll, and end.
+    // It fails: its series stay for `stale_after` after the last good poll, and end.
     *next.lock().unwrap() = None;
     for _ in 0..9 {
         stand.after(5);
@@ -308,7 +310,7 @@ fn sources_are_series_of_their_own() {
 }
 
 #[test]
-fn pauses_grow_while_it_fails() {
+fn a_failing_source_is_polled_at_its_interval() {
     let stand = Stand::new(false);
     let polls = Arc::new(AtomicU64::new(0));
     let counted = polls.clone();
@@ -317,15 +319,14 @@ fn pauses_grow_while_it_fails() {
         Err(SourceError::failed("no"))
     }));
     let mut at = Vec::new();
-    for second in 0..200 {
+    for second in 0..100 {
         let before = polls.load(Ordering::Relaxed);
         stand.after(u64::from(second > 0));
         if polls.load(Ordering::Relaxed) > before {
             at.push(second);
         }
     }
-    // Half an interval, one, two, and then a minute.
-    assert_eq!(at, [0, 8, 23, 53, 113, 173]);
+    assert_eq!(at, [0, 15, 30, 45, 60, 75, 90]);
 }
 
 /// What it was told, in words.
@@ -369,8 +370,8 @@ fn receivers_get_what_was_read_and_what_became_of_it() {
     let wanted = [
         "0 s 1 series".to_owned(),
         format!("15 {nothing}"),
+        "15 s ended".to_owned(),
         format!("46 {nothing}"),
-        "46 s ended".to_owned(),
         format!("46 {nothing}"),
         "146 s 1 series".to_owned(),
         "146 s ended".to_owned(),

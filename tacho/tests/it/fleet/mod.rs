@@ -8,7 +8,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
-use test_support::loopback::{free_address, hang, wait_for, wait_until};
+use test_support::loopback::{free_address, hang, wait, wait_until};
 
 use stand::{Node, args, get, number, wait_for_number};
 use tacho::fleet::Fleet;
@@ -55,8 +55,11 @@ fn the_p99_of_all_is_that_of_all_values_and_not_the_mean_of_p99s() {
         "histogram_quantile(0.99, sum(raft_commit_latency_seconds))",
         "histogram_quantile(0.99, sum(rate(raft_commit_latency_seconds[1m])))",
     ] {
-        let p99 = wait_for(query, || number(&fleet, query));
-        assert!((p99 / exact - 1.0).abs() < 0.02, "{query} is {p99}, of all values it is {exact}");
+        // On a busy machine a scrape can time out, which removes that node until the next one.
+        wait(|| match number(&fleet, query) {
+            Some(p99) if (p99 / exact - 1.0).abs() < 0.02 => Ok(()),
+            p99 => Err(format!("{query} is {p99:?}, of all values it is {exact}")),
+        });
     }
     fleet.stop();
 }

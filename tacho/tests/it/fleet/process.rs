@@ -91,9 +91,10 @@ fn a_process_follows_its_configuration_until_it_is_told_to_end() {
     wait_for_number(&fleet, series, 3.0);
     write(&source(&comes, "labels = { zone = \"b\" }\n"));
     wait_for_number(&fleet, "count(raft_commit_latency_seconds{zone=\"b\"})", 1.0);
+    wait_for_number(&fleet, "up{instance=\"comes\",zone=\"b\"}", 1.0);
     wait_for_number(&fleet, series, 3.0);
     write("[sources.comes\n");
-    fleet.wait_for_line("is not taken over");
+    fleet.wait_for_line("was not applied");
     wait_for_number(&fleet, "fleet_targets", 3.0);
     write("");
     fleet.wait_for_line("2 targets");

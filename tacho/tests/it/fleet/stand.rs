@@ -12,7 +12,7 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::{Engine, Listener, Registry};
 
 pub const PATIENCE: Duration = Duration::from_secs(60);
-/// Also the timeout of a poll, and a third of the time after which a target is stale.
+/// Also the timeout of a poll.
 pub const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A process of its own, as far as the fleet sees.

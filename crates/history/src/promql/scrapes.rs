@@ -1,0 +1,231 @@
+//! Gives the samples of scraped series the times of their scrapes.
+//!
+//! The store has one row per snapshot, so a scrape appears in any number of rows, some time after it happened. Each source also
+//! has a [`SCRAPE_TIME`] series that changes together with its other series. Queries see one sample for each of its values.
+
+use super::known::Known;
+use crate::reading::{Reading, Rows};
+use crate::store::Store;
+use crate::store::series::Series;
+use std::collections::HashMap;
+use std::sync::Arc;
+use tachometer_engine::inside::{Layout, SCRAPE_TIME, SCRAPE_TIME_SOURCE};
+use tachometer_query::inside::take;
+use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
+
+/// A sample is repeated at this interval until the next scrape, so that it stays within the default lookback of five minutes.
+const REPEAT_MS: i64 = 4 * 60_000;
+/// How long after a scrape its row is looked for, in addition to the step of the coarsest tier.
+const DELAY_MS: i64 = 5 * 60_000;
+
+/// Which series has the scrape times of a series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Clock(u32);
+
+impl Clock {
+    /// The series is not scraped.
+    const NONE: Clock = Clock(u32::MAX);
+    /// No snapshot of this process has had the series.
+    pub(crate) const UNKNOWN: Clock = Clock(u32::MAX - 1);
+}
+
+impl Store {
+    /// Links the series of `layout`, whose IDs are `ids`, to their scrape times.
+    pub(crate) fn link_scrapes(series: &mut [Option<Series>], layout: &Layout, ids: &[u32]) {
+        let all = || layout.series().map(|(_, one)| one).zip(ids);
+        let times = all().filter(|(one, _)| one.is_scrape_time());
+        let clocks: HashMap<_, _> = times.map(|(one, id)| (one.scraped_page(), *id)).collect();
+        for (one, id) in all() {
+            if let Some(Some(series)) = series.get_mut(*id as usize) {
+                let clock = one.scraped_page().and_then(|page| clocks.get(&Some(page)));
+                // The ID of a refused series is that of `Clock::NONE`.
+                series.clock = clock.map_or(Clock::NONE, |id| Clock(*id));
+            }
+        }
+    }
+
+    /// Whether the samples of `series` may have other times than their rows.
+    pub(super) fn may_be_scraped(&self, series: &Series) -> bool {
+        let name = &series.key.definition.name;
+        self.has_scrapes
+            && match series.clock {
+                Clock::NONE => false,
+                // The results of rules have the labels of their inputs.
+                Clock::UNKNOWN => {
+                    !series.live && !name.contains(':') && !name.starts_with("ALERTS")
+                }
+                _ => true,
+            }
+    }
+
+    fn clock_of(&self, series: &Series) -> Option<&Series> {
+        self.get(series.clock.0).filter(|clock| clock.key.definition.name == SCRAPE_TIME)
+    }
+
+    /// The time of the last sample of a scraped series in the last row, which is at `row`. `None` if earlier rows decide it.
+    pub(super) fn last_scrape(&self, series: &Series, row: i64) -> Option<i64> {
+        let time = scrape_ms(self.shown(self.clock_of(series)?)?);
+        (0..REPEAT_MS).contains(&row.saturating_sub(time)).then_some(time)
+    }
+}
+
+fn scrape_ms(bits: u64) -> i64 {
+    (f64::from_bits(bits) * 1e3).round() as i64
+}
+
+/// A sample of a scraped series.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Point {
+    /// Its time in queries.
+    pub(super) time: i64,
+    /// The time of the last row that has its value.
+    pub(super) row: i64,
+    is_scrape: bool,
+}
+
+/// The samples and staleness markers of a scraped series, by time.
+#[derive(Debug, Default)]
+pub(super) struct Scrapes {
+    points: Vec<Point>,
+    ends: Vec<i64>,
+}
+
+impl Scrapes {
+    /// `clock` has the scrape time in each row of `reading`.
+    fn new(reading: &Reading, clock: &[Option<i64>]) -> Scrapes {
+        let (mut all, mut clock) = (Scrapes::default(), clock.iter().copied());
+        // The previous row: its time, its scrape, and whether it had the series.
+        let mut before = (i64::MIN, None, false);
+        reading.scalars(|row, value| {
+            let scrape = clock.next().flatten();
+            let now = (row, scrape, value.is_some());
+            let (last_row, last_scrape, was_there) = std::mem::replace(&mut before, now);
+            let new = scrape.filter(|_| scrape != last_scrape);
+            if value.is_none() {
+                if was_there {
+                    let time = all.place(new, row);
+                    all.ends.push(time);
+                }
+                return;
+            }
+            let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
+            if new.is_some() || scrape.is_none() || !was_there || repeats(row) > repeats(last_row) {
+                let time = all.place(new, row);
+                all.points.push(Point { time, row, is_scrape: new.is_some() });
+            } else if let Some(last) = all.points.last_mut() {
+                last.row = row;
+            }
+        });
+        all
+    }
+
+    /// Returns the time for what a row shows: that of its `new` scrape, unless a change of the clock has put that out of order.
+    fn place(&mut self, new: Option<i64>, row: i64) -> i64 {
+        let Some(time) = new.filter(|time| *time <= row) else { return row };
+        let earlier = self.points.partition_point(|point| point.time < time);
+        if self.points[earlier..].iter().any(|point| point.is_scrape) {
+            return row;
+        }
+        // The scrape supersedes repeats and markers from while it was in progress.
+        self.points.truncate(earlier);
+        self.ends.truncate(self.ends.partition_point(|end| *end < time));
+        time
+    }
+
+    /// The samples in `from_ms..=to_ms`.
+    pub(super) fn within(&self, from_ms: i64, to_ms: i64) -> &[Point] {
+        let later = &self.points[self.points.partition_point(|point| point.time < from_ms)..];
+        &later[..later.partition_point(|point| point.time <= to_ms)]
+    }
+
+    /// The times of the staleness markers in `from_ms..=to_ms`.
+    pub(super) fn ends(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
+        self.ends.iter().copied().filter(move |end| (from_ms..=to_ms).contains(end))
+    }
+}
+
+/// Returns a function that is called with the times of rows in ascending order, and gives the time of the point that each holds.
+pub(super) fn times_of(points: &[Point]) -> impl FnMut(i64) -> Option<i64> {
+    let mut points = points.iter().peekable();
+    move |row| points.next_if(|point| point.row == row).map(|point| point.time)
+}
+
+/// Reads the scraped series of one selection.
+pub(super) struct Reader<'a> {
+    store: &'a Store,
+    rows: Rows,
+    /// All series of scrape times.
+    clocks: Vec<&'a Series>,
+    /// The scrape time in each row, by the ID of a clock.
+    times: HashMap<u32, Option<Arc<[Option<i64>]>>>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(
+        store: &'a Store,
+        known: &mut Known,
+        (from_ms, to_ms): (i64, i64),
+    ) -> Result<Reader<'a>, QueryError> {
+        let delay = DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step);
+        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms.saturating_add(delay));
+        let name = Vec::from_iter(Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok());
+        let clocks = known.select(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
+        Ok(Reader { store, rows, clocks, times: HashMap::new() })
+    }
+
+    /// Returns `None` if the series has no scrape times in these rows.
+    pub(super) fn read(
+        &mut self,
+        series: &Series,
+    ) -> Result<Option<(Reading, Scrapes)>, QueryError> {
+        let Some(reading) = self.store.read(series, &self.rows) else { return Ok(None) };
+        let times = match self.store.clock_of(series) {
+            Some(clock) => self.times(clock),
+            None => self.guess(series, &reading),
+        };
+        let Some(times) = times else { return Ok(None) };
+        let scrapes = Scrapes::new(&reading, &times);
+        take(reading.heap() + size_of_val(&*scrapes.points))?;
+        Ok(Some((reading, scrapes)))
+    }
+
+    fn times(&mut self, clock: &Series) -> Option<Arc<[Option<i64>]>> {
+        let read = || {
+            let mut times = Vec::new();
+            let reading = self.store.read(clock, &self.rows)?;
+            reading.scalars(|_, bits| times.push(bits.map(scrape_ms)));
+            Some(times.into())
+        };
+        self.times.entry(clock.place).or_insert_with(read).clone()
+    }
+
+    /// Finds the scrape times of a series that was read from disk, where links are not stored: those of a source whose labels it
+    /// has, if it changes only when they do.
+    fn guess(&mut self, series: &Series, reading: &Reading) -> Option<Arc<[Option<i64>]>> {
+        let shared = |clock: &Series| {
+            let added = || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
+            let has_all = added().all(|label| series.key.labels.contains(label));
+            if has_all { added().count() } else { 0 }
+        };
+        let mut clocks: Vec<_> =
+            self.clocks.iter().copied().filter(|clock| shared(clock) > 0).collect();
+        if clocks.is_empty() {
+            return None;
+        }
+        clocks.sort_by_key(|clock| std::cmp::Reverse(shared(clock)));
+        let (mut values, mut counts) = (Vec::new(), Vec::new().into_iter());
+        if series.key.is_histogram() {
+            counts = reading.counts().into_iter();
+        }
+        reading.scalars(|_, value| {
+            values.push(value.map(|bits| counts.next().map_or(bits, |(_, count)| count)));
+        });
+        clocks.into_iter().filter_map(|clock| self.times(clock)).find(|times| {
+            let mut rows = values.windows(2).zip(times.windows(2));
+            rows.all(|(value, time)| {
+                value[1].is_none()
+                    || time[1].is_some() && (value[0] == value[1] || time[0] != time[1])
+            })
+        })
+    }
+}

@@ -1,0 +1,318 @@
+//! Scraped series have the times, staleness, types and bounds that they have in Prometheus.
+
+use crate::Stand;
+use crate::set::fed;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings, Source};
+use tachometer::source::{PageFormat, PollSettings, Samples};
+use tachometer::{
+    Buckets, Encoder, History, InfluxEncoder, JsonEncoder, Kind, OpenMetricsEncoder,
+    ProtobufEncoder, StatsdEncoder, Unit,
+};
+
+/// When a [`Stand`] starts, in seconds.
+const START: f64 = 1_700_000_000.0;
+
+/// A source whose response the test sets.
+struct Target(Arc<Mutex<Option<Samples>>>);
+
+impl Target {
+    fn new(stand: &Stand, name: &str, settings: PollSettings) -> Target {
+        let (next, source) = fed(name);
+        stand.sources.add(source, settings).unwrap();
+        Target(next)
+    }
+
+    fn serve(&self, page: &str) {
+        *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
+    }
+
+    fn count(&self, value: impl std::fmt::Display) {
+        self.serve(&format!("# TYPE n_total counter\nn_total {value}\n"));
+    }
+
+    fn relay(&self, other: &Stand) {
+        let page = JsonEncoder::new().to_vec(&other.engine.refresh());
+        *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Json, &page).unwrap());
+    }
+
+    fn fail(&self) {
+        *self.0.lock().unwrap() = None;
+    }
+}
+
+fn every(seconds: u64) -> PollSettings {
+    PollSettings::new().interval(Duration::from_secs(seconds))
+}
+
+/// Polls what is due, takes a snapshot 300 ms later, and moves on to the next second.
+fn second(stand: &Stand) {
+    stand.sources.poll_due();
+    stand.clock.advance(Duration::from_millis(300));
+    stand.engine.refresh();
+    stand.clock.advance(Duration::from_millis(700));
+}
+
+/// The value of `query` so many seconds after the start.
+fn at(history: &dyn Source, seconds: f64, query: &str) -> Option<f64> {
+    let time_ms = ((START + seconds) * 1e3).round() as i64;
+    let answer = Query::parse(query).unwrap().instant(history, time_ms, &Settings::default());
+    let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
+    assert!(samples.len() <= 1, "{query}: {samples:?}");
+    samples.first().map(|sample| sample.value.as_float().unwrap())
+}
+
+#[track_caller]
+fn assert_near(found: Option<f64>, expected: f64) {
+    assert!(
+        found.is_some_and(|found| (found - expected).abs() < 1e-6),
+        "{found:?}, not {expected}"
+    );
+}
+
+#[test]
+fn each_scrape_is_one_sample_at_its_own_time() {
+    let stand = Stand::new(false);
+    let history = History::builder().start(&stand.engine).unwrap();
+    // It has the target's label, but is not scraped.
+    let _local = stand.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
+    let a = Target::new(&stand, "a", every(5));
+    let unlabeled = Target::new(&stand, "b", every(3).source_label(false));
+    for time in 0..=62 {
+        a.count(20 * time);
+        unlabeled.serve("steady 1\n");
+        second(&stand);
+    }
+    for time in [40.1, 42.0, 44.9, 60.0, 62.3, 62.9] {
+        assert_near(at(&history, time, "irate(n_total[20s])"), 20.0);
+        assert_near(at(&history, time, "rate(n_total[20s])"), 20.0);
+        assert_near(at(&history, time, "count_over_time(n_total[20s])"), 4.0);
+        assert_near(at(&history, time, "count_over_time(steady[30s])"), 10.0);
+        assert_near(at(&history, time, "count_over_time(local[20s])"), 20.0);
+        let scraped = (time / 5.0).floor() * 5.0;
+        assert_near(at(&history, time, "timestamp(n_total)"), START + scraped);
+        assert_near(at(&history, time, "n_total"), 20.0 * scraped);
+    }
+}
+
+#[test]
+fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
+    let directory = test_support::folders::scratch().join(format!("times-{}", std::process::id()));
+    let tiers = || {
+        let s = Duration::from_secs;
+        History::builder().tier(s(1), s(30)).tier(s(10), s(3_600)).directory(&directory)
+    };
+    let check = |history: &History| {
+        assert_near(at(history, 100.0, "irate(n_total[60s])"), 20.0);
+        assert_near(at(history, 395.0, "irate(n_total[15s])"), 20.0);
+        assert_near(at(history, 395.0, "count_over_time(n_total[14s])"), 2.0);
+        assert_near(at(history, 395.0, "count_over_time(local[14s])"), 14.0);
+    };
+    {
+        let stand = Stand::new(false);
+        let history = tiers().start(&stand.engine).unwrap();
+        let local = stand.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
+        let target = Target::new(&stand, "a", every(7));
+        for time in 0..400 {
+            local.set(f64::from(time));
+            target.count(20 * time);
+            second(&stand);
+        }
+        check(&history);
+        history.sync(test_support::loopback::PATIENCE).unwrap();
+        stand.engine.stop();
+    }
+    check(&tiers().open().unwrap());
+    std::fs::remove_dir_all(&directory).unwrap();
+}
+
+#[test]
+fn a_rare_scrape_stays_within_the_lookback() {
+    let stand = Stand::new(false);
+    let history = History::builder().start(&stand.engine).unwrap();
+    Target::new(&stand, "a", every(3_600)).serve("backup_age 7\n");
+    for _ in 0..120 {
+        stand.sources.poll_due();
+        stand.engine.refresh();
+        stand.clock.advance(Duration::from_secs(10));
+    }
+    for time in [1.0, 299.0, 301.0, 700.0, 1_195.0] {
+        assert_eq!(at(&history, time, "backup_age"), Some(7.0), "at {time}");
+    }
+}
+
+#[test]
+fn series_end_and_up_falls_at_the_first_failed_scrape() {
+    let stand = Stand::new(false);
+    let history = History::builder().start(&stand.engine).unwrap();
+    let settings = |job| every(5).label("job", job).up_metric(true);
+    let plain = Target::new(&stand, "a", settings("plain"));
+    let kept = Target::new(&stand, "b", settings("kept").stale_after(Duration::from_secs(12)));
+    for time in 0..70 {
+        for target in [&plain, &kept] {
+            if (8..62).contains(&time) { target.fail() } else { target.serve("leader 1\n") }
+        }
+        second(&stand);
+        if time == 10 {
+            let now = stand.engine.snapshot();
+            assert_eq!(now.gauge_with("up", &[("job", "plain")]), Ok(0.0));
+            assert!(now.gauge_with("leader", &[("job", "plain")]).is_err());
+            let status = stand.sources.status().into_iter().map(|one| (one.stale, one.series));
+            assert_eq!(status.collect::<Vec<_>>(), [(true, 0), (false, 1)]);
+        }
+    }
+    for (time, up) in [(9.999, 1.0), (10.0, 0.0), (64.999, 0.0), (65.0, 1.0)] {
+        assert_eq!(at(&history, time, "up{job='plain'}"), Some(up), "at {time}");
+        assert_eq!(at(&history, time, "up{job='kept'}"), Some(up), "at {time}");
+        assert_eq!(at(&history, time, "leader{job='plain'}"), (up == 1.0).then_some(1.0));
+    }
+    assert_eq!(at(&history, 69.0, "count_over_time(up{job='plain'}[2m])"), Some(14.0));
+    assert_eq!(at(&history, 69.0, "count_over_time(up{job='kept'}[2m])"), Some(14.0));
+    assert_eq!(at(&history, 69.0, "count_over_time(leader{job='kept'}[2m])"), Some(3.0));
+    assert_eq!(at(&history, 17.0, "timestamp(leader{job='kept'})"), Some(START + 5.0));
+    assert_eq!(at(&history, 18.0, "leader{job='kept'}"), None);
+    stand.sources.remove("a");
+    stand.sources.remove("b");
+    assert!(stand.engine.refresh().is_empty());
+}
+
+#[test]
+fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
+    let (peer, stand) = (Stand::new(false), Stand::new(false));
+    let sizes = peer.registry.histogram("size", "Sizes.").unwrap();
+    sizes.record_n(7, 10_000);
+    let history = History::builder().start(&stand.engine).unwrap();
+    let target = Target::new(&stand, "a", every(5));
+    for time in 0..=62 {
+        sizes.record_n(7, 20);
+        if time == 45 {
+            target.fail()
+        } else {
+            target.relay(&peer)
+        }
+        second(&stand);
+    }
+    for time in [32.0, 40.1, 57.0, 63.0] {
+        assert_near(at(&history, time, "histogram_count(rate(size[30s]))"), 20.0);
+        assert_near(at(&history, time, "histogram_count(irate(size[30s]))"), 20.0);
+        assert_near(at(&history, time, "irate(size_count[30s])"), 20.0);
+        assert_near(at(&history, time, "timestamp(size)"), START + (time / 5.0).floor() * 5.0);
+    }
+    assert_eq!(at(&history, 32.0, "count_over_time(size[20s])"), Some(4.0));
+    assert_eq!(at(&history, 63.0, "histogram_count(size)"), Some(11_220.0));
+    assert_eq!(at(&history, 45.0, "histogram_count(size)"), None);
+}
+
+#[test]
+fn a_counter_stays_a_counter_whatever_its_values() {
+    let cases: [&[(&str, &str)]; 5] = [
+        &[("3", "4"), ("3.5", "4"), ("4", "5")],
+        &[("3", "20000000000"), ("3.5", "20000000001")],
+        &[("3.5", "4"), ("3.5", "20000000000"), ("4", "20000000000.5")],
+        &[("0", "1"), ("0.000000000001", "1")],
+        &[("3", "4"), ("NaN", "100000000000000000000"), ("-1", "5")],
+    ];
+    for values in cases {
+        let stand = Stand::new(false);
+        let (a, b) = (Target::new(&stand, "a", every(1)), Target::new(&stand, "b", every(1)));
+        for (of_a, of_b) in values {
+            a.count(of_a);
+            b.count(of_b);
+            stand.after(1);
+            let (page, now) = (stand.page(), stand.engine.refresh());
+            let lines = format!(
+                "# TYPE n_total counter\nn_total{{source=\"a\"}} {of_a}\nn_total{{source=\"b\"}} {of_b}\n"
+            );
+            assert!(page.contains(&lines), "{lines}\n{page}");
+            for (format, page) in [
+                (PageFormat::OpenMetrics, OpenMetricsEncoder::new().to_vec(&now)),
+                (PageFormat::Protobuf, ProtobufEncoder::new().to_vec(&now)),
+            ] {
+                let read = Samples::parse(format, &page).unwrap();
+                assert_eq!(read.families[0].kind.name(), "counter");
+                let value = read.get("n_total", &[("source", "b")]).unwrap().as_number();
+                assert_eq!(value, of_b.parse().ok());
+            }
+            let influx = String::from_utf8(InfluxEncoder::new().to_vec(&now)).unwrap();
+            assert!(influx.contains("value=") && !influx.contains("i "), "{influx}");
+        }
+    }
+}
+
+#[test]
+fn deltas_continue_across_a_counters_first_fraction() {
+    let stand = Stand::new(false);
+    let history = History::builder().start(&stand.engine).unwrap();
+    let target = Target::new(&stand, "a", every(1));
+    let mut statsd = StatsdEncoder::new();
+    let mut snapshot = |value| {
+        target.count(value);
+        stand.after(1);
+        let now = stand.engine.refresh();
+        let sent = String::from_utf8(statsd.to_vec(&now)).unwrap();
+        statsd.acknowledge(&now);
+        (sent, now)
+    };
+    let ((_, whole), (sent, fraction)) = (snapshot(3.0), snapshot(4.5));
+    assert!(sent.contains(":1.5|c"), "{sent}");
+    let definition = fraction.select("n_total", &[]).next().unwrap().definition;
+    assert_eq!((definition.kind, definition.unit), (Kind::Counter, Unit::Billionths));
+    assert_eq!(fraction.since(&whole).counter("n_total"), Ok(1_500_000_000));
+    assert_near(at(&history, 2.0, "irate(n_total[1m])"), 1.5);
+}
+
+#[test]
+fn a_fraction_in_one_of_the_applications_counters_is_reported() {
+    let stand = Stand::new(false);
+    stand.registry.counter("n_total", "Local.").unwrap().add(1);
+    let target = Target::new(&stand, "a", every(1));
+    for (value, total) in [(3.0, 4), (3.5, 1), (3.75, 1)] {
+        target.count(value);
+        stand.after(1);
+        assert_eq!(stand.engine.refresh().counter("n_total"), Ok(total));
+    }
+    assert_eq!(stand.sources.status()[0].left_out.len(), 1);
+}
+
+#[test]
+fn histograms_keep_the_bounds_of_all_targets() {
+    let stand = Stand::new(false);
+    let history = History::builder().start(&stand.engine).unwrap();
+    for (name, bounds, buckets) in [("a", &[0.3], 2), ("b", &[0.7], 6)] {
+        let peer = Stand::new(false);
+        let metric = peer.registry.metric("slo_seconds", "Latency.").unit(Unit::Nanoseconds);
+        metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap().record(500_000_000);
+        Target::new(&stand, name, every(60)).relay(&peer);
+        stand.after(1);
+        assert_eq!(stand.page().matches("slo_seconds_bucket").count(), buckets);
+    }
+    let page = stand.page();
+    for (source, le, count) in [("a", 0.3, 0), ("a", 0.7, 1), ("b", 0.7, 1)] {
+        let series = format!("slo_seconds_bucket{{source=\"{source}\",le=\"{le}\"}}");
+        assert!(page.contains(&format!("{series} {count}\n")), "{series}\n{page}");
+        assert_eq!(at(&history, 3.0, &series), Some(f64::from(count)));
+    }
+}
+
+#[test]
+fn a_peer_cannot_send_unlimited_lists_of_bounds() {
+    let warnings = test_support::process::stderr_of(|| {
+        let peer = Stand::new(false);
+        peer.registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.5])).histogram().unwrap();
+        let page = String::from_utf8(JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap();
+        let limit = tachometer::limits::MAX_RECEIVED_BUCKET_LISTS;
+        let samples = |bound: usize| {
+            let page = page.replace("[0.5]", &format!("[{bound}]"));
+            Samples::parse(PageFormat::Json, page.as_bytes()).unwrap()
+        };
+        (0..limit).for_each(|bound| drop(samples(bound)));
+        for (bound, expected) in [(limit - 1, 1), (limit, Buckets::COUNT.len())] {
+            let stand = Stand::new(false);
+            *Target::new(&stand, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
+            stand.after(0);
+            assert_eq!(stand.page().matches("size_bucket").count(), expected + 1);
+        }
+    });
+    assert!(warnings.is_none_or(|text| text.contains("bucket bounds")));
+}
