@@ -1,6 +1,7 @@
 //! A fleet over real engines and hostile servers, asked as its users ask it: over HTTP.
 
 mod backend;
+mod etcd;
 mod process;
 mod stand;
 

@@ -1,0 +1,309 @@
+//! A fleet and Prometheus scrape the same etcd cluster with the same rules, and agree while its members fail.
+//!
+//! Times are compared by the timestamps of their own samples, so a busy machine slows the test without failing it.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::SystemTime;
+
+use serde_json::Value;
+use tacho::fleet::Fleet;
+use test_support::loopback::{free_addresses, wait, wait_for};
+use test_support::servers::{Running, Server, ask, encoded};
+
+use super::stand::{Served, args, wait_for_number};
+
+/// The scrape interval, in seconds.
+const INTERVAL: f64 = 2.0;
+/// The resolution at which the states of alerts are read, in seconds.
+const STEP: f64 = 0.05;
+
+const RULES: &str = r#"
+groups:
+- name: etcd
+  interval: 500ms
+  rules:
+  - alert: MemberDown
+    expr: up{job="etcd"} == 0
+  - alert: InsufficientMembers
+    expr: sum by (job) (up{job="etcd"} == bool 1) < (count by (job) (up{job="etcd"}) + 1) / 2
+  - alert: NoLeader
+    expr: etcd_server_has_leader{job="etcd"} == 0
+    labels: {component: consensus}
+  - record: evaluated
+    expr: vector(1)
+"#;
+
+/// Both scrape each member once per interval, so this counter rises steadily for as long as the member runs.
+const SCRAPES: &str = r#"promhttp_metric_handler_requests_total{code="200"}"#;
+
+struct Member {
+    name: String,
+    peer: SocketAddr,
+    client: SocketAddr,
+    metrics: SocketAddr,
+    process: Option<Running>,
+}
+
+impl Member {
+    fn new(number: usize) -> Member {
+        let [peer, client, metrics] = free_addresses(3)[..] else { panic!("three addresses") };
+        Member { name: format!("m{number}"), peer, client, metrics, process: None }
+    }
+
+    fn start(&mut self, folder: &Path, cluster: &str) {
+        let mut command = Command::new("etcd");
+        command
+            .args(["--name", &self.name, "--initial-cluster", cluster])
+            .arg(format!("--data-dir={}", folder.join(&self.name).display()))
+            .arg(format!("--listen-peer-urls=http://{}", self.peer))
+            .arg(format!("--initial-advertise-peer-urls=http://{}", self.peer))
+            .arg(format!("--listen-client-urls=http://{}", self.client))
+            .arg(format!("--advertise-client-urls=http://{}", self.client))
+            .arg(format!("--listen-metrics-urls=http://{}", self.metrics))
+            .args(["--heartbeat-interval=100", "--election-timeout=2000"])
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        self.process = Some(Running::start(&mut command, &[self.peer], "").expect("etcd starts"));
+    }
+}
+
+fn now() -> f64 {
+    SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs_f64()
+}
+
+/// The query API of the fleet or of Prometheus.
+#[derive(Clone, Copy)]
+struct Api(SocketAddr);
+
+impl Api {
+    fn get(self, endpoint: &str, query: &str, times: &str) -> Vec<Value> {
+        let path = format!("/api/v1/{endpoint}?query={}&{times}", encoded(query));
+        let (status, body) = ask(self.0, "GET", &path, "", b"").expect("a response");
+        assert_eq!(status, 200, "{query}: {body}");
+        let answer: Value = serde_json::from_str(&body).expect("JSON");
+        answer["data"]["result"].as_array().expect("a list").clone()
+    }
+
+    fn instant(self, query: &str, time: f64) -> Vec<Value> {
+        self.get("query", query, &format!("time={time:.3}"))
+    }
+
+    fn range(self, query: &str, from: f64, to: f64) -> Vec<Value> {
+        self.get("query_range", query, &format!("start={from:.3}&end={to:.3}&step={STEP}"))
+    }
+
+    fn number(self, query: &str, time: f64) -> Option<f64> {
+        self.instant(query, time).first()?["value"][1].as_str()?.parse().ok()
+    }
+
+    /// A selector for each firing alert.
+    fn firing(self) -> BTreeSet<String> {
+        let label = |series: &Value, name| series["metric"][name].as_str().unwrap_or("").to_owned();
+        let all = self.instant(r#"ALERTS{alertstate="firing"}"#, now());
+        all.iter().map(|one| alert(&label(one, "alertname"), &label(one, "instance"))).collect()
+    }
+
+    /// The times between the samples of the selected series since `from`, in ascending order.
+    fn gaps(self, selector: &str, from: f64) -> Vec<f64> {
+        let to = now();
+        let mut gaps = Vec::new();
+        for series in self.instant(&format!("{selector}[{}s]", (to - from).ceil()), to) {
+            gaps.extend(times(&series).windows(2).map(|pair| pair[1] - pair[0]));
+        }
+        gaps.sort_by(f64::total_cmp);
+        gaps
+    }
+
+    /// The first and the last time since `from` at which `condition` became true. They differ if a scrape timed out.
+    fn onsets(self, condition: &str, from: f64) -> (f64, f64) {
+        let series = self.range(condition, from, now() + STEP);
+        let times = times(series.first().unwrap_or_else(|| panic!("never: {condition}")));
+        let last = times.windows(2).rfind(|pair| pair[1] - pair[0] > 1.5 * STEP);
+        (times[0], last.map_or(times[0], |pair| pair[1]))
+    }
+
+    /// By how much an alert since `from` can have come later than the scrape that was due: the longest delay of a scrape, the
+    /// longest scrape according to the query `duration`, and the longest time between evaluations.
+    fn lateness(self, duration: &str, from: f64) -> f64 {
+        let from = from - 3.0 * INTERVAL;
+        let longest = |selector| self.gaps(selector, from).pop().unwrap_or_else(|| now() - from);
+        let duration = self.number(duration, now()).expect("durations");
+        (longest("up") - INTERVAL).max(0.0) + duration + longest("evaluated")
+    }
+}
+
+fn times(series: &Value) -> Vec<f64> {
+    let samples = series["values"].as_array().expect("samples");
+    samples.iter().map(|sample| sample[0].as_f64().expect("a time")).collect()
+}
+
+fn alert(name: &str, instance: &str) -> String {
+    format!(r#"ALERTS{{alertstate="firing",alertname="{name}",instance="{instance}"}}"#)
+}
+
+struct Comparison {
+    fleet: Api,
+    prometheus: Api,
+    firing: BTreeSet<String>,
+}
+
+impl Comparison {
+    fn wait_for_alerts(&self, expected: &BTreeSet<String>) {
+        wait(|| match [self.fleet.firing(), self.prometheus.firing()] {
+            both if both.iter().all(|firing| firing == expected) => Ok(()),
+            both => Err(format!("the fleet and Prometheus have {both:#?}, not {expected:#?}")),
+        });
+    }
+
+    /// After `change`, both have the `expected` alerts, and each fires or resolves in both within one interval.
+    fn expect(&mut self, expected: &[String], change: impl FnOnce()) {
+        let expected: BTreeSet<_> = expected.iter().cloned().collect();
+        self.wait_for_alerts(&self.firing);
+        let from = now();
+        change();
+        self.wait_for_alerts(&expected);
+        let fired = expected.difference(&self.firing).cloned();
+        let resolved = self.firing.difference(&expected).map(|alert| format!("absent({alert})"));
+        let onsets = |condition: String| {
+            ([self.fleet, self.prometheus].map(|api| api.onsets(&condition, from)), condition)
+        };
+        let all: Vec<_> = fired.chain(resolved).map(onsets).collect();
+        let ours = "histogram_quantile(1, sum(tachometer_source_poll_duration_seconds))";
+        let theirs = "max(max_over_time(scrape_duration_seconds[10m]))";
+        let lateness = self.fleet.lateness(ours, from) + self.prometheus.lateness(theirs, from);
+        for ([ours, theirs], condition) in all {
+            let apart = (ours.0 - theirs.1).max(theirs.0 - ours.1);
+            let what = format!("{condition}: {apart:.2} s apart, with {lateness:.2} s of lateness");
+            assert!(apart <= INTERVAL + lateness + STEP, "{what}");
+            eprintln!("{what}");
+        }
+        self.firing = expected;
+    }
+
+    /// Waits until both have the same positive value for each of `queries` at the same time, within 2 %.
+    fn expect_rates(&self, queries: &[String]) {
+        for query in queries {
+            let (ours, theirs) = wait(|| {
+                let time = now() - INTERVAL / 2.0;
+                match [self.fleet, self.prometheus].map(|api| api.number(query, time)) {
+                    [Some(ours), Some(theirs)] if (ours / theirs - 1.0).abs() <= 0.02 => {
+                        Ok((ours, theirs))
+                    }
+                    both => Err(format!("{query}: the fleet and Prometheus have {both:?}")),
+                }
+            });
+            eprintln!("{query}: {ours:.4} and {theirs:.4}");
+        }
+    }
+
+    /// Waits for a running member to be the leader, and returns its index.
+    fn leader(&self, members: &[Member]) -> usize {
+        wait_for("a leader", || {
+            let leaders = self.prometheus.instant("etcd_server_is_leader == 1", now());
+            let name = &leaders.first()?["metric"]["instance"];
+            members.iter().position(|member| member.process.is_some() && *name == *member.name)
+        })
+    }
+}
+
+fn start_fleet(folder: &Path, members: &[Member]) -> Fleet {
+    let mut config = "[engine]\ninterval = \"500ms\"\n".to_owned();
+    for Member { name, metrics, .. } in members {
+        config += &format!(
+            "[sources.{name}]\ntype = \"page\"\nurl = \"http://{metrics}/metrics\"\n\
+             interval = \"{INTERVAL}s\"\nlabels.job = \"etcd\"\n"
+        );
+    }
+    fs::write(folder.join("fleet.toml"), config).expect("it can be written");
+    let mut args = args(&[]);
+    (args.config, args.rules) = (Some(folder.join("fleet.toml")), vec![folder.join("rules.yml")]);
+    Fleet::start(&args).expect("the fleet starts")
+}
+
+fn start_prometheus(folder: &Path, members: &[Member]) -> Server {
+    let mut config = format!(
+        "global: {{scrape_interval: {INTERVAL}s, scrape_timeout: {INTERVAL}s}}\n\
+         rule_files: [rules.yml]\nscrape_configs:\n- job_name: etcd\n  static_configs:\n"
+    );
+    for Member { name, metrics, .. } in members {
+        config += &format!("  - {{targets: ['{metrics}'], labels: {{instance: {name}}}}}\n");
+    }
+    fs::write(folder.join("prometheus.yml"), config).expect("it can be written");
+    Server::start_with("prometheus", 1, "/-/ready", |own, ports| {
+        let mut command = Command::new("prometheus");
+        command
+            .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))
+            .arg(format!("--storage.tsdb.path={}", own.join("data").display()))
+            .arg(format!("--web.listen-address={}", ports[0]));
+        command
+    })
+}
+
+#[test]
+#[ignore = "needs etcd and Prometheus"]
+fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_restart() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
+    fs::write(folder.join("rules.yml"), RULES).expect("it can be written");
+    let mut members = [1, 2, 3].map(Member::new);
+    let cluster = members.each_ref().map(|one| format!("{}=http://{}", one.name, one.peer));
+    let cluster = cluster.join(",");
+    members.iter_mut().for_each(|member| member.start(folder, &cluster));
+    let prometheus = start_prometheus(folder, &members);
+    let (theirs, all_have_leaders) = (Api(prometheus.address), "sum(etcd_server_has_leader)");
+    wait_for("Prometheus", || theirs.number(all_have_leaders, now()).filter(|sum| *sum == 3.0));
+    let fleet = start_fleet(folder, &members);
+    wait_for_number(&fleet, all_have_leaders, 3.0);
+    let ours = Api(fleet.served());
+    let mut both = Comparison { fleet: ours, prometheus: theirs, firing: BTreeSet::new() };
+    let rates = |members: &[Member]| -> Vec<String> {
+        let running = members.iter().filter(|member| member.process.is_some());
+        let of = |Member { name, .. }: &Member| {
+            let selector = SCRAPES.replace('}', &format!(r#",instance="{name}"}}"#));
+            ["rate", "irate"].map(|function| format!("{function}({selector}[10s])"))
+        };
+        running.flat_map(of).collect()
+    };
+    let traffic = ["sum(rate(etcd_network_peer_sent_bytes_total[10s]))".to_owned()];
+    both.expect_rates(&rates(&members));
+    both.expect_rates(&traffic);
+
+    let first = both.leader(&members);
+    let mut alerts = vec![alert("MemberDown", &members[first].name)];
+    let killed = now();
+    both.expect(&alerts, || members[first].process = None);
+    both.expect_rates(&rates(&members));
+
+    let second = both.leader(&members);
+    alerts.push(alert("MemberDown", &members[second].name));
+    alerts.push(alert("InsufficientMembers", ""));
+    alerts.push(alert("NoLeader", &members[3 - first - second].name));
+    both.expect(&alerts, || members[second].process = None);
+    both.expect_rates(&rates(&members));
+    // Scrapes of a dead member do not back off. A late scrape is followed by a shorter gap.
+    let dead = format!(r#"up{{instance="{}"}}"#, members[first].name);
+    wait(|| match ours.gaps(&dead, killed) {
+        gaps if gaps.len() > 2 && (gaps[gaps.len() / 2] / INTERVAL - 1.0).abs() < 0.25 => Ok(()),
+        gaps => Err(format!("the scrapes of a dead member are {gaps:?} s apart")),
+    });
+
+    both.expect(&[], || {
+        [first, second].into_iter().for_each(|at| members[at].start(folder, &cluster))
+    });
+    both.expect_rates(&rates(&members));
+    both.expect_rates(&traffic);
+
+    // Not up to now: a scrape may arrive between the query's two selections.
+    let to = now() - 2.0 * INTERVAL;
+    let outlived = "count(etcd_server_is_leader and on (instance) up == 0)";
+    assert_eq!(
+        ours.range(outlived, killed.max(to - 500.0), to.max(killed)),
+        [Value::Null; 0],
+        "a dead member had series"
+    );
+    fleet.stop();
+}
