@@ -253,7 +253,10 @@ pub fn run(plan: &Plan) {
         Ok(file) => round_trip(&file),
         Err(error) => {
             let group = error.setting == "group" && plan.group.is_empty();
-            assert!(group || error.reason.contains("of this name already"), "{error}");
+            assert!(
+                group || error.reason.contains("already has a group with this name"),
+                "{error}"
+            );
         }
     }
 }

@@ -54,7 +54,7 @@ impl Access {
         if let Some(token) = token.as_deref().map(str::trim).filter(|token| !token.is_empty()) {
             builder = builder.bearer_token(token);
         }
-        builder.build().with_context(|| format!("{url} cannot be asked"))
+        builder.build().with_context(|| format!("cannot query {url}"))
     }
 }
 
@@ -62,20 +62,21 @@ impl Access {
 pub fn in_words(url: &str, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Unreachable { reason, .. } => anyhow!(
-            "nobody answers at {url}: {reason}\nIs the process running, and is this where it listens? Another URL names another \
-             place (of `tacho query`: --url)."
+            "cannot connect to {url}: {reason}\nCheck that the process is running and listens at \
+             this address, or specify another URL (--url for `tacho query`)."
         ),
         BackendError::TimedOut { limit, .. } => anyhow!(
-            "{url} did not answer within {}\nAsk for fewer series or a shorter time, or wait longer with --timeout.",
+            "{url} did not respond within {}\nQuery fewer series or a shorter range, or raise --timeout.",
             humantime::format_duration(*limit)
         ),
         BackendError::Denied { status: 401 | 403, .. } => denied(url),
         BackendError::Denied { status: status @ (404 | 405), .. } => anyhow!(
-            "{url} answers no queries (status {status})\nThe process must keep a history and have its listener answer from \
-             it (`ListenerBuilder::query`); or the path before /api/v1 is missing from the URL."
+            "{url} does not serve queries (status {status})\nCheck that the process keeps a \
+             history and serves it (`ListenerBuilder::query`), and that the URL includes any path \
+             prefix before /api/v1."
         ),
         BackendError::Malformed { .. } => anyhow!(
-            "{error}\nIs this the address of a process with tachometer's listener, or of a Prometheus?"
+            "{error}\nCheck that this is the address of a tachometer listener or a Prometheus server."
         ),
         _ => anyhow!("{}", escape(&error.to_string())),
     }
@@ -84,7 +85,7 @@ pub fn in_words(url: &str, error: &BackendError) -> anyhow::Error {
 /// What to do about a process that asks who is there.
 pub fn denied(url: &str) -> anyhow::Error {
     anyhow!(
-        "{url} asks for credentials\nGive a bearer token by --token-file or the variable {TOKEN}."
+        "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN}."
     )
 }
 
@@ -96,7 +97,7 @@ pub fn with_scheme(place: &str) -> Result<String, String> {
     let is_number = !place.is_empty() && place.bytes().all(|byte| byte.is_ascii_digit());
     match place.contains("://") || place.starts_with("unix:") {
         _ if is_number => {
-            Err(format!("it is a number; for a port of this machine write 127.0.0.1:{place}"))
+            Err(format!("a number is not a URL; for a local port, use 127.0.0.1:{place}"))
         }
         true => Ok(place.to_owned()),
         false => Ok(format!("http://{place}")),
@@ -106,9 +107,11 @@ pub fn with_scheme(place: &str) -> Result<String, String> {
 /// A URL that a process can be asked at.
 pub fn url(text: &str) -> Result<String, String> {
     if text.contains('@') {
-        return Err("leave user and password out of the URL; a token goes by --token-file, or for `tacho fleet` in its \
-                    --config, as [history] backend_token"
-            .to_owned());
+        return Err(
+            "remove the user and password from the URL; pass a token with --token-file or, \
+                    for `tacho fleet`, as [history] backend_token in its --config"
+                .to_owned(),
+        );
     }
     // A word alone is rather a mistake than a host.
     let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
@@ -126,7 +129,9 @@ pub fn url(text: &str) -> Result<String, String> {
 /// A length of time that the query API can tell: it counts milliseconds.
 pub fn duration(text: &str) -> Result<Duration, String> {
     match crate::text::duration(text)? {
-        short if short.as_millis() == 0 => Err("it must be at least a millisecond".to_owned()),
+        short if short.as_millis() == 0 => {
+            Err("the value must be at least a millisecond".to_owned())
+        }
         duration => Ok(duration),
     }
 }

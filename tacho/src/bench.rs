@@ -68,11 +68,15 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
     let raft = if is_raft_wanted { Some(raft(args.rounds)?) } else { None };
     paths::run(args.rounds, &wanted, &mut rows);
-    cut::run(args.rounds, &wanted, &mut rows).context("the cut cannot be measured")?;
-    text::run(args.rounds, &wanted, &mut rows).context("the page cannot be measured")?;
+    cut::run(args.rounds, &wanted, &mut rows).context("cannot measure snapshots")?;
+    text::run(args.rounds, &wanted, &mut rows).context("cannot measure scrapes")?;
     rows.extend(raft.into_iter().flatten().filter(|row| row.path.contains(&args.only)));
     if rows.is_empty() {
-        bail!("no path's name contains {:?}; there are {}", args.only, known.take().join(", "));
+        bail!(
+            "no benchmark name contains {:?}; the benchmarks are {}",
+            args.only,
+            known.take().join(", ")
+        );
     }
     Ok(Report { machine: Machine::here(), build: Build::CURRENT, rounds: args.rounds, rows })
 }

@@ -93,7 +93,7 @@ impl Files {
             self.bundles.iter().find(|name| !all.iter().any(|bundle| is_meant(bundle, name)))
         {
             let known: Vec<_> = all.iter().map(Bundle::id).collect();
-            bail!("there is no bundle {unknown:?}; there are {}", known.join(", "));
+            bail!("unknown bundle {unknown:?}; the bundles are {}", known.join(", "));
         }
         if self.bundles.is_empty() {
             // Nobody has all of them, and what is not there is nothing to be told of.

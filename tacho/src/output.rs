@@ -14,12 +14,12 @@ pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {
 
 /// Writes several files. None is replaced before all are written.
 pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
-    let cannot = |path: &Path| format!("{} cannot be written", path.display());
+    let cannot = |path: &Path| format!("cannot write {}", path.display());
     let mut staged = Vec::new();
     for (path, text) in files {
         if let Some(parent) = path.parent() {
             fs::create_dir_all(parent)
-                .with_context(|| format!("the folder {} cannot be made", parent.display()))?;
+                .with_context(|| format!("cannot create the directory {}", parent.display()))?;
         }
         staged.push(written(path, text).with_context(|| cannot(path))?);
     }

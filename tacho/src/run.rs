@@ -32,7 +32,7 @@ const REFRESH: Duration = Duration::from_secs(1);
 pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let builder = builder.worker_threads(usize::from(workers)).thread_name("tacho-worker");
-    builder.enable_all().build().context("the threads that run the cluster cannot be started")
+    builder.enable_all().build().context("cannot start the cluster's threads")
 }
 
 /// Runs until `--for` is over or the process is asked to end, and returns what it came to.
@@ -46,7 +46,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::WORDS.rules);
     let monitor = metrics.then(start).transpose()?;
     if let Some(page) = monitor.as_ref().and_then(Monitor::page) {
-        terminal::note_line(format_args!("live page at {page}"));
+        terminal::note_line(format_args!("dashboard at {page}"));
     }
     if let Some(metrics) = monitor.as_ref().and_then(Monitor::metrics) {
         terminal::note_line(format_args!("metrics at {metrics}"));
@@ -69,9 +69,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     watched.and(ended)?;
     if totals.acknowledged == 0 {
         let operation = S::WORDS.operation;
-        bail!(
-            "no {operation} was acknowledged in {duration:.1?}; give the run more time with --for"
-        );
+        bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
     }
     tell_alerts(monitor.as_ref(), &timeline);
     let measured = monitor.map(|monitor| monitor.finish(S::WORDS.rows)).unwrap_or_default();
@@ -204,7 +202,7 @@ impl Requests {
         #[cfg(windows)]
         let (interrupt, terminate) = (ctrl_c(), ctrl_break());
         let signals = interrupt.and_then(|interrupt| Ok((interrupt, terminate?)));
-        Ok(Self { signals: signals.context("signals cannot be received")? })
+        Ok(Self { signals: signals.context("cannot install signal handlers")? })
     }
 
     /// Waits until `duration` is over, if one is given, or there is a request.
@@ -241,5 +239,5 @@ pub(crate) async fn end<S: System>(system: Arc<S>, mut tasks: Tasks) -> anyhow::
 pub(crate) fn flatten(
     task: Result<anyhow::Result<()>, tokio::task::JoinError>,
 ) -> anyhow::Result<()> {
-    task.context("a task of the run has panicked")?
+    task.context("a task of the run panicked")?
 }

@@ -24,12 +24,12 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     let services = service_variables();
     if !services.is_empty() {
         terminal::note_line(format_args!(
-            "not taken for settings: {}, which tell of a Kubernetes service",
+            "ignored as Kubernetes service variables: {}",
             services.join(", ")
         ));
     }
     let (config, shared) = Config::load_all(file)?;
-    shared.apply().context("[budget] cannot be applied")?;
+    shared.apply().context("cannot apply [budget]")?;
     Ok(config)
 }
 
@@ -45,8 +45,8 @@ pub fn start(
     if let Some(files) = &rules {
         anyhow::ensure!(
             files.is_empty() || config.history.enabled,
-            "--rules are evaluated over the history, which is disabled; give the files to the Prometheus server that answers \
-             queries, whose alerts are shown here"
+            "--rules needs the history, which is disabled; load the files into the Prometheus \
+             server that serves queries, and its alerts are shown here"
         );
         config.rules.files.clear();
         config.alerts = AlertConfig::default();
@@ -63,7 +63,7 @@ fn check_backend(history: &HistoryConfig) -> anyhow::Result<()> {
     let timeout = history.backend_time_limit.map_or(PROBE, |limit| limit.0.min(PROBE));
     let impatient = HistoryConfig { backend_time_limit: Some(Span(timeout)), ..history.clone() };
     if let Some(Err(error)) = impatient.backend()?.map(|backend| backend.instant("1", None)) {
-        terminal::note_line(format_args!("queries are not answered yet: {error}"));
+        terminal::note_line(format_args!("queries are not available yet: {error}"));
     }
     Ok(())
 }

@@ -72,7 +72,7 @@ impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} clients, {}", grouped(self.clients as u64), self.text)?;
         let Some(rate) = self.rate else { return Ok(()) };
-        write!(f, ", {} {}/s asked for", grouped(rate.get().into()), self.words.operations)
+        write!(f, ", target {} {}/s", grouped(rate.get().into()), self.words.operations)
     }
 }
 

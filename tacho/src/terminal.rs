@@ -14,7 +14,7 @@ pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     match io::stdout().write_all(escape_lines(text).as_bytes()) {
         // The reader has seen enough.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written.context("the result cannot be printed"),
+        written => written.context("cannot print the result"),
     }
 }
 

@@ -48,10 +48,12 @@ const LONGEST: Duration = Duration::from_secs(100 * 366 * 86_400);
 /// # Errors
 /// What is wrong with it, and how to write one.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let hint = "write it as 500ms, 30s, 5m or 24h";
+    let hint = "use a duration such as 500ms, 30s, 5m or 24h";
     match text.parse::<Span>()?.0 {
-        duration if duration.is_zero() => Err(format!("it must not be zero; {hint}")),
-        duration if duration > LONGEST => Err(format!("it is longer than a hundred years; {hint}")),
+        duration if duration.is_zero() => Err(format!("the duration must not be zero; {hint}")),
+        duration if duration > LONGEST => {
+            Err(format!("the duration is longer than 100 years; {hint}"))
+        }
         duration => Ok(duration),
     }
 }
@@ -81,7 +83,7 @@ mod tests {
             ("0s", "must not be zero"),
             ("-5s", "as in \"500ms\""),
             ("5", "as in \"500ms\""),
-            ("101years", "longer than a hundred years"),
+            ("101years", "longer than 100 years"),
             ("999999999999999999999years", "as in \"500ms\""),
         ] {
             let error = duration(text).unwrap_err();

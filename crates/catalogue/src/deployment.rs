@@ -19,25 +19,25 @@ use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, Family, Gauge, Histogram, Unit, bundle};
 
 bundle! {
-    /// What deployments serve.
+    /// Replica and request metrics for deployments.
     pub struct DeploymentMetrics("deployment_", "Deployments") {
-        /// Replicas that run.
+        /// Running replicas.
         pub replica_count: Family<Gauge, 1> = "replica_count", keys(["deployment_id"])
-            => asks("How many replicas run?"), titled("Replicas"),
+            => asks("How many replicas are running?"), titled("Replicas"),
                alert(Alert::when_beyond("DeploymentDown", "deployment_replica_count", Bound::Below(1.0))
                    .hold(Duration::from_secs(30))
                    .severity(Severity::Critical)
                    .component("deployment")
-                   .summary("No replica of {{ $labels.deployment_id }} runs")
+                   .summary("No replica of {{ $labels.deployment_id }} is running")
                    .description("The deployment has had no replica for 30 s.")
-                   .action("Look why its replicas end, and whether a node has room for them."));
-        /// Requests to the deployment. The engine adds it to the original list, to derive rates from it.
+                   .action("Check why its replicas exit, and whether a node has capacity for them."));
+        /// Requests to the deployment.
         pub requests: Family<Counter, 1> = "requests_total", keys(["deployment_id"])
-            => asks("How much is asked of each deployment?"), titled("Requests");
-        /// Requests that failed. The engine adds it to the original list, to derive the rate of errors from it.
+            => asks("How many requests does each deployment receive?"), titled("Requests");
+        /// Failed requests.
         pub errors: Family<Counter, 1> = "errors_total", keys(["deployment_id"])
-            => asks("Which deployment fails?"), titled("Failed requests");
-        /// From a request to its answer.
+            => asks("Which deployment is failing?"), titled("Failed requests");
+        /// Time from a request to its response.
         pub latency: Family<Histogram, 1> =
             "latency_seconds", unit(Unit::Nanoseconds), keys(["deployment_id"])
             => asks("How long do requests take?"), titled("Request latency"), headline();
@@ -45,7 +45,7 @@ bundle! {
     derived {
         /// Requests a second, over a minute.
         "request_rate" = "rate(deployment_requests_total[1m])", keys(["deployment_id"])
-            => asks("How many requests are there?"), titled("Request rate"), headline(), shown_in(PanelUnit::PerSecond);
+            => asks("What is the request rate?"), titled("Request rate"), headline(), shown_in(PanelUnit::PerSecond);
         /// The part of a minute's requests that failed.
         "error_rate" =
             "(rate(deployment_errors_total[1m]) or 0 * rate(deployment_requests_total[1m])) \
@@ -56,9 +56,9 @@ bundle! {
                    .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)
                    .component("deployment")
-                   .summary("Requests to {{ $labels.deployment_id }} fail")
-                   .description("{{ $value | humanizePercentage }} of the requests of a minute failed.")
-                   .action("Look at the logs of its replicas, and what was deployed last."));
+                   .summary("Requests to {{ $labels.deployment_id }} are failing")
+                   .description("{{ $value | humanizePercentage }} of requests failed in the last minute.")
+                   .action("Check the logs of its replicas and the most recent deployment."));
     }
 }
 

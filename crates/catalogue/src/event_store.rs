@@ -31,13 +31,13 @@ use tachometer_engine::{
 };
 
 labels! {
-    /// Whether an event fits its schema.
+    /// The result of validating an event against its schema.
     pub enum Validation("result") {
-        /// It fits.
+        /// The event matches its schema.
         Valid = "valid",
-        /// It does not.
+        /// The event does not match its schema.
         Invalid = "invalid",
-        /// It could not be checked.
+        /// The event could not be validated.
         Error = "error",
     }
 }
@@ -50,16 +50,16 @@ const fn seconds(seconds: u64) -> Duration {
 }
 
 bundle! {
-    /// What an event store records.
+    /// Metrics of an event store.
     pub struct EventStoreMetrics("allsource_", "Event store") {
         "Ingestion":
         /// Events ingested.
         pub events_ingested: Counter = "events_ingested_total"
-            => asks("How many events come in?"), titled("Ingestion rate"), headline();
-        /// Events ingested, by their type.
+            => asks("How many events are ingested?"), titled("Ingestion rate"), headline();
+        /// Events ingested, by event type.
         pub events_ingested_by_type: Family<Counter, 1> = "events_ingested_by_type", keys(["event_type"])
-            => asks("Which types of events come in?"), titled("Ingestion by type");
-        /// Ingesting an event or a batch, from its arrival until it is durable.
+            => asks("Which event types are ingested?"), titled("Ingestion by type");
+        /// Time to ingest an event or a batch, from its arrival until it is durable.
         pub ingestion_duration: Histogram = "ingestion_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does it take to ingest an event?"), titled("Ingestion latency"), headline(),
                alert(Alert::when_beyond(
@@ -70,48 +70,49 @@ bundle! {
                    .hold(seconds(300))
                    .component("storage")
                    .summary("Ingestion is slow")
-                   .description("The 95th percentile of ingestion has been high for 5 minutes: {{ $value | humanizeDuration }}.")
-                   .action("Look at the disk of the write-ahead log, at compaction, and at the rate of events."));
+                   .description("The 95th percentile of ingestion latency has been high for 5 \
+                                 minutes: {{ $value | humanizeDuration }}.")
+                   .action("Check the disk of the write-ahead log, compaction, and the event rate."));
         /// Events that could not be ingested.
         pub ingestion_errors: Counter = "ingestion_errors_total"
-            => asks("Are events refused?"), titled("Ingestion errors"), headline(),
+            => asks("Are events rejected?"), titled("Ingestion errors"), headline(),
                alert(Alert::when_beyond("HighErrorRate", "rate(allsource_ingestion_errors_total[5m])", Bound::Above(0.01))
                    .severity(Severity::Critical)
                    .component("storage")
                    .summary("Events cannot be ingested")
-                   .description("{{ $value | humanize }} events a second were refused, over 5 minutes.")
-                   .action("Look at the log: a full disk, a schema that changed, or a client that sends what is no event."));
+                   .description("{{ $value | humanize }} events per second were rejected over the last 5 minutes.")
+                   .action("Check the log for a full disk, a schema change, or a client that sends invalid events."));
 
         "Queries":
-        /// Queries, by their type.
+        /// Queries, by query type.
         pub queries: Family<Counter, 1> = "queries_total", keys(["query_type"])
-            => asks("What is asked of the store, and how much?"), titled("Queries");
-        /// Answering a query, by its type.
+            => asks("How many queries of each type does the store receive?"), titled("Queries");
+        /// Query duration, by query type.
         pub query_duration: Family<Histogram, 1> =
             "query_duration_seconds", unit(Unit::Nanoseconds), keys(["query_type"])
             => asks("How long do queries take?"), titled("Query latency"), headline();
-        /// Events that queries returned, by the query's type.
+        /// Events returned by queries, by query type.
         pub query_results: Family<Counter, 1> = "query_results_total", keys(["query_type"])
-            => asks("How much do queries return?"), titled("Events returned");
+            => asks("How many events do queries return?"), titled("Events returned");
 
         "Storage":
-        /// Events that are stored.
+        /// Stored events.
         pub storage_events: Gauge = "storage_events_total"
             => asks("How many events are there?"), titled("Stored events");
         /// Entities that have events.
         pub storage_entities: Gauge = "storage_entities_total"
             => asks("How many entities are there?"), titled("Entities");
-        /// Bytes that are stored.
+        /// Bytes stored.
         pub storage_size: Gauge = "storage_size_bytes", unit(Unit::Bytes)
-            => asks("How much is stored, and when is that too much?"), titled("Storage"), headline(),
+            => asks("How much is stored, and is storage near its capacity?"), titled("Storage"), headline(),
                alert(Alert::when_beyond("StorageNearCapacity", "allsource_storage_size_bytes", Bound::Above(10e9))
                    .hold(seconds(60))
                    .component("storage")
                    .summary("Storage is near its capacity")
                    .description("{{ $value | humanize1024 }}B are stored.")
-                   .action("Compact, drop what is no longer needed, or make room.")),
+                   .action("Run a compaction, delete data that is no longer needed, or add capacity.")),
                plots_apart(
-                   "Growth of storage",
+                   "Storage growth",
                    "How fast does storage grow?",
                    PanelUnit::BytesPerSecond,
                    "deriv(allsource_storage_size_bytes[5m])",
@@ -129,49 +130,49 @@ bundle! {
         pub projection_events_processed: Family<Counter, 1> =
             "projection_events_processed", keys(["projection"])
             => asks("Do projections keep up?"), titled("Events projected");
-        /// Events at which a projection failed.
+        /// Events that a projection failed to process.
         pub projection_errors: Family<Counter, 1> = "projection_errors_total", keys(["projection"])
-            => asks("Which projection fails?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),
+            => asks("Which projection is failing?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "ProjectionErrors",
                        format!("round({})", new_events("allsource_projection_errors_total")),
                        Bound::Above(0.0),
                    )
                    .component("projections")
-                   .summary("Projection {{ $labels.projection }} fails")
-                   .description("{{ $value }} events could not be projected within 5 minutes.")
-                   .action("Look at the log for the event; rebuild the projection by a replay once it is mended.")),
+                   .summary("Projection {{ $labels.projection }} is failing")
+                   .description("{{ $value }} events could not be projected in the last 5 minutes.")
+                   .action("Find the event in the log, fix the cause, then rebuild the projection with a replay.")),
                plots("increase(allsource_projection_errors_total[5m])", "{{projection}}");
-        /// Projecting an event.
+        /// Time to project an event.
         pub projection_processing_duration: Family<Histogram, 1> =
             "projection_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["projection"])
             => asks("Is a projection slow?"), titled("Projection time"), headline();
 
         "Schemas":
-        /// Schemas that are registered.
+        /// Registered schemas.
         pub schemas_registered: Gauge = "schemas_registered_total"
             => asks("How many schemas are there?"), titled("Schemas");
-        /// Events checked against the schema of a subject, by result.
+        /// Events validated against a subject's schema, by result.
         pub schema_validations: Family<Counter, 2> = "schema_validations_total", keys(["subject", "result"])
-            => asks("Do events fit their schemas?"), titled("Schema validations"), headline(),
+            => asks("Do events match their schemas?"), titled("Schema validations"), headline(),
                plots("sum without (subject) (rate(allsource_schema_validations_total[$window]))", "{{result}}"),
                shown_in(PanelUnit::PerSecond);
-        /// Checking an event against its schema.
+        /// Time to validate an event against its schema.
         pub schema_validation_duration: Histogram =
             "schema_validation_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("Is checking events slow?"), titled("Schema validation time");
+            => asks("Is schema validation slow?"), titled("Schema validation time");
 
         "Replays":
-        /// Replays that began.
+        /// Replays started.
         pub replays_started: Counter = "replays_started_total"
-            => asks("How many replays run?"), titled("Replays that run"), shown_in(PanelUnit::Number),
+            => asks("How many replays are running?"), titled("Running replays"), shown_in(PanelUnit::Number),
                plots(
                    "allsource_replays_started_total - allsource_replays_completed_total - allsource_replays_failed_total",
                    "",
                );
-        /// Replays that ended as they should.
+        /// Replays that completed successfully.
         pub replays_completed: Counter = "replays_completed_total"
-            => asks("Do replays end?"), titled("Replays completed"),
+            => asks("Do replays complete?"), titled("Replays completed"),
                plots("increase(allsource_replays_completed_total[$window])", ""), shown_in(PanelUnit::Number);
         /// Replays that failed.
         pub replays_failed: Counter = "replays_failed_total"
@@ -182,20 +183,20 @@ bundle! {
                        Bound::Above(0.0),
                    )
                    .component("replay")
-                   .summary("Replays fail")
-                   .description("{{ $value }} replays failed within 5 minutes.")
-                   .action("Look at the log for the event that they ended at.")),
+                   .summary("Replays are failing")
+                   .description("{{ $value }} replays failed in the last 5 minutes.")
+                   .action("Check the log for the event at which they stopped.")),
                plots("increase(allsource_replays_failed_total[5m])", "");
         /// Events that were replayed.
         pub replay_events_processed: Counter = "replay_events_processed"
             => asks("How fast are replays?"), titled("Replay progress"), headline();
-        /// A replay, from begin to end.
+        /// Duration of a replay.
         pub replay_duration: Histogram =
             "replay_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long do replays take?"), titled("Replay duration");
 
         "Pipelines":
-        /// Pipelines that are registered.
+        /// Registered pipelines.
         pub pipelines_registered: Gauge = "pipelines_registered_total"
             => asks("How many pipelines are there?"), titled("Pipelines");
         /// Events that a pipeline processed.
@@ -204,21 +205,21 @@ bundle! {
         /// Events that a pipeline filtered out.
         pub pipeline_events_filtered: Family<Counter, 1> = "pipeline_events_filtered", keys(["pipeline"])
             => asks("How much do pipelines filter out?"), titled("Events filtered out");
-        /// Processing an event in a pipeline.
+        /// Time to process an event in a pipeline.
         pub pipeline_processing_duration: Family<Histogram, 1> =
             "pipeline_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["pipeline"])
             => asks("Is a pipeline slow?"), titled("Pipeline time");
 
         "Snapshots":
-        /// Snapshots of entities that were taken.
+        /// Entity snapshots created.
         pub snapshots_created: Counter = "snapshots_created_total"
             => asks("Are snapshots taken?"), titled("Snapshots taken"),
                plots("increase(allsource_snapshots_created_total[$window])", ""), shown_in(PanelUnit::Number);
-        /// Taking a snapshot.
+        /// Time to create a snapshot.
         pub snapshot_creation_duration: Histogram =
             "snapshot_creation_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How long does it take to take a snapshot?"), titled("Taking a snapshot");
-        /// Snapshots that are stored.
+            => asks("How long does it take to take a snapshot?"), titled("Snapshot duration");
+        /// Stored snapshots.
         pub snapshots: Gauge = "snapshots_total"
             => asks("How many snapshots are there?"), titled("Stored snapshots");
 
@@ -227,7 +228,7 @@ bundle! {
         pub compactions: Counter = "compactions_total"
             => asks("Is storage compacted?"), titled("Compactions"),
                plots("increase(allsource_compactions_total[$window])", ""), shown_in(PanelUnit::Number);
-        /// A compaction, from begin to end.
+        /// Duration of a compaction.
         pub compaction_duration: Histogram = "compaction_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long do compactions take?"), titled("Compaction duration");
         /// Files that compactions merged into others.
@@ -235,32 +236,33 @@ bundle! {
             => asks("How many files do compactions merge?"), titled("Files merged");
         /// Bytes that compactions saved.
         pub compaction_bytes_saved: Counter = "compaction_bytes_saved"
-            => asks("What do compactions save?"), titled("Bytes saved"), shown_in(PanelUnit::BytesPerSecond);
+            => asks("How much space do compactions save?"), titled("Bytes saved"), shown_in(PanelUnit::BytesPerSecond);
 
         "WebSocket":
-        /// WebSocket connections that are open.
+        /// Open WebSocket connections.
         pub websocket_connections_active: UpDownCounter = "websocket_connections_active"
-            => asks("How many clients listen?"), titled("Active WebSockets"), headline();
+            => asks("How many clients are connected?"), titled("Active WebSockets"), headline();
         /// WebSocket connections that were opened.
         pub websocket_connections: Counter = "websocket_connections_total"
-            => asks("Do clients reconnect all the time?"), titled("WebSockets opened");
+            => asks("Do clients reconnect frequently?"), titled("WebSockets opened");
         /// Messages sent over WebSockets.
         pub websocket_messages_sent: Counter = "websocket_messages_sent"
-            => asks("How much is sent to listeners?"), titled("WebSocket messages");
-        /// Errors of WebSockets.
+            => asks("How many messages are sent to subscribers?"), titled("WebSocket messages");
+        /// WebSocket errors.
         pub websocket_errors: Counter = "websocket_errors_total"
-            => asks("Do WebSockets break?"), titled("WebSocket errors"),
+            => asks("Do WebSocket connections fail?"), titled("WebSocket errors"),
                alert(Alert::when_beyond("WebsocketErrors", "rate(allsource_websocket_errors_total[5m])", Bound::Above(0.1))
                    .hold(seconds(60))
                    .component("network")
-                   .summary("WebSockets break")
-                   .description("{{ $value | humanize }} errors a second, over 5 minutes.")
-                   .action("Look whether clients are slow or restart, and at what stands between them and the store."));
+                   .summary("WebSocket connections are failing")
+                   .description("{{ $value | humanize }} errors per second over the last 5 minutes.")
+                   .action("Check whether clients are slow or restarting, and check any proxies \
+                            between them and the store."));
 
         "HTTP":
-        /// HTTP requests that were answered, by method, route and status.
+        /// Completed HTTP requests, by method, route and status.
         pub http_requests: Family<Counter, 3> = "http_requests_total", keys(["method", "endpoint", "status"])
-            => asks("Which requests are there, and which fail?"), titled("HTTP requests"),
+            => asks("Which endpoints are requested, and which fail?"), titled("HTTP requests"),
                alert(Alert::when_beyond(
                        "HttpErrors",
                        "sum without (method, endpoint, status) (rate(allsource_http_requests_total{status=~\"5..\"}[5m])) \
@@ -270,15 +272,15 @@ bundle! {
                    .hold(seconds(60))
                    .severity(Severity::Critical)
                    .component("network")
-                   .summary("HTTP requests fail")
-                   .description("{{ $value | humanizePercentage }} of the requests of 5 minutes ended with a status of 500 or more.")
-                   .action("Look which endpoint fails, and at the log.")
-                   .plotted_apart("Failed HTTP requests", "Which part of the requests fails?", PanelUnit::Ratio));
-        /// From an HTTP request to its answer, by method and route.
+                   .summary("HTTP requests are failing")
+                   .description("{{ $value | humanizePercentage }} of requests in the last 5 minutes returned a 5xx status.")
+                   .action("Find the failing endpoint and check the log.")
+                   .plotted_apart("Failed HTTP requests", "What fraction of requests fails?", PanelUnit::Ratio));
+        /// Time from an HTTP request to its response, by method and route.
         pub http_request_duration: Family<Histogram, 2> =
             "http_request_duration_seconds", unit(Unit::Nanoseconds), keys(["method", "endpoint"])
             => asks("How long do clients wait?"), titled("HTTP latency"), headline();
-        /// HTTP requests that have begun and not ended.
+        /// HTTP requests in progress.
         pub http_requests_in_flight: UpDownCounter = "http_requests_in_flight"
             => asks("Do requests pile up?"), titled("HTTP requests in flight");
     }
@@ -286,25 +288,25 @@ bundle! {
         "Ingestion":
         /// Events ingested a second, over a minute. The engine adds it, for the control plane's overview.
         "events_ingestion_rate" = "rate(allsource_events_ingested_total[1m])"
-            => asks("How many events come in?"), titled("Ingestion rate over a minute"), shown_in(PanelUnit::PerSecond);
+            => asks("How many events are ingested?"), titled("Ingestion rate over a minute"), shown_in(PanelUnit::PerSecond);
     }
 }
 
 bundle! {
-    /// What the control plane of event stores records.
+    /// Metrics of an event store's control plane.
     pub struct ControlPlaneMetrics("allsource_", "Event store control plane") {
         "HTTP":
-        /// HTTP requests to the control plane that were answered, by method, route and status.
+        /// Completed HTTP requests to the control plane, by method, route and status.
         pub http_requests: Family<Counter, 3> =
             "control_plane_http_requests_total", keys(["method", "endpoint", "status"])
-            => asks("Which requests are there, and which fail?"), titled("Control plane requests");
-        /// From an HTTP request to the control plane to its answer, by method and route.
+            => asks("Which endpoints are requested, and which fail?"), titled("Control plane requests");
+        /// Time from an HTTP request to the control plane's response, by method and route.
         pub http_request_duration: Family<Histogram, 2> = "control_plane_http_request_duration_seconds",
             unit(Unit::Nanoseconds), keys(["method", "endpoint"])
-            => asks("How fast does the control plane answer?"), titled("Control plane latency"), headline();
+            => asks("How fast does the control plane respond?"), titled("Control plane latency"), headline();
 
         "Core nodes":
-        /// Whether a core node is healthy, as the control plane sees it: 1 or 0.
+        /// Whether the control plane considers a core node healthy: 1 or 0.
         pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"])
             => asks("Which core node is down?"), titled("Core nodes"), headline(), states(HEALTH),
                alert(Alert::when_beyond("CoreNodeUnhealthy", "allsource_control_plane_core_health_status", Bound::Below(1.0))
@@ -312,11 +314,11 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("host")
                    .summary("Core node {{ $labels.node_id }} is not healthy")
-                   .description("The control plane has found it unhealthy for 30 s.")
-                   .action("Look whether the node runs and answers at /health."));
-        /// Events that a core node has stored, as the control plane read it.
+                   .description("The control plane has reported the node as unhealthy for 30 s.")
+                   .action("Check that the node is running and responds at /health."));
+        /// Events stored on a core node, as last read by the control plane.
         pub core_events: Family<Gauge, 1> = "control_plane_core_events_total", keys(["node_id"])
-            => asks("How many events does each core node have?"), titled("Events of core nodes");
+            => asks("How many events does each core node have?"), titled("Events per core node");
     }
 }
 

@@ -14,7 +14,7 @@ use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, Gauge, Histogram, Unit, bundle};
 
 bundle! {
-    /// What a node of a mixnet forwards.
+    /// Packet metrics of a mixnet node.
     pub struct MixnetMetrics("betanet_", "Mixnet") {
         /// Packets that were mixed and forwarded.
         pub packets_processed: Counter = "packets_processed_total"
@@ -30,21 +30,21 @@ bundle! {
                    )
                    .hold(Duration::from_secs(60))
                    .component("network")
-                   .summary("The mixnet drops packets")
-                   .description("{{ $value | humanizePercentage }} of the packets of a minute were dropped.")
-                   .action("Look at the load of the mixnode and at the nodes behind it.")
-                   .plotted_apart("Part of packets dropped", "Does the mixnet lose packets?", PanelUnit::Ratio));
-        /// What a packet waits in the mixnet.
+                   .summary("The mixnet is dropping packets")
+                   .description("{{ $value | humanizePercentage }} of packets were dropped in the last minute.")
+                   .action("Check the load of the mixnode and of the nodes downstream.")
+                   .plotted_apart("Packet drop ratio", "Does the mixnet lose packets?", PanelUnit::Ratio));
+        /// Time that a packet spends in the mixnet.
         pub latency: Histogram = "latency_seconds", unit(Unit::Nanoseconds)
-            => asks("How long is a packet on its way?"), titled("Packet latency"), headline();
-        /// Connections that are open.
+            => asks("How long does a packet spend in the mixnet?"), titled("Packet latency"), headline();
+        /// Open connections.
         pub connections: Gauge = "connections"
             => asks("Is the mixnode connected?"), titled("Connections"),
                alert(Alert::when_beyond("MixnetDisconnected", "betanet_connections", Bound::Below(1.0))
                    .hold(Duration::from_secs(60))
                    .component("network")
                    .summary("The mixnode has no connection")
-                   .description("It has had no connection for a minute.")
-                   .action("Look whether it can reach the other nodes."));
+                   .description("The mixnode has had no connection for a minute.")
+                   .action("Check that it can reach the other nodes."));
     }
 }

@@ -16,7 +16,7 @@ use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, Family, Gauge, LabelEnum, Unit, bundle, labels};
 
 labels! {
-    /// The way of bytes.
+    /// The direction of network traffic.
     pub enum Flow("direction") {
         /// To the node.
         Received = "received",
@@ -26,36 +26,36 @@ labels! {
 }
 
 bundle! {
-    /// What nodes use of their machines.
+    /// Resource usage of nodes.
     pub struct NodeMetrics("node_", "Nodes") {
-        /// The part of the node's processors that is in use, from 0 to 1.
+        /// Fraction of the node's CPU capacity in use, from 0 to 1.
         pub cpu_usage: Family<Gauge, 1> = "cpu_usage", keys(["node_id"])
             => asks("Which node is busy?"), titled("CPU"), headline(), shown_in(PanelUnit::Ratio),
                alert(Alert::when_beyond("NodeCpuHigh", "node_cpu_usage", Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
-                   .summary("The CPU of {{ $labels.node_id }} is nearly used up")
+                   .summary("High CPU usage on {{ $labels.node_id }}")
                    .description("{{ $value | humanizePercentage }} of the node's CPU is in use.")
-                   .action("Look which process takes it."));
-        /// The part of the node's memory that is in use, from 0 to 1.
+                   .action("Find the process that uses the most."));
+        /// Fraction of the node's memory in use, from 0 to 1.
         pub memory_usage: Family<Gauge, 1> = "memory_usage", keys(["node_id"])
-            => asks("Which node runs out of memory?"), titled("Memory"), headline(), shown_in(PanelUnit::Ratio),
+            => asks("Which node is running out of memory?"), titled("Memory"), headline(), shown_in(PanelUnit::Ratio),
                alert(Alert::when_beyond("NodeMemoryHigh", "node_memory_usage", Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
-                   .summary("The memory of {{ $labels.node_id }} is nearly used up")
+                   .summary("High memory usage on {{ $labels.node_id }}")
                    .description("{{ $value | humanizePercentage }} of the node's memory is in use.")
-                   .action("Look which process takes it."));
-        /// The part of the node's disk that is in use, from 0 to 1.
+                   .action("Find the process that uses the most."));
+        /// Fraction of the node's disk space in use, from 0 to 1.
         pub disk_usage: Family<Gauge, 1> = "disk_usage", keys(["node_id"])
-            => asks("Which node's disk gets full?"), titled("Disk"), headline(), shown_in(PanelUnit::Ratio),
+            => asks("Which node's disk is filling up?"), titled("Disk"), headline(), shown_in(PanelUnit::Ratio),
                alert(Alert::when_beyond("NodeDiskFull", "node_disk_usage", Bound::Above(0.85))
                    .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)
                    .component("storage")
                    .summary("The disk of {{ $labels.node_id }} is nearly full")
                    .description("{{ $value | humanizePercentage }} of the node's disk is in use.")
-                   .action("Look what takes it, and make room."));
+                   .action("Find what uses the space, and free some."));
         /// Bytes that the node received and sent.
         pub network_io: Family<Counter, 2> =
             "network_io_bytes_total", unit(Unit::Bytes), keys(["node_id", "direction"])

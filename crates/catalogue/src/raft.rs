@@ -38,19 +38,19 @@ use tachometer_engine::{
 };
 
 labels! {
-    /// Won or lost: of an election.
+    /// The result of an election.
     pub enum ElectionResult("result") {
         /// The candidate became leader.
         Won = "won",
-        /// It did not: another won, or time ran out.
+        /// Another candidate won, or the election timed out.
         Lost = "lost",
     }
 
     /// How a request ended.
     pub enum Outcome("result") {
-        /// As it should.
+        /// The request succeeded.
         Ok = "ok",
-        /// With an error.
+        /// The request failed.
         Error = "error",
     }
 
@@ -60,11 +60,11 @@ labels! {
         Size = "size",
         /// An interval passed.
         Time = "time",
-        /// Somebody asked.
+        /// The snapshot was requested explicitly.
         Manual = "manual",
     }
 
-    /// The way of a snapshot between nodes.
+    /// The direction of a snapshot transfer.
     pub enum Direction("direction") {
         /// To a follower.
         Send = "send",
@@ -84,9 +84,9 @@ labels! {
 
     /// Why a call failed.
     pub enum RpcError("error") {
-        /// No answer in time.
+        /// The call timed out.
         Timeout = "timeout",
-        /// Nobody listens there.
+        /// The peer refused the connection.
         ConnectionRefused = "connection_refused",
         /// The connection broke.
         Network = "network",
@@ -96,17 +96,17 @@ labels! {
 
     /// Why a follower rejected entries.
     pub enum Rejection("reason") {
-        /// The sender's term is over.
+        /// The sender's term is out of date.
         StaleTerm = "stale_term",
-        /// The entry before the first one sent is missing or another.
+        /// The entry that precedes the first one sent is missing or does not match.
         LogInconsistency = "log_inconsistency",
     }
 
-    /// A change of the membership.
+    /// A membership change.
     pub enum ConfigChange("change") {
-        /// A node came.
+        /// A node was added.
         AddNode = "add_node",
-        /// A node went.
+        /// A node was removed.
         RemoveNode = "remove_node",
     }
 }
@@ -139,55 +139,56 @@ const NODE_STATES: &[(f64, &str)] =
     &[(0.0, "none"), (1.0, "leader"), (2.0, "candidate"), (3.0, "follower"), (4.0, "learner")];
 
 bundle! {
-    /// What one replica of a Raft group records. See the module.
+    /// Metrics of one replica of a Raft group.
     pub struct RaftMetrics("raft_", "Raft") {
         "Node and cluster":
-        /// What each node is: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
+        /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
         pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])
-            => asks("What is each node, and when did that change?"), titled("Role"), headline(), states(NODE_STATES);
+            => asks("What is each node's role, and when did it change?"), titled("Role"), headline(), states(NODE_STATES);
         /// The current term.
         pub current_term: Gauge = "current_term"
-            => asks("Did anybody start an election?"), titled("Term"), headline();
+            => asks("Did a node start an election?"), titled("Term"), headline();
         /// Groups that the node leads.
         pub leader_partitions: Family<Gauge, 1> = "leader_partitions", keys(["node"])
             => asks("How many groups does each node lead?"), titled("Groups led");
         /// Groups that the node follows.
         pub follower_partitions: Family<Gauge, 1> = "follower_partitions", keys(["node"])
             => asks("How many groups does each node follow?"), titled("Groups followed");
-        /// Replicas that are in step with the leader, itself included.
+        /// Replicas that are in sync with the leader, including the leader.
         pub isr_size: Gauge = "isr_size"
-            => asks("How many replicas are in step?"), titled("Replicas in step"), low_is_worse();
-        /// Index of the last entry known to be committed. It falls when a node restarts, which does not know it before it hears of it.
+            => asks("How many replicas are in sync?"), titled("In-sync replicas"), low_is_worse();
+        /// Index of the last entry known to be committed. It drops when a node restarts, until the
+        /// node learns the index again.
         pub commit_index: Gauge = "commit_index"
-            => asks("How far is the log committed, as each node knows?"), titled("Commit index"),
+            => asks("What is each node's commit index?"), titled("Commit index"),
                // The last sample is older than ten seconds: what the other rules say is about then.
                alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
                    .severity(Severity::Critical)
                    .component("metrics")
-                   .summary("The metrics of Raft are stale")
+                   .summary("Raft metrics are stale")
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
-                   .action("Look whether the process still runs, and whether it makes snapshots.")
-                   .plotted_apart("Age of the newest sample", "Do new samples come?", PanelUnit::Seconds)),
+                   .action("Check that the process is running and its engine is taking snapshots.")
+                   .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
                // Not even an old sample is left.
                alert(Alert::when("RaftDataAbsent", "absent(raft_commit_index)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
                    .component("metrics")
-                   .summary("There are no metrics of Raft")
-                   .description("Neither this node's commit index nor an old sample of it is there; no other alert can fire.")
-                   .action("Look whether the process runs, and whether it is reached."));
-        /// Entries that came to be known as committed, each once, whatever the node restarts; those that its log held when the
-        /// process began are not among them. The engine adds it to the original list, because an index that falls and catches up
-        /// has no rate.
+                   .summary("Raft metrics are missing")
+                   .description("This node's commit index has no current or recent sample, so no other alert can fire.")
+                   .action("Check that the process is running and reachable."));
+        /// Entries committed, each counted once even if the node restarts. Excludes entries that
+        /// were in the log when the process started. Use this for rates, because the commit index
+        /// can decrease.
         pub entries_committed: Counter = "entries_committed_total"
-            => asks("Do commits move, and how fast?"), titled("Entries committed a second"), headline();
+            => asks("How fast are entries committed?"), titled("Entries committed per second"), headline();
         /// Index of the last entry that the state machine has applied.
         pub last_applied: Gauge = "last_applied"
             => asks("Does the state machine keep up with commits?"), titled("Committed, not applied"),
                plots("raft_commit_index - raft_last_applied", "");
         /// Index of the last entry in the log.
         pub last_log_index: Gauge = "last_log_index"
-            => asks("How many entries wait for their commit?"), titled("Logged, not committed"),
+            => asks("How many entries are waiting to be committed?"), titled("Logged, not committed"),
                plots("raft_last_log_index - raft_commit_index", ""),
                alert(Alert::when(
                        "RaftCommitsStalled",
@@ -197,21 +198,23 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Raft commits have stalled")
-                   .description("{{ $value | humanize }} entries wait in the log, and the commit index does not move.")
+                   .description("{{ $value | humanize }} entries are waiting in the log, and the \
+                                 commit index is not advancing.")
                    .action("Check that a quorum of nodes is running, and that they can reach each other."));
-        /// Id of the leader that this node knows; -1 for none.
+        /// ID of the leader known to this node; -1 if there is none.
         pub current_leader: Gauge = "current_leader"
-            => asks("Who leads, as each node knows it?"), titled("Known leader"), low_is_worse(),
+            => asks("Which node does each node consider the leader?"), titled("Known leader"), low_is_worse(),
                alert(Alert::when("RaftNoLeader", "raft_current_leader < 0 and raft_running == 1")
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("consensus")
-                   .summary("Knows no Raft leader")
-                   .description("This node has known no leader for 5 s. If the others know one, it is cut off; if not, nothing commits.")
+                   .summary("The node has no Raft leader")
+                   .description("This node has had no leader for 5 s. If the other nodes have one, \
+                                 this node is isolated; otherwise nothing can be committed.")
                    .action("Check that this node can reach its peers, and that a quorum of them is running."));
-        /// Whether the node runs: 1 or 0.
+        /// Whether the node is running: 1 or 0.
         pub running: Gauge = "running"
-            => asks("Does the node run?"), titled("Running"), states(&[(0.0, "stopped"), (1.0, "running")]);
+            => asks("Is the node running?"), titled("Running"), states(&[(0.0, "stopped"), (1.0, "running")]);
         /// Index of the last entry that a quorum has acknowledged to this leader.
         pub last_quorum_acked_index: Gauge = "last_quorum_acked_index"
             => asks("How far is the quorum behind the leader's log?"), titled("Logged, not acknowledged by a quorum"),
@@ -222,32 +225,34 @@ bundle! {
                plots("raft_last_log_index - raft_snapshot_index", "");
         /// Index of the last entry purged from the log.
         pub purged_index: Gauge = "purged_index"
-            => asks("From where on is the log still there?"), titled("Purged up to");
+            => asks("Up to which index has the log been purged?"), titled("Purged up to");
 
         "Replication":
-        /// Entries that a follower lacks, as its leader sees it.
+        /// Entries that a follower is missing, as seen by its leader.
         pub follower_lag_entries: Family<Gauge, 1> = "follower_lag_entries", keys(["follower"])
             => asks("Which follower lags, and by how much?"), titled("Follower lag, entries"),
                alert(Alert::when_beyond("RaftFollowerLagEntries", "raft_follower_lag_entries", Bound::Above(10_000.0))
                    .hold(Duration::from_secs(10))
                    .component("consensus")
-                   .summary("Raft follower {{ $labels.follower }} lags")
-                   .description("Follower {{ $labels.follower }} has lacked {{ $value | humanize }} entries for 10 s.")
+                   .summary("Raft follower {{ $labels.follower }} is lagging")
+                   .description("Follower {{ $labels.follower }} has been {{ $value | humanize }} entries behind for 10 s.")
                    .action("Check the follower's disk and load, and the network path to it."));
-        /// Age of the oldest entry that a follower lacks, as its leader sees it; zero if it lacks none.
+        /// Age of the oldest entry that a follower is missing, as seen by its leader; 0 if it is up
+        /// to date.
         pub follower_lag_seconds: Family<Gauge, 1> =
             "follower_lag_seconds", unit(Unit::Seconds), keys(["follower"])
-            => asks("How old is what a follower lacks?"), titled("Follower lag"), headline(),
+            => asks("How old is the oldest entry that a follower is missing?"), titled("Follower lag"), headline(),
                alert(Alert::when_beyond("RaftFollowerLag", "raft_follower_lag_seconds", Bound::Above(1.0))
                    .hold(Duration::from_secs(10))
                    .component("consensus")
-                   .summary("Raft follower {{ $labels.follower }} lags")
+                   .summary("Raft follower {{ $labels.follower }} is lagging")
                    .description("Follower {{ $labels.follower }} has lagged for 10 s, by {{ $value | humanizeDuration }}.")
                    .action("Check the follower's disk and load, and the network path to it."));
-        /// When a follower last answered its leader, in seconds since 1970; 0 before it first did, and on a node that does not lead.
+        /// Time of a follower's last response to its leader, in seconds since the Unix epoch; 0
+        /// before the first response, and on a node that is not the leader.
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
-            => asks("How long has a follower been silent?"), titled("Since the last answer"),
+            => asks("How long has a follower been silent?"), titled("Time since the last response"),
                // As of when it was sampled: where that is seldom, nobody is silent for it. A new leader knows only answers from when
                // it led last.
                alert(Alert::when_beyond(
@@ -260,44 +265,45 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Raft follower {{ $labels.follower }} is silent")
-                   .description("It last answered its leader {{ $value | humanizeDuration }} ago.")
-                   .action("Check that its process is running, its latest log lines, and the network path to it."));
-        /// Index of the last entry that a follower is known to have, as its leader sees it.
+                   .description("The follower last responded to its leader {{ $value | humanizeDuration }} ago.")
+                   .action("Check that its process is running, then check its latest log lines and \
+                            the network path to it."));
+        /// Index of the last entry that the leader knows a follower to have.
         pub follower_matched_index: Family<Gauge, 1> = "follower_matched_index", keys(["follower"])
-            => asks("How far is each follower?"), titled("Last entry of a follower");
-        /// Entries that a follower was seen to get while this node led. The engine adds it to the original list, because a new
-        /// leader does not know at first what its followers have.
+            => asks("How far has each follower replicated the log?"), titled("Follower match index");
+        /// Entries replicated to a follower while this node was the leader. Use this for rates,
+        /// because a new leader does not initially know its followers' match indexes.
         pub follower_entries_replicated: Family<Counter, 1> =
             "follower_entries_replicated_total", keys(["follower"])
-            => asks("How fast does each follower get entries?"), titled("Entries replicated a second");
-        /// Entries that the slowest follower lacks.
+            => asks("How fast does each follower receive entries?"), titled("Entries replicated per second");
+        /// Entries that the slowest follower is missing.
         pub max_follower_lag_entries: Gauge = "max_follower_lag_entries"
             => asks("How far is the slowest follower behind?"), titled("Largest lag, entries");
 
         "Elections":
-        /// Elections in which this node stood.
+        /// Elections in which this node was a candidate.
         pub elections: EnumFamily<Counter, ElectionResult> = "elections_total"
-            => asks("How often does this node stand for election, and does it win?"), titled("Elections"),
+            => asks("How often does this node start an election, and does it win?"), titled("Elections"),
                plots("increase(raft_elections_total[$window])", ""), shown_in(PanelUnit::Number);
-        /// From standing for election to its end.
+        /// Time from becoming a candidate to the end of the election.
         pub election_duration: Histogram = "election_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How long is there no leader?"), titled("Election duration");
+            => asks("How long do elections take?"), titled("Election duration");
         /// Votes that this node received in its last election, its own included.
         pub votes_received: Gauge = "votes_received"
-            => asks("Did the last election get its votes?"), titled("Votes received");
-        /// Changes of leader that this node saw.
+            => asks("How many votes did this node get in its last election?"), titled("Votes received");
+        /// Leader changes that this node observed.
         pub leader_changes: Counter = "leader_changes_total"
-            => asks("Is leadership stable?"), titled("Changes of leader in 5 minutes"), headline(),
+            => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
                plots("raft:leader_changes:increase5m", ""), shown_in(PanelUnit::Number),
                // Rounded: over a part of five minutes, three changes are estimated as a little more.
                alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m)", Bound::Above(3.0))
                    .component("consensus")
                    .summary("The Raft leader changes often")
-                   .description("{{ $value | printf \"%.0f\" }} changes of leader in 5 minutes.")
-                   .action("Look for lost heartbeats, slow disks, and election timeouts that are too short."));
+                   .description("{{ $value | printf \"%.0f\" }} leader changes in the last 5 minutes.")
+                   .action("Check for lost heartbeats, slow disks, and election timeouts that are too short."));
 
         "Commits":
-        /// From proposal to commit, at the leader.
+        /// Time from proposal to commit, measured at the leader.
         pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a write wait until it is committed?"), titled("Commit latency"), headline(),
                alert(Alert::when_beyond("RaftCommitLatencyHigh", "raft:commit_latency_seconds:p99", Bound::Above(0.25))
@@ -305,33 +311,33 @@ bundle! {
                    .component("consensus")
                    .summary("Raft commits are slow")
                    .description("The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.")
-                   .action("Look at log appends and at calls to peers: what of the two is slow?"));
+                   .action("Check whether log appends or RPCs to peers are slow."));
         /// Entries committed together.
         pub commit_batch: Histogram = "commit_batch_entries", buckets(Buckets::Fixed(Buckets::COUNT))
-            => asks("How well are commits batched?"), titled("Entries a commit");
-        /// Proposals by result, as their client saw it.
+            => asks("How well are commits batched?"), titled("Entries per commit");
+        /// Proposals, by the result that the client received.
         pub proposals: EnumFamily<Counter, Outcome> = "proposals_total"
-            => asks("Do writes succeed, and how many are there?"), titled("Writes a second"), headline();
-        /// Applying a batch of entries to the state machine.
+            => asks("Do writes succeed, and how many are there?"), titled("Writes per second"), headline();
+        /// Time to apply a batch of entries to the state machine.
         pub apply_duration: Histogram = "apply_duration_seconds", unit(Unit::Nanoseconds)
             => asks("Is the state machine slow?"), titled("Apply duration");
 
         "Snapshots":
-        /// Snapshots taken, by what made the node take them.
+        /// Snapshots taken, by trigger.
         pub snapshots_created: EnumFamily<Counter, SnapshotTrigger> = "snapshots_created_total"
             => asks("How often are snapshots taken, and why?"), titled("Snapshots taken"),
                plots("increase(raft_snapshots_created_total[$window])", ""), shown_in(PanelUnit::Number);
-        /// Taking a snapshot.
+        /// Time to take a snapshot.
         pub snapshot_create_duration: Histogram =
             "snapshot_create_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How long does it take to take a snapshot?"), titled("Taking a snapshot");
+            => asks("How long does it take to take a snapshot?"), titled("Snapshot duration");
         /// Size of the snapshots taken.
         pub snapshot_size: Histogram = "snapshot_size_bytes", unit(Unit::Bytes)
             => asks("How large are snapshots?"), titled("Snapshot size");
-        /// Installing a snapshot from the leader.
+        /// Time to install a snapshot from the leader.
         pub snapshot_apply_duration: Histogram =
             "snapshot_apply_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How long does it take to install a snapshot?"), titled("Installing a snapshot");
+            => asks("How long does it take to install a snapshot?"), titled("Snapshot install time");
         /// Snapshots sent and received, by result.
         pub snapshot_transfers: EnumFamily<Counter, (Direction, Outcome)> =
             "snapshot_transfers_total"
@@ -339,9 +345,9 @@ bundle! {
                plots("increase(raft_snapshot_transfers_total[$window])", ""), shown_in(PanelUnit::Number);
 
         "RPC":
-        /// Calls to peers by result.
+        /// RPCs to peers, by result.
         pub rpc_requests: Family<Counter, 3> = "rpc_requests_total", keys(["rpc", "peer", "result"])
-            => asks("How much do nodes call each other, and does it fail?"), titled("Failed calls to a peer"),
+            => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
                // A minute remembers calls to a peer that is back: where samples are a second or two apart, they tell when none fails any more.
                alert(Alert::when(
@@ -351,27 +357,27 @@ bundle! {
                    )
                    .hold(Duration::from_secs(15))
                    .component("network")
-                   .summary("Calls to Raft peer {{ $labels.peer }} fail")
-                   .description("{{ $value | humanizePercentage }} of the calls to {{ $labels.peer }} failed in the last minute.")
-                   .action("Check that the peer is running, and the network path to it.")),
+                   .summary("RPCs to Raft peer {{ $labels.peer }} are failing")
+                   .description("{{ $value | humanizePercentage }} of RPCs to {{ $labels.peer }} failed in the last minute.")
+                   .action("Check that the peer is running and reachable.")),
                plots("raft:rpc_errors:ratio1m", "");
-        /// Calls to peers, from request to answer.
+        /// Duration of RPCs to peers, from request to response.
         pub rpc_duration: EnumFamily<Histogram, Rpc> = "rpc_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How fast do peers answer?"), titled("Calls to peers"), headline();
-        /// Calls to peers that failed, by reason.
+            => asks("How fast do peers respond?"), titled("RPC latency"), headline();
+        /// Failed RPCs to peers, by reason.
         pub rpc_errors: Family<Counter, 3> = "rpc_errors_total", keys(["rpc", "peer", "error"])
-            => asks("Why do calls fail?"), titled("Failed calls by reason");
+            => asks("Why do RPCs fail?"), titled("Failed RPCs by reason");
         /// Append-entries requests sent, heartbeats included.
         pub append_entries_sent: Family<Counter, 1> = "append_entries_sent_total", keys(["peer"])
-            => asks("How often is each peer sent entries?"), titled("Append-entries requests sent");
+            => asks("How often are entries sent to each peer?"), titled("Append-entries requests sent");
         /// Bytes of entries sent.
         pub append_entries_sent_bytes: Family<Counter, 1> =
             "append_entries_sent_bytes_total", unit(Unit::Bytes), keys(["peer"])
-            => asks("How much data is each peer sent?"), titled("Bytes of entries sent");
+            => asks("How much data is sent to each peer?"), titled("Bytes of entries sent");
         /// Append-entries requests received, heartbeats included.
         pub append_entries_received: Family<Counter, 1> =
             "append_entries_received_total", keys(["peer"])
-            => asks("From whom do entries come?"), titled("Append-entries requests received");
+            => asks("Which peers send entries to this node?"), titled("Append-entries requests received");
         /// Append-entries requests that this node rejected, by reason.
         pub append_entries_rejected: EnumFamily<Counter, Rejection> =
             "append_entries_rejected_total"
@@ -383,11 +389,11 @@ bundle! {
         /// Bytes in the log.
         pub log_bytes: Gauge = "log_bytes", unit(Unit::Bytes)
             => asks("How large is the log?"), titled("Bytes in the log");
-        /// Times that the log was purged behind a snapshot.
+        /// Times that the log was purged after a snapshot.
         pub log_compactions: Counter = "log_compactions_total"
-            => asks("Is the log purged?"), titled("Purges of the log"),
+            => asks("Is the log purged?"), titled("Log purges"),
                plots("increase(raft_log_compactions_total[$window])", ""), shown_in(PanelUnit::Number);
-        /// Appending a batch of entries to the log, until it is durable.
+        /// Time to append a batch of entries to the log durably.
         pub log_append_duration: Histogram = "log_append_duration_seconds", unit(Unit::Nanoseconds)
             => asks("Is the disk slow?"), titled("Log append");
 
@@ -395,9 +401,9 @@ bundle! {
         /// Voting members of the group.
         pub cluster_size: Gauge = "cluster_size"
             => asks("How many members vote?"), titled("Voting members"), low_is_worse();
-        /// Changes of the membership.
+        /// Membership changes.
         pub config_changes: EnumFamily<Counter, ConfigChange> = "config_changes_total"
-            => asks("Did the membership change?"), titled("Changes of the membership"),
+            => asks("Did the membership change?"), titled("Membership changes"),
                plots("increase(raft_config_changes_total[$window])", ""), shown_in(PanelUnit::Number);
     }
     derived {
@@ -409,13 +415,13 @@ bundle! {
         "Elections":
         /// Changes of leader within 5 minutes.
         "raft:leader_changes:increase5m" = "increase(raft_leader_changes_total[5m])"
-            => asks("How often did the leader change lately?"), titled("Changes of leader in 5 minutes");
+            => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes");
         "RPC":
         /// The part of a minute's calls to a peer that failed.
         "raft:rpc_errors:ratio1m" =
             "sum without (rpc, result) (rate(raft_rpc_requests_total{result=\"error\"}[1m])) \
              / sum without (rpc, result) (rate(raft_rpc_requests_total[1m]))", unit(Unit::Ratio), keys(["peer"])
-            => asks("Which peer cannot be called?"), titled("Failed calls to a peer");
+            => asks("Which peer is unreachable?"), titled("RPC error ratio");
     }
 }
 

@@ -13,21 +13,21 @@ use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Gauge, Unit, bundle};
 
 bundle! {
-    /// How large the whole system is, and how long it has run.
+    /// Size and uptime of the whole system.
     pub struct SystemMetrics("system_", "System") {
-        /// How long the system has run.
+        /// Time since the system started.
         pub uptime: Gauge = "uptime_seconds", unit(Unit::Seconds)
-            => asks("When did it start?"), titled("Uptime");
+            => asks("How long has the system been running?"), titled("Uptime");
         /// Nodes that belong to the system.
         pub total_nodes: Gauge = "total_nodes"
             => asks("How many nodes are there?"), titled("Nodes"), headline(),
                alert(Alert::when("SystemNodesLost", "system_total_nodes < max_over_time(system_total_nodes[5m])")
                    .severity(Severity::Critical)
                    .component("host")
-                   .summary("Nodes are lost")
-                   .description("{{ $value }} nodes are left, fewer than there were 5 minutes ago.")
-                   .action("Look which node is missing, and whether somebody removed it."));
-        /// Deployments that are active.
+                   .summary("Nodes were lost")
+                   .description("{{ $value }} nodes remain, fewer than 5 minutes ago.")
+                   .action("Find the missing node, and check whether it was removed deliberately."));
+        /// Active deployments.
         pub active_deployments: Gauge = "active_deployments"
             => asks("How many deployments are active?"), titled("Active deployments"), headline();
     }

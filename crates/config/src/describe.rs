@@ -41,7 +41,7 @@ impl Config {
         let services = service_variables();
         if !services.is_empty() {
             let names = services.join(", ");
-            lines.push(format!("no settings, but what Kubernetes tells of a service: {names}"));
+            lines.push(format!("ignored as Kubernetes service variables: {names}"));
         }
         lines.join("\n") + "\n"
     }
@@ -66,8 +66,10 @@ impl Config {
             let _ = write!(line, ", {} for {name}", figures(*precision));
         }
         let (limit, every) = (recording.family_limit, recording.sample_every);
-        let _ =
-            write!(line, "; {limit} series a family; one event in {every} where they are sampled");
+        let _ = write!(
+            line,
+            "; {limit} series per family; sampled metrics record one event in {every}"
+        );
         line
     }
 
@@ -80,11 +82,10 @@ impl Config {
 
     fn process_line(&self) -> Option<String> {
         let process = &self.process;
-        let shards = process.max_shards.map(|shards| format!("{shards} shards at most"));
+        let shards = process.max_shards.map(|shards| format!("at most {shards} shards"));
         let bytes =
-            process.arena_bytes.map(|bytes| format!("{bytes} bytes of address space a shard"));
-        let barrier =
-            process.barrier.map(|barrier| format!("{barrier:?} as barrier").to_lowercase());
+            process.arena_bytes.map(|bytes| format!("{bytes} bytes of address space per shard"));
+        let barrier = process.barrier.map(|barrier| format!("barrier {barrier:?}").to_lowercase());
         let parts: Vec<_> = [shards, bytes, barrier].into_iter().flatten().collect();
         (!parts.is_empty()).then(|| format!("process: {}", parts.join(", ")))
     }
@@ -105,13 +106,14 @@ impl ListenerConfig {
             None => format!("listener: {scheme}://{}{prefix}/metrics", self.address),
         };
         for (user, password) in &self.users {
-            let _ = write!(line, "; for the user {user}, whose password is {}", password.place());
+            let _ =
+                write!(line, "; accepts the user {user}, whose password is {}", password.place());
         }
         for token in &self.bearer_tokens {
-            let _ = write!(line, "; for a token that is {}", token.place());
+            let _ = write!(line, "; accepts a token that is {}", token.place());
         }
         if !self.asks_for_credentials() {
-            line += "; for everybody";
+            line += "; no authentication";
         }
         if !self.allow.is_empty() {
             let _ = write!(line, "; from {}", self.allow.join(", "));

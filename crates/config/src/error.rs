@@ -103,8 +103,9 @@ impl ConfigError {
         };
         let line = place.and_then(|(line, _)| text.lines().nth(line - 1)).unwrap_or_default();
         if let Some((_, odd)) = typographic(line).filter(|_| path.is_none()) {
-            reason +=
-                &format!("; the line has {odd:?}, as text programs write it: use a plain one");
+            reason += &format!(
+                "; the line contains the typographic character {odd:?}: replace it with ASCII"
+            );
         }
         ConfigError { file: None, place, reason }
     }
@@ -125,7 +126,7 @@ pub(super) fn hidden(path: &[String], message: &str) -> String {
     }
     match message.rfind(", expected ") {
         Some(end) => format!("a value of the wrong type (not shown){}", &message[end..]),
-        None => "a value that cannot be (not shown)".to_owned(),
+        None => "an invalid value (not shown)".to_owned(),
     }
 }
 

@@ -107,7 +107,7 @@ fn variables(
         }
         let value = value
             .into_string()
-            .map_err(|_| ConfigError::new(format!("the variable {name} is not UTF-8")))?;
+            .map_err(|_| ConfigError::new(format!("the variable {name} is not valid UTF-8")))?;
         if !value.is_empty() && !is_of_service(&name, &value) {
             variables.push((name, value));
         }
@@ -135,7 +135,8 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let rest = name[PREFIX.len()..].to_lowercase();
     let Some(path) = path_of(&rest, table) else {
         return Err(ConfigError::new(format!(
-            "the variable {name} names no key; write {PREFIX}SECTION_KEY, as in {PREFIX}ENGINE_INTERVAL"
+            "the variable {name} does not name a configuration key; use {PREFIX}SECTION_KEY, as in \
+             {PREFIX}ENGINE_INTERVAL"
         )));
     };
     let literal = toml::from_str::<Table>(&format!("value = {value}"));

@@ -97,16 +97,17 @@ impl fmt::Display for Error {
             }
             Error::Conflict { existing, refused } => write!(
                 f,
-                "the metric is already registered with another definition:\n  registered: {existing}\n  refused:    \
-                 {refused}\ngive one of them another name, or make both the same"
+                "the metric is already registered with another definition:\n  registered: \
+                 {existing}\n  refused:    {refused}\nrename one of them, or make the definitions \
+                 identical"
             ),
             Error::TooMany { what, limit, advice } => {
                 write!(f, "too many {what}: the limit is {limit}; {advice}")
             }
             Error::OutOfAddressSpace => write!(
                 f,
-                "no address space for the engine's cells: raise RLIMIT_AS (ulimit -v), or allow overcommit \
-                 (vm.overcommit_memory)"
+                "cannot reserve address space for metric storage: raise RLIMIT_AS (ulimit -v), or \
+                 allow overcommit (vm.overcommit_memory)"
             ),
             Error::AlreadyRunning => write!(
                 f,
@@ -133,7 +134,7 @@ impl fmt::Display for Error {
             Error::Unreadable { what, at, reason } => {
                 write!(f, "cannot read this {what} at {at}: {reason}")
             }
-            Error::TimedOut(limit) => write!(f, "the condition did not come true within {limit:?}"),
+            Error::TimedOut(limit) => write!(f, "the condition was not met within {limit:?}"),
             Error::Io { attempt, reason, .. } => write!(f, "cannot {attempt}: {reason}"),
         }
     }

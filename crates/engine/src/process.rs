@@ -15,7 +15,7 @@ use tachometer_kernel::{Statistic, Usage, has_recorded, sizes, statistic};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "nothing is set until `apply`"]
+#[must_use = "the budget has no effect until `apply` is called"]
 pub struct ProcessSettings {
     arena_bytes: Option<usize>,
     max_shards: usize,
@@ -29,7 +29,8 @@ impl Default for ProcessSettings {
 }
 
 impl ProcessSettings {
-    /// The defaults: the [limits](crate::limits), and `membarrier` if the system has it.
+    /// Creates the default settings: the [limits](crate::limits), and `membarrier` if the system
+    /// has it.
     pub fn new() -> Self {
         ProcessSettings { arena_bytes: None, max_shards: MAX_SHARDS, barrier: None }
     }
@@ -48,7 +49,8 @@ impl ProcessSettings {
         self
     }
 
-    /// The smallest shard. It has room for counters only, so histogram values go to the storage that all threads share.
+    /// The smallest shard size. Such a shard fits only counters, so histogram values go to the
+    /// storage that all threads share.
     pub const MIN_ARENA_BYTES: usize = sizes::MIN_ARENA_BYTES;
 
     crate::setters! {
@@ -71,16 +73,22 @@ impl ProcessSettings {
         const LEAST: usize = ProcessSettings::MIN_ARENA_BYTES;
         if let Some(bytes) = self.arena_bytes.filter(|bytes| !(LEAST..=ARENA_BYTES).contains(bytes))
         {
-            return invalid("arena_bytes", format!("{bytes} is not from {LEAST} to {ARENA_BYTES}"));
+            return invalid(
+                "arena_bytes",
+                format!("{bytes} is not between {LEAST} and {ARENA_BYTES}"),
+            );
         }
         if self.max_shards > MAX_SHARDS {
-            return invalid("max_shards", format!("{} is above {MAX_SHARDS}", self.max_shards));
+            return invalid(
+                "max_shards",
+                format!("{} is above the maximum of {MAX_SHARDS}", self.max_shards),
+            );
         }
         if let Some(mode) = self.barrier
             && !barrier::choose(mode)
         {
             let reason = format!(
-                "{mode:?} cannot be had: the system has no membarrier(), or another mode is already in use"
+                "{mode:?} is not available: the system has no membarrier(), or another mode is already in use"
             );
             return invalid("barrier", reason);
         }

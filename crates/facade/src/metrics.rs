@@ -218,7 +218,7 @@ impl Recorder {
     pub fn install(self) -> Result<(), Error> {
         metrics::set_global_recorder(self).map_err(|_| Error::InvalidSetting {
             setting: "recorder",
-            reason: "the process has a recorder already; install one, and first thing in main()"
+            reason: "the process already has a recorder; install only one, at the start of main()"
                 .to_owned(),
         })
     }

@@ -148,7 +148,7 @@ pub(crate) struct Made<M> {
 impl Names {
     pub(crate) fn new(registry: &Registry, facade: &str) -> Result<Names, Error> {
         let refused = |reason: &str| {
-            let help = "What a facade could not record as it came, by reason.";
+            let help = "Metrics or updates that an adapter could not record unchanged, by reason.";
             let metric = registry.metric("tachometer_facade_refused_total", help);
             metric.label("facade", facade).label("reason", reason).counter()
         };

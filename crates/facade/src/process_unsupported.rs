@@ -8,8 +8,8 @@ use tachometer_engine::{Error, Registry};
 /// # Errors
 /// Always returns an error on this system.
 pub fn register(_: &Registry) -> Result<(), Error> {
-    let reason =
-        "they are read from procfs and `getrusage`, which this system does not have".to_owned();
+    let reason = "process metrics require procfs and `getrusage`, which this system does not have"
+        .to_owned();
     Err(Error::InvalidSetting { setting: "process metrics", reason })
 }
 

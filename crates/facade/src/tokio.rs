@@ -47,7 +47,8 @@ struct Registered(Mutex<Vec<Id>>);
 
 fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let workers = registry.gauge("tokio_workers", "Worker threads.")?;
-    let tasks = registry.gauge("tokio_alive_tasks", "Tasks spawned and not ended.")?;
+    let tasks =
+        registry.gauge("tokio_alive_tasks", "Tasks that were spawned and have not finished.")?;
     let queued = registry
         .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
     let metrics = handle.metrics();
@@ -55,8 +56,9 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let mut each = Vec::new();
     for worker in 0..metrics.num_workers() {
         let metric = |name, help| registry.metric(name, help).label("worker", worker.to_string());
-        let busy = metric("tokio_worker_busy_seconds_total", "Time in which a worker ran tasks.");
-        let parks = metric("tokio_worker_parks_total", "How often a worker slept.");
+        let busy =
+            metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
+        let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
         each.push(((busy.unit(Unit::Nanoseconds).counter()?, 0), (parks.counter()?, 0)));
     }
     let each = Mutex::new(each);

@@ -76,7 +76,7 @@ const LEVELS: [&str; 5] = ["error", "warn", "info", "debug", "trace"];
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug, Default)]
-#[must_use = "there is no layer until `build`"]
+#[must_use = "the layer is not created until `build` is called"]
 pub struct Builder {
     fields: Vec<String>,
     busy: bool,
@@ -154,8 +154,13 @@ impl Builder {
         let names = Names::new(registry, "tracing")?;
         self.limit.into_iter().for_each(|limit| names.set_limit(limit));
         let time = Some(Measure::time(1.0));
-        names.describe(Kind::Histogram, DURATION, "From a span's creation to its close.", time);
-        names.describe(Kind::Histogram, BUSY, "The time in which a span was entered.", time);
+        names.describe(
+            Kind::Histogram,
+            DURATION,
+            "Time from a span's creation until it closes.",
+            time,
+        );
+        names.describe(Kind::Histogram, BUSY, "Time during which a span was entered.", time);
         let help = "Events, by level.";
         names.describe(Kind::Counter, EVENTS, help, None);
         let levels = match self.targets {

@@ -16,7 +16,7 @@ use tachometer_limits::{
 use tachometer_net::caller::Caller;
 
 /// A builder for a [`Health`].
-#[must_use = "nothing is rolled up until `start`"]
+#[must_use = "health is not evaluated until `start` is called"]
 pub struct HealthBuilder {
     components: BTreeSet<String>,
     checks: Vec<(CheckSpec, Call)>,
@@ -99,7 +99,7 @@ impl HealthBuilder {
     pub fn start(self, engine: &Engine) -> Result<Health, Error> {
         self.validate()?;
         if !engine.is_running() {
-            let why = "there would be no data to be healthy by; start an engine first";
+            let why = "health needs the snapshots of a running engine; start an engine first";
             return Err(Error::NotRunning(why));
         }
         let own =
@@ -130,7 +130,7 @@ impl HealthBuilder {
                 shared.run(number, &mut call);
                 Some(interval)
             };
-            let attempt = "start a health check's thread";
+            let attempt = "start a health check thread";
             callers.push(Caller::start("tachometer-check", attempt, run)?);
         }
         if shared.own.is_on() {
@@ -146,8 +146,9 @@ impl HealthBuilder {
         for (setting, name) in names.chain(checks().map(|spec| ("check", &spec.name))) {
             if name.is_empty() || name.len() > MAX_HEALTH_NAME_BYTES {
                 let bytes = name.len();
-                let reason =
-                    format!("a name has 1 to {MAX_HEALTH_NAME_BYTES} bytes, this one {bytes}");
+                let reason = format!(
+                    "a name must have 1 to {MAX_HEALTH_NAME_BYTES} bytes, but this one has {bytes}"
+                );
                 return invalid(setting, reason);
             }
         }
@@ -155,27 +156,32 @@ impl HealthBuilder {
         for spec in checks() {
             let (component, name) = (&spec.component, &spec.name);
             if !known.insert((component, name)) {
-                let reason = format!("there are two of the name {name:?} for {component:?}");
+                let reason =
+                    format!("the name {name:?} is used twice for the component {component:?}");
                 return invalid("check", reason);
             }
-            for (what, span) in [("interval", spec.interval), ("time limit", spec.time_limit)] {
+            for (what, span) in [("interval", spec.interval), ("timeout", spec.time_limit)] {
                 if span < MIN_HEALTH_INTERVAL {
                     let reason = format!(
-                        "the {what} of {name:?} is {span:?}, which is below {MIN_HEALTH_INTERVAL:?}"
+                        "the {what} of {name:?} is {span:?}, which is below the minimum of \
+                         {MIN_HEALTH_INTERVAL:?}"
                     );
                     return invalid("check", reason);
                 }
             }
         }
         if let Some(every) = self.rules_every.filter(|every| *every < MIN_HEALTH_INTERVAL) {
-            return invalid("rules_every", format!("{every:?} is below {MIN_HEALTH_INTERVAL:?}"));
+            return invalid(
+                "rules_every",
+                format!("{every:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}"),
+            );
         }
         // One place stays for `other`.
         let own = self.components.iter().filter(|name| *name != OTHER).count();
         let (what, limit, advice) = if self.checks.len() > MAX_HEALTH_CHECKS {
-            ("health checks", MAX_HEALTH_CHECKS, "have one check look at several things")
+            ("health checks", MAX_HEALTH_CHECKS, "combine several checks into one")
         } else if own >= MAX_HEALTH_COMPONENTS {
-            ("components", MAX_HEALTH_COMPONENTS, "roll some of them up into one")
+            ("components", MAX_HEALTH_COMPONENTS, "combine several components into one")
         } else {
             return Ok(());
         };

@@ -87,7 +87,7 @@ pub(super) fn ask(call: &mut Call) -> (CheckOutcome, bool) {
 
 fn message(panic: &(dyn Any + Send)) -> &str {
     let owned = panic.downcast_ref::<String>().map(String::as_str);
-    owned.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it did not say why")
+    owned.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message")
 }
 
 /// What a check is of.
@@ -136,7 +136,7 @@ impl Check {
         self.report.timeouts += u64::from(timed_out);
         (self.report.answered_at_ms, self.report.took) = (Some(millis(now)), Some(took));
         if late {
-            let what = format!("the answer took {took:?}, more than the time limit of {limit:?}");
+            let what = format!("the check took {took:?}, which exceeds its timeout of {limit:?}");
             self.say(CheckOutcome::failing(what), began);
         } else {
             self.say(outcome, now);
@@ -154,7 +154,10 @@ impl Check {
         *hangs = true;
         let began = *began;
         self.report.timeouts += 1;
-        self.say(CheckOutcome::failing(format!("no answer for more than {limit:?}")), began);
+        self.say(
+            CheckOutcome::failing(format!("the check has not returned for more than {limit:?}")),
+            began,
+        );
         true
     }
 
@@ -206,13 +209,13 @@ mod tests {
         let issue = check.issue().unwrap();
         assert_eq!(
             (issue.what.as_str(), issue.since_ms),
-            ("no answer for more than 2s", 1_010_000)
+            ("the check has not returned for more than 2s", 1_010_000)
         );
         assert_eq!(check.report.answered_at_ms, Some(1_001_000), "the one before");
         let answered = check.answer(at(15), CheckOutcome::healthy(), false);
         assert_eq!(answered, (Duration::from_secs(5), false));
         let issue = check.issue().unwrap();
-        assert_eq!(issue.what, "the answer took 5s, more than the time limit of 2s");
+        assert_eq!(issue.what, "the check took 5s, which exceeds its timeout of 2s");
         assert_eq!((issue.since_ms, check.report.timeouts), (1_010_000, 1), "counted once");
         check.begin(at(20));
         // Nobody looked meanwhile.

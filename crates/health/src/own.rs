@@ -14,28 +14,28 @@ tachometer_engine::labels! {
 }
 
 tachometer_engine::bundle! {
-    /// Health as series.
+    /// Metrics of the health report.
     struct Report("tachometer_health_") {
         "Health":
-        /// How each component does: 0 healthy, 1 warning, 2 critical, 3 failing.
+        /// Health of each component: 0 healthy, 1 warning, 2 critical, 3 failing.
         state: Family<Gauge, 1> = "state",
             keys(["component"]), limit(2 * MAX_HEALTH_COMPONENTS), expire_after(HEALTH_SERIES_IDLE);
-        /// What the last health report left out, at a limit.
+        /// Items omitted from the last health report because of a limit.
         left_out: EnumFamily<Gauge, LeftOut> = "left_out";
-        /// Alerts of a severity that health does not know; they count as warnings.
+        /// Alerts with an unknown severity, which count as warnings.
         unknown_severities: Gauge = "unknown_severities";
     }
 }
 
 tachometer_engine::bundle! {
-    /// What a check of health costs.
+    /// Metrics of a health check.
     struct Check("tachometer_health_check_") {
         "Health checks":
-        /// From asking a check to its answer.
+        /// Duration of a health check.
         duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
-        /// How often a check gave no answer within its time limit.
+        /// Health checks that timed out.
         timeouts: Counter = "timeouts_total";
-        /// How often a check panicked.
+        /// Health checks that panicked.
         panics: Counter = "panics_total";
     }
 }

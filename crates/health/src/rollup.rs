@@ -151,14 +151,14 @@ impl RollUp {
             return None;
         }
         if vitals.generation.is_none() {
-            return Some("the first interval is not over yet".to_owned());
+            return Some("the first snapshot has not been taken yet".to_owned());
         }
         if self.rules_every.is_some() && self.told.is_none() {
-            return Some("no rule was evaluated yet".to_owned());
+            return Some("rules have not been evaluated yet".to_owned());
         }
         let CheckSpec { component, name, .. } =
             &self.checks.iter().find(|check| check.report.state.is_none())?.spec;
-        Some(format!("the check {name:?} of {component:?} has not answered yet"))
+        Some(format!("the check {name:?} of {component:?} has not returned yet"))
     }
 
     fn roll(&mut self, key: &Key, every: Duration, vitals: &Vitals, onset_ms: i64) -> Prepared {
@@ -185,7 +185,8 @@ impl RollUp {
         }
         if key.rules_late {
             let since_ms = self.told.as_ref().map_or(onset_ms, |told| told.counts.evaluated_at_ms);
-            let what = format!("no rule was evaluated for longer than three times {every:?}");
+            let what =
+                format!("rules have not been evaluated for more than three intervals of {every:?}");
             metrics.issues.push(Issue::new(&what, HealthState::Failing, since_ms));
         }
         let mut components: Vec<_> = all.into_values().collect();

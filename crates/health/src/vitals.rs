@@ -71,8 +71,8 @@ impl Vitals {
     pub(super) fn why(&self) -> Option<String> {
         match (self.vital, self.age) {
             (Vital::Late(_), Some(age)) if self.by_hand => Some(format!(
-                "the latest generation is {:.3} s old at an interval of {:.3} s; the engine is driven by hand, and nobody \
-                 does",
+                "the latest snapshot is {:.3} s old (the interval is {:.3} s); the engine has a \
+                 manual clock and is not being refreshed",
                 age.as_secs_f64(),
                 self.interval.as_secs_f64()
             )),
@@ -84,11 +84,11 @@ impl Vitals {
     pub(super) fn issue(&self) -> Option<String> {
         match self.vital {
             Vital::Late(_) => Some(format!(
-                "the data are stale: no generation for longer than three intervals of {:?}",
+                "the data is stale: no snapshot for more than three intervals of {:?}",
                 self.interval
             )),
             Vital::Died | Vital::Stopped => {
-                self.vital.why(self.interval).map(|why| format!("the data are stale: {why}"))
+                self.vital.why(self.interval).map(|why| format!("the data is stale: {why}"))
             }
             Vital::Running | Vital::ByHand => None,
         }

@@ -74,8 +74,12 @@ impl Conditions {
         let condition = |recovery: &str| engine.condition(Part::History, recovery);
         Conditions {
             refused: condition("the history stores all series again"),
-            memory: condition("the history no longer drops data early to stay within its memory"),
-            disk: condition("the history no longer deletes files early to stay within its space"),
+            memory: condition(
+                "the history no longer drops data early to stay within its memory limit",
+            ),
+            disk: condition(
+                "the history no longer deletes files early to stay within its disk limit",
+            ),
             unwritten: condition("the history is written to disk again"),
             last: Mutex::default(),
         }
@@ -91,7 +95,7 @@ impl Conditions {
                 false => "queries do not see them, but series that rules read have priority",
             };
             format!(
-                "the history has no room for {refused} series in its {max_bytes} bytes: {effect}; {advice}"
+                "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"
             )
         });
         set(&self.memory, last.memory.is_recent(status.displaced, now, quiet), || {
@@ -116,7 +120,8 @@ impl Conditions {
 
     /// Reports that the directory could not be opened at startup.
     pub(crate) fn unopened(&self, reason: &str) {
-        let effect = "the history goes on in memory, and on the disk as soon as that takes it";
+        let effect =
+            "the history continues in memory, and is written to disk again as soon as possible";
         self.unwritten.raise(Level::Warn, format_args!("{reason}: {effect}"));
     }
 }

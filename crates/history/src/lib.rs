@@ -363,10 +363,11 @@ impl History {
         }
         let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (named().next(), named().find(carries)) {
-            (_, Some(_)) => "it is not there in this time; ask for a longer one",
-            (Some(_), None) => "the metric exists, but none of its series carries these labels",
+            (_, Some(_)) => "the series has no samples in this window; use a longer window",
+            (Some(_), None) => "the metric exists, but none of its series has these labels",
             _ => {
-                "history has no metric of that name; check the name, and that a generation was made since"
+                "the history has no metric with that name; check the name, and that a snapshot was \
+                 taken after the metric was registered"
             }
         };
         Err(Error::NoSuchSeries {
@@ -414,7 +415,7 @@ impl History {
             return Err(Error::TimedOut(limit));
         }
         log.queue.counts().failing.map_or(Ok(()), |reason| {
-            let attempt = "write the history to the disk".to_owned();
+            let attempt = "write the history to disk".to_owned();
             Err(Error::Io { attempt, kind: std::io::ErrorKind::Other, reason })
         })
     }

@@ -18,49 +18,50 @@ tachometer_engine::labels! {
 }
 
 tachometer_engine::bundle! {
-    /// What a history records.
+    /// Metrics of the in-memory history.
     struct InMemory("tachometer_history_") {
         "History":
-        /// Memory that the history takes.
+        /// Memory used by the history.
         bytes: Gauge = "bytes", unit(Unit::Bytes);
-        /// Series of the history, those that ended too.
+        /// Series in the history, including those that have ended.
         series: Gauge = "series";
-        /// Columns of closed blocks.
+        /// Chunks in the history's closed blocks.
         chunks: Gauge = "chunks";
-        /// Chunks that left the history: their tier's span was over, or all bytes were taken.
+        /// Chunks removed from the history because they expired or the memory limit was reached.
         dropped: EnumFamily<Counter, Deleted> = "dropped_chunks_total";
-        /// Series that the history had no room for.
+        /// Series that the history refused because it was full.
         refused: Counter = "refused_series_total";
-        /// Rows of coarser tiers made before their step was over, as a series began anew.
+        /// Rows of coarser tiers written before the end of their step because a series was reset.
         early: Counter = "early_rows_total";
-        /// How often the engine's time was behind the last generation.
+        /// Times that the engine's clock was earlier than the previous snapshot.
         steps_back: Counter = "clock_steps_total";
-        /// Appending one generation to the history.
+        /// Time to append one snapshot to the history.
         append: Histogram = "append_seconds", unit(Unit::Nanoseconds);
     }
 }
 
 tachometer_engine::bundle! {
-    /// What a history in a directory records beside.
+    /// Additional metrics of a history that is stored on disk.
     struct OnDisk("tachometer_history_log_") {
         "History on disk":
-        /// Segments of the history that were damaged at the start, and skipped from there on.
+        /// History segments found damaged at startup. Each is skipped from the damage onward.
         damaged_segments: Gauge = "damaged_segments";
-        /// Bytes of the history that were damaged at the start, and skipped.
+        /// Damaged bytes of the history that were skipped at startup.
         damaged_bytes: Gauge = "damaged_bytes", unit(Unit::Bytes);
-        /// How long it took to read the history at the start.
+        /// Time taken to load the history at startup.
         replay: Gauge = "replay_seconds", unit(Unit::Seconds);
-        /// What the history takes on disk.
+        /// Disk space used by the history.
         bytes: Gauge = "bytes", unit(Unit::Bytes);
         /// Files of the history on disk.
         segments: Gauge = "segments";
         /// Bytes of the history that were written to disk.
         written: Counter = "written_bytes_total", unit(Unit::Bytes);
-        /// Rows of the history that were not written: too many waited, or the disk had no room or refused.
+        /// History rows not written because the queue was full, the disk was full, or the write
+        /// failed.
         dropped: EnumFamily<Counter, Unwritten> = "dropped_rows_total";
-        /// Segments of the history that were deleted: their tier's span was over, or all bytes were taken.
+        /// History segments deleted because they expired or the size limit was reached.
         deleted: EnumFamily<Counter, Deleted> = "deleted_segments_total";
-        /// How often the system refused to write, sync or delete the history.
+        /// Failed attempts to write, sync or delete history files.
         errors: Counter = "errors_total";
     }
 }

@@ -19,7 +19,7 @@ use tachometer_limits::{
 
 /// A builder for a [`History`].
 #[derive(Clone, Debug)]
-#[must_use = "nothing is kept until `start`"]
+#[must_use = "no history is kept until `start` is called"]
 pub struct HistoryBuilder {
     tiers: Vec<(Duration, Duration)>,
     max_bytes: usize,
@@ -197,15 +197,16 @@ impl HistoryBuilder {
             if holds { Ok(()) } else { Err(Error::InvalidSetting { setting, reason }) }
         };
         let (memory, disk) = (self.max_bytes, self.disk_bytes);
-        let reason = format!("{memory} is below {MIN_HISTORY_BYTES}: no series would have room");
+        let reason =
+            format!("{memory} is below the minimum of {MIN_HISTORY_BYTES}: no series would fit");
         check(memory >= MIN_HISTORY_BYTES, "max_bytes", reason)?;
-        let reason = format!("{disk} is below {MIN_HISTORY_DISK_BYTES}");
+        let reason = format!("{disk} is below the minimum of {MIN_HISTORY_DISK_BYTES}");
         check(disk >= MIN_HISTORY_DISK_BYTES, "disk_bytes", reason)?;
         let tiers = if self.tiers.is_empty() { &DEFAULT_HISTORY_TIERS[..] } else { &self.tiers };
-        let reason = format!("{} tiers are more than {MAX_HISTORY_TIERS}", tiers.len());
+        let reason = format!("{} tiers exceed the limit of {MAX_HISTORY_TIERS}", tiers.len());
         check(tiers.len() <= MAX_HISTORY_TIERS, "tier", reason)?;
         for &(step, span) in tiers {
-            let reason = format!("a step of {step:?} is below {MIN_HISTORY_STEP:?}");
+            let reason = format!("a step of {step:?} is below the minimum of {MIN_HISTORY_STEP:?}");
             check(step >= MIN_HISTORY_STEP, "tier", reason)?;
             let reason = format!(
                 "a span of {span:?} is not between the step of {step:?} and {MAX_HISTORY_SPAN:?}"
@@ -215,11 +216,13 @@ impl HistoryBuilder {
         for pair in tiers.windows(2) {
             let ((finer, span), (step, longer)) = (pair[0], pair[1]);
             let reason = format!(
-                "{step:?} for {longer:?} comes after {finer:?} for {span:?}: steps and spans rise from tier to tier"
+                "{step:?} for {longer:?} comes after {finer:?} for {span:?}: steps and spans must \
+                 increase from tier to tier"
             );
             check(step > finer && longer > span, "tier", reason)?;
             let reason = format!(
-                "a span of {span:?} before a step of {step:?} is too short: it has to reach over two steps of the next tier"
+                "a span of {span:?} before a step of {step:?} is too short: it must cover two \
+                 steps of the next tier"
             );
             check(span >= 2 * step, "tier", reason)?;
         }

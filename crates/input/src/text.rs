@@ -10,7 +10,7 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     String::from_utf8(utf8(bytes).into_owned()).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = 1 + before.iter().filter(|&&byte| byte == b'\n').count();
-        format!("line {line} has a character that is not in UTF-8; save the file as UTF-8")
+        format!("line {line} is not valid UTF-8; save the file as UTF-8")
     })
 }
 

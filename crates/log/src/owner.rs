@@ -33,13 +33,16 @@ impl Owner {
                     "" => "another process".to_owned(),
                     id => format!("process {id}"),
                 };
-                let why = format!("{holder} writes it");
+                let why = format!("{holder} is writing to the file");
                 return Err(io::Error::new(ErrorKind::ResourceBusy, why));
             }
         };
         // The owner before took it away between our opening and locking it: the next attempt makes another.
         if !crate::system::is_at(&file, &lock_path)? {
-            return Err(io::Error::new(ErrorKind::ResourceBusy, "another process writes it"));
+            return Err(io::Error::new(
+                ErrorKind::ResourceBusy,
+                "another process is writing to the file",
+            ));
         }
         // For the next one's error. On a full disk it stays without a number.
         let _ = file.set_len(0).and_then(|()| writeln!(&file, "{}", std::process::id()));
@@ -98,7 +101,8 @@ impl Keeping {
         match &trouble {
             Some(why) => {
                 let (what, path) = (self.what, self.path.display());
-                let line = format!("{what} ({path}) stays in memory, and is tried again: {why}");
+                let line =
+                    format!("{what} ({path}) stays in memory, and writing will be retried: {why}");
                 self.condition.raise(Level::Warn, line);
             }
             None => self.condition.clear(),

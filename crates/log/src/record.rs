@@ -79,7 +79,7 @@ pub enum Stopped {
 impl fmt::Display for Stopped {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Stopped::Torn => f.write_str("it ends within a record"),
+            Stopped::Torn => f.write_str("the file ends in the middle of a record"),
             Stopped::Damaged(reason) => f.write_str(reason),
             Stopped::Unreadable(error) => error.fmt(f),
         }
@@ -103,7 +103,7 @@ pub fn scan(
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         // Zeros stand where the file grew and its content was not synced.
         if length == 0 || length > longest {
-            return Err(Stopped::Damaged("the length of a record cannot be"));
+            return Err(Stopped::Damaged("a record has an invalid length"));
         }
         if (FRAME + length) as u64 > left {
             return Err(Stopped::Torn);
@@ -111,7 +111,7 @@ pub fn scan(
         payload.resize(length, 0);
         from.read_exact(&mut payload)?;
         if checksum.next(&frame[..4], &payload) != sum {
-            return Err(Stopped::Damaged("the checksum of a record is wrong"));
+            return Err(Stopped::Damaged("a record has an incorrect checksum"));
         }
         each(&payload).map_err(Stopped::Damaged)?;
         Ok((FRAME + length) as u64)

@@ -307,7 +307,8 @@ impl Rules {
                         state.alerts.values().filter(|one| one.is_active()).count() + left_out;
                     state.status.failures += 1;
                     state.status.last_error = Some(format!(
-                        "exceeded limit of {most} with {all} alerts: those that were there stay, {left_out} are left out"
+                        "exceeded limit of {most} with {all} alerts: existing alerts are kept, and \
+                         {left_out} are omitted"
                     ));
                     out.failures += 1;
                 }

@@ -111,7 +111,7 @@ impl Reader<'_> {
             return T::default();
         }
         found.unwrap_or_else(|| {
-            self.fail(node.at, format!("{what} is {}, {wanted} was expected", node.what()));
+            self.fail(node.at, format!("{what} is {}, but must be {wanted}", node.what()));
             T::default()
         })
     }
@@ -145,7 +145,7 @@ impl Reader<'_> {
 
     fn unknown(&mut self, key: &Node, place: &str, known: &str) {
         let name = key.text();
-        self.fail(key.at, format!("unknown key {name:?} in {place}: {known} were expected"));
+        self.fail(key.at, format!("unknown key {name:?} in {place}: expected one of {known}"));
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
@@ -160,7 +160,7 @@ impl Reader<'_> {
             for node in self.list(value, "groups") {
                 let group = self.group(node);
                 if !names.insert(group.name.clone()) {
-                    self.fail(node.at, "there is a group of this name already in this file");
+                    self.fail(node.at, "this file already has a group with this name");
                 }
                 self.group = None;
                 groups.push(group);
@@ -192,7 +192,7 @@ impl Reader<'_> {
                     // As in Prometheus, a negative limit is none.
                     Some(limit) => group.limit = u64::try_from(limit).unwrap_or(0),
                     None if value.is_null() => {}
-                    None => self.fail(value.at, "limit: a whole number was expected"),
+                    None => self.fail(value.at, "limit: expected a whole number"),
                 },
                 "rules" => {
                     for (index, node) in self.list(value, "rules").iter().enumerate() {
@@ -256,7 +256,7 @@ impl Reader<'_> {
             // Any text is a name, and an expression here a common mistake.
             if record.contains(['{', '}']) {
                 let reason = format!(
-                    "record: {record:?} is no metric name: one without braces was expected; selectors belong into expr"
+                    "record: {record:?} is not a valid metric name; remove the braces, and put selectors in expr"
                 );
                 self.fail(at("record"), reason);
             }
@@ -266,7 +266,12 @@ impl Reader<'_> {
                 ("annotations", !annotations.is_empty()),
             ] {
                 if is_set {
-                    self.fail(at(name), format!("{name} is for alerts, this rule records"));
+                    self.fail(
+                        at(name),
+                        format!(
+                            "{name} is only valid in alerting rules, but this is a recording rule"
+                        ),
+                    );
                 }
             }
         }
@@ -289,7 +294,7 @@ impl Reader<'_> {
         for (key, value) in self.map(node, &format!("{what}s")) {
             let name = key.text();
             if name.is_empty() || (what == "label" && name == METRIC_NAME) {
-                let reason = format!("{name:?} is no name of {what}s: any other text was expected");
+                let reason = format!("{name:?} is not a valid {what} name");
                 self.fail(key.at, reason);
                 continue;
             }

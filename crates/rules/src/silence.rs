@@ -47,14 +47,14 @@ impl Silences {
         // As in Alertmanager: a silence that matches every alert is a mistake.
         if silence.matchers.iter().all(|matcher| matcher.matches_value("")) {
             return Err(QueryError::invalid(
-                "a silence needs a matcher that does not take the empty text, or it would cover every alert",
+                "a silence needs a matcher that does not match the empty string, or it would cover every alert",
             ));
         }
         if self.all.len() >= MAX_SILENCES {
             return Err(QueryError::TooMany {
                 what: "silences",
                 limit: MAX_SILENCES as u64,
-                advice: "remove some, or use regular expressions to make some of them one",
+                advice: "remove some silences, or combine them with regular expressions",
             });
         }
         self.next += 1;

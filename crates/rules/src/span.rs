@@ -35,13 +35,13 @@ const UNITS: [(&[&str], u64); 10] = [
 ];
 const DAY: u64 = 86_400_000_000_000;
 
-const EXPECTED: &str = "expected a length of time: numbers with one of ns, us, ms, s, m, h, d, w, y each, as in \"500ms\" or \"1m30s\"";
+const EXPECTED: &str = "expected a duration: numbers that each have a unit (ns, us, ms, s, m, h, d, w, y), as in \"500ms\" or \"1m30s\"";
 
 impl std::str::FromStr for Span {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is none; {EXPECTED}");
+        let wrong = || format!("{text:?} is invalid; {EXPECTED}");
         let (mut rest, mut total) = (text.trim(), 0u64);
         loop {
             let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(wrong)?;
@@ -95,7 +95,7 @@ impl<'de> Deserialize<'de> for Span {
             type Value = Span;
 
             fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("a length of time, as in \"500ms\"")
+                f.write_str("a duration, as in \"500ms\"")
             }
 
             fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Span, E> {

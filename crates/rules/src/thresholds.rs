@@ -171,21 +171,22 @@ impl AlertConfig {
             let is_of_hotstuff = matches!(key, "byzantine_rate" | "safety_violations");
             let reason = match threshold {
                 Some(_) if is_of_hotstuff && self.consensus == ConsensusKind::Raft => {
-                    "Raft has no series for it, so its alert would never fire: leave it out"
+                    "Raft has no metric for this threshold, so its alert would never fire: remove it"
                         .to_owned()
                 }
                 Some(Threshold::Time(span)) if !is_time(span.0) => format!(
-                    "{span} is not from 1ms to {}, in whole milliseconds: an alert needs a time to go by",
+                    "{span} is out of range: use whole milliseconds between 1ms and {}",
                     Span(MAX_ALERT_TIME)
                 ),
                 Some(Threshold::Rate(rate)) if !(rate.is_finite() && rate >= 0.0) => {
-                    format!("{rate} is no rate: 0 or more a second was expected")
+                    format!("{rate} is not a valid rate: use a finite number of 0 or more per second")
                 }
                 Some(Threshold::Rate(0.0)) if key == "min_throughput" => {
-                    "0 is never gone below: more was expected, or leave it out".to_owned()
+                    "the threshold must be greater than 0; omit it to disable the alert".to_owned()
                 }
                 Some(Threshold::Part(part)) if !(0.0..1.0).contains(&part) => format!(
-                    "{part} is no threshold for a part of a whole: 0 or more and less than 1 was expected, as 0.9 for 90 %"
+                    "{part} is no threshold for a ratio: use a value of at least 0 and less than \
+                     1, such as 0.9 for 90 %"
                 ),
                 _ => continue,
             };
@@ -201,7 +202,8 @@ impl AlertConfig {
         match fits && prefix.len() <= tachometer_engine::limits::MAX_NAME_BYTES {
             true => Ok(()),
             false => Err(format!(
-                "no metric's name begins with {prefix:?}: letters, digits and _ were expected, no digit first"
+                "{prefix:?} is not a valid metric name prefix: use letters, digits and _, and do \
+                 not start with a digit"
             )),
         }
     }

@@ -91,9 +91,8 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
     let mut documents = Vec::new();
     let (mut nodes, mut bytes) = (0, 0);
     for event in Parser::new_from_str(text) {
-        let (event, span) = event.map_err(|error| {
-            (error.marker().into(), format!("this is no YAML: {}", error.info()))
-        })?;
+        let (event, span) = event
+            .map_err(|error| (error.marker().into(), format!("invalid YAML: {}", error.info())))?;
         let at = Place::from(&span.start);
         let is_alias = matches!(event, Event::Alias(_));
         let (node, anchor) = match event {
@@ -103,7 +102,7 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
             }
             Event::Alias(anchor) => match anchors.get(&anchor) {
                 Some(node) => (node.clone(), 0),
-                None => return fail(at, "an alias within what it stands for".to_owned()),
+                None => return fail(at, "an alias refers to a node that contains it".to_owned()),
             },
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
                 if open.len() >= MAX_RULE_FILE_DEPTH {
@@ -163,7 +162,7 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
         let Kind::Scalar(text, is_plain) = &key.kind else {
-            return Err((key.at, format!("a key is {}, a scalar was expected", key.what())));
+            return Err((key.at, format!("a key is {}, but must be a scalar", key.what())));
         };
         if let Some(first) = seen.insert(text.clone(), key.at.line) {
             return Err((key.at, format!("the key {text:?} is already set in line {first}")));
@@ -181,7 +180,7 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
     for one in merged.into_iter().flatten() {
         let what = one.what();
         let Kind::Map(more) = one.kind else {
-            let reason = format!("<< is {what}, a mapping or a list of mappings was expected");
+            let reason = format!("<< is {what}, but must be a mapping or a list of mappings");
             return Err((one.at, reason));
         };
         pairs.extend(

@@ -155,7 +155,7 @@ pub(super) fn reply(wanted: &Wanted) -> Reply {
 }
 
 fn no_memory() -> Reply {
-    Reply::error(Code::Unavailable, "there is no memory to pack the page")
+    Reply::error(Code::Unavailable, "not enough memory to compress the dashboard")
 }
 
 /// Whether a tag is in the list of an `If-None-Match` (RFC 9110, 13.1.2: the weak comparison).

@@ -129,7 +129,7 @@ impl<S: Stream> Connection<S> {
     pub(super) fn refused(stream: S, limits: Limits, now: Instant) -> Self {
         let new = Connection::new(stream, limits, now);
         let mut connection = Connection { refused: true, ..new };
-        let why = "as many connections are open as are served at once";
+        let why = "too many open connections";
         let reply = Reply::error(Code::Unavailable, why).with("Retry-After", "1");
         connection.begin(reply, None, now);
         connection
@@ -224,7 +224,7 @@ impl<S: Stream> Connection<S> {
                 Progress::Ended
             }
             State::Reading | State::Form { .. } => {
-                let why = "the request was not complete in time";
+                let why = "timed out while reading the request";
                 self.refuse(Code::RequestTimeout, why, now, site)
             }
             State::Evaluating { ref mut request, .. } => {
@@ -319,7 +319,7 @@ impl<S: Stream> Connection<S> {
                     return self.refuse(code, why, now, site);
                 }
                 Parsed::Partial if self.filled == self.buffer.len() => {
-                    let why = "the request's head is too long";
+                    let why = "the request line and headers are too long";
                     return self.refuse(Code::HeaderTooLarge, why, now, site);
                 }
                 Parsed::Partial if self.all_read => return Progress::Ended,

@@ -267,19 +267,20 @@ fn refused(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> Err
         address.to_socket_addrs().ok().and_then(|mut all| all.next()).map_or(0, |a| a.port());
     let advice = match error.kind() {
         ErrorKind::AddrInUse => format!(
-            "something listens there already, perhaps an earlier run of this program: \
-             `ss -ltnp 'sport = :{port}'` says who; choose another port, or 0 to let the system \
+            "another process is already listening there, perhaps an earlier run of this program \
+             (see `ss -ltnp 'sport = :{port}'`); choose another port, or 0 to let the system \
              choose"
         ),
         ErrorKind::PermissionDenied => format!(
-            "port {port} may need a privilege (ports below 1024 do: CAP_NET_BIND_SERVICE); choose \
-             a higher one"
+            "port {port} may require privileges (ports below 1024 need CAP_NET_BIND_SERVICE); \
+             choose a higher port"
         ),
-        ErrorKind::AddrNotAvailable => "no interface of this machine has that address; 127.0.0.1 \
-                                        is for this machine only, 0.0.0.0 for every network it \
-                                        is on"
-            .to_owned(),
-        _ => "give an address of this machine and a port, as in 127.0.0.1:9464".to_owned(),
+        ErrorKind::AddrNotAvailable => {
+            "no interface of this machine has that address; use 127.0.0.1 for local access only, \
+             or 0.0.0.0 for all interfaces"
+                .to_owned()
+        }
+        _ => "use an address of this machine and a port, such as 127.0.0.1:9464".to_owned(),
     };
     Error::Io {
         attempt: format!("listen on {address:?}"),

@@ -82,16 +82,16 @@ pub(super) struct Tally {
 }
 
 tachometer_engine::bundle! {
-    /// What the listener records.
+    /// Metrics of the HTTP listener.
     struct Handles("tachometer_http_") {
         "Listener":
         /// Requests by path and status code.
         requests: EnumFamily<Counter, (Path, Code)> = "requests_total";
-        /// From a request for the metrics to the last byte of the page.
+        /// Time from a scrape request to the last byte of its response.
         scrape: Histogram = "scrape_duration_seconds", unit(Unit::Nanoseconds);
-        /// Connections over the limit on their number.
+        /// Connections refused because of the connection limit.
         refused: Counter = "connections_refused_total";
-        /// Connections closed because they met a limit.
+        /// Connections closed because they reached a limit.
         closed: EnumFamily<Counter, Limit> = "connections_closed_total";
     }
 }
@@ -136,7 +136,7 @@ impl OwnMetrics {
     }
 
     pub(super) fn refused(&self) {
-        self.scrape_failed("the listener is at its limit of connections; raise `connections`");
+        self.scrape_failed("the listener has reached its connection limit; raise `connections`");
         self.tally.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(own) = &self.handles {
             own.refused.inc();

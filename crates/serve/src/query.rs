@@ -57,7 +57,7 @@ pub(super) fn parse(query: &str) -> Result<Query, String> {
                     "1" => false,
                     _ => {
                         return Err(format!(
-                            "refresh is {}; it may be 0 (the latest snapshot) or 1 (a fresh one)",
+                            "refresh is {}, but must be 0 (the latest snapshot) or 1 (a fresh one)",
                             shown(&value)
                         ));
                     }
@@ -65,7 +65,7 @@ pub(super) fn parse(query: &str) -> Result<Query, String> {
                 continue;
             }
             ("name[]", _) if value.is_empty() => {
-                return Err("name[] needs the name of a metric".to_owned());
+                return Err("name[] needs a metric name".to_owned());
             }
             ("name[]", _) => read.filter.names.push(value),
             (_, Some("")) => return Err("label[] needs a name, as in label[peer]=a".to_owned()),
@@ -75,14 +75,14 @@ pub(super) fn parse(query: &str) -> Result<Query, String> {
             },
             _ => {
                 return Err(format!(
-                    "{} is no parameter here; there are refresh, name[] and label[NAME]",
+                    "unknown parameter {}; the parameters are refresh, name[] and label[NAME]",
                     shown(&key)
                 ));
             }
         }
         filters += 1;
         if filters > MAX_HTTP_FILTERS {
-            return Err(format!("more than {MAX_HTTP_FILTERS} of name[] and label[NAME]"));
+            return Err(format!("more than {MAX_HTTP_FILTERS} name[] and label[NAME] filters"));
         }
     }
     // Sorted, so that equal filters compare equal.
@@ -119,7 +119,8 @@ pub(super) fn decoded(text: &str) -> Result<String, String> {
             byte => byte,
         });
     }
-    String::from_utf8(bytes).map_err(|_| format!("{} is not UTF-8 once decoded", shown(text)))
+    String::from_utf8(bytes)
+        .map_err(|_| format!("{} is not valid UTF-8 after percent-decoding", shown(text)))
 }
 
 #[cfg(test)]

@@ -11,11 +11,10 @@ use super::query;
 use tachometer_limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
 /// Answers other methods where forms are accepted.
-pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are understood";
+pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";
 
 /// Answers a client that accepts no coding.
-const NO_CODING: &str =
-    "Accept-Encoding refuses every coding that there is, and none at all as well";
+const NO_CODING: &str = "Accept-Encoding rejects every supported encoding, including identity";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rules {
@@ -85,7 +84,7 @@ impl Request {
     pub(super) fn with_body(mut self, body: Vec<u8>) -> Request {
         if let Asks::Api(call) = &mut self.asks {
             if body.len() > MAX_HTTP_FORM_BYTES {
-                let why = format!("a form has {MAX_HTTP_FORM_BYTES} bytes at most");
+                let why = format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes");
                 self.asks = Asks::Refused(Code::ContentTooLarge, why);
             } else {
                 call.body = body;
@@ -171,7 +170,10 @@ pub(super) fn parse(bytes: &[u8], rules: &Rules) -> Parsed {
         }
     }
     if hosts > 1 || (hosts == 0 && !old) {
-        return Parsed::Refused(Code::BadRequest, "an HTTP/1.1 request has one Host header");
+        return Parsed::Refused(
+            Code::BadRequest,
+            "an HTTP/1.1 request must have exactly one Host header",
+        );
     }
     let headers: Vec<_> = request.headers.iter().map(|one| (one.name, one.value)).collect();
     let (method, target) = (request.method.unwrap_or_default(), request.path.unwrap_or_default());
@@ -182,11 +184,13 @@ pub(super) fn parse(bytes: &[u8], rules: &Rules) -> Parsed {
             Parsed::Whole(Request { asks, keep_alive: false, ..request.clone() }, len)
         };
         return match length {
-            _ if chunked => refused(Code::LengthRequired, "a form comes with its Content-Length"),
-            Err(()) => refused(Code::BadRequest, "Content-Length is one number"),
+            _ if chunked => {
+                refused(Code::LengthRequired, "a form body requires a Content-Length header")
+            }
+            Err(()) => refused(Code::BadRequest, "Content-Length must be a single number"),
             Ok(form) if form > MAX_HTTP_FORM_BYTES => refused(
                 Code::ContentTooLarge,
-                &format!("a form has {MAX_HTTP_FORM_BYTES} bytes at most"),
+                &format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes"),
             ),
             Ok(form) => Parsed::Head(request, len, form),
         };
@@ -221,19 +225,19 @@ pub(super) fn read(method: &str, target: &str, headers: &Headers<'_>, rules: &Ru
     let open = path == Path::Health && !rules.auth.closed_health;
     let known = rules.auth.lets_in(all(headers, "authorization").next());
     if !open && !known {
-        let why = "user and password, or a token, are asked for here";
+        let why = "authentication required: send a user name and password, or a bearer token";
         return refused(path, Code::Unauthorized, why.to_owned());
     }
     if path == Path::Other {
         let at = &rules.prefix;
-        let page = if rules.has_page() { " (a page for people)" } else { "" };
-        let why = format!("there are {at}/{page}, {at}/metrics, {at}/health and {at}/stats here");
+        let page = if rules.has_page() { " (the dashboard)" } else { "" };
+        let why = format!("not found; try {at}/{page}, {at}/metrics, {at}/health or {at}/stats");
         return refused(path, Code::NotFound, why);
     }
     if let Some(endpoint) = endpoint {
         let takes_forms = endpoint.takes_forms();
         if method != "GET" && method != "HEAD" && (method != "POST" || !takes_forms) {
-            let why = if takes_forms { GET_OR_POST } else { "only GET and HEAD are understood" };
+            let why = if takes_forms { GET_OR_POST } else { "only GET and HEAD are supported" };
             return refused(path, Code::MethodNotAllowed, why.to_owned());
         }
         let kind = all(headers, "content-type").next().unwrap_or_default();
@@ -245,7 +249,7 @@ pub(super) fn read(method: &str, target: &str, headers: &Headers<'_>, rules: &Ru
         return Request { asks: Asks::Api(call), ..of(path) };
     }
     if method != "GET" && method != "HEAD" {
-        let why = "only GET and HEAD are understood".to_owned();
+        let why = "only GET and HEAD are supported".to_owned();
         return refused(path, Code::MethodNotAllowed, why);
     }
     if let Some(asset) = asset {

@@ -61,6 +61,6 @@ fn within<T: PartialOrd + fmt::Debug>(
         return Ok(());
     }
     let (least, most) = (range.start(), range.end());
-    let reason = format!("{value:?} is not from {least:?} to {most:?}");
+    let reason = format!("{value:?} is not between {least:?} and {most:?}");
     Err(Error::InvalidSetting { setting, reason })
 }

@@ -180,7 +180,7 @@ impl Site {
             Asks::Asset(wanted) => super::assets::reply(wanted),
             Asks::Page(_) => match page {
                 Some(page) if page.room.is_none() => {
-                    let why = "queries, answers and pages have taken the memory that they may: see /stats, and raise the budget's memory";
+                    let why = "the request memory budget is exhausted; see /stats, and raise `memory` in the budget";
                     self.own.scrape_failed(why);
                     Reply::error(Code::Unavailable, why).with("Retry-After", "1")
                 }
@@ -197,7 +197,7 @@ impl Site {
             // A listener and a router, which can keep a connection open, have streams of their own.
             Asks::Events(_) if request.bare => open_events(),
             Asks::Events(_) => {
-                let why = "events come as a stream, which only a listener or a router has";
+                let why = "events are streamed, which requires a listener or a router";
                 Reply::error(Code::NotImplemented, why)
             }
             Asks::Refused(code, why) => self.refusal(*code, why),
@@ -224,7 +224,7 @@ impl Site {
     pub(super) fn events(&self, last: Option<&str>) -> Result<(EventStream, Reply), Reply> {
         let stream = self.events.as_ref().and_then(|events| events.stream(last));
         let opened = stream.map(|stream| (stream, open_events())).ok_or_else(|| {
-            let why = "as many streams of events are open as are served at once";
+            let why = "too many open event streams";
             Reply::error(Code::Unavailable, why).with("Retry-After", "1")
         });
         let code = opened.as_ref().map_or_else(|refused| refused.code, |(_, head)| head.code);
@@ -254,9 +254,9 @@ impl Site {
         );
         let rows = [
             ("/metrics", "the metrics of this process"),
-            ("/metrics?refresh=0", "the same, as of the latest interval"),
-            ("/health", "whether the engine is well"),
-            ("/stats", "what the engine costs and holds"),
+            ("/metrics?refresh=0", "the same metrics, from the latest snapshot"),
+            ("/health", "the health of the engine"),
+            ("/stats", "the resource usage of the engine"),
         ];
         // Writing to a string does not fail.
         for (path, what) in rows {
@@ -286,7 +286,7 @@ impl Site {
         // Who stopped the engine on purpose has no ill process, only nothing to show any more.
         let (well, state, why) = match vital {
             Vital::Running if none_yet => {
-                let why = "the first interval is not over yet".to_owned();
+                let why = "the first snapshot has not been taken yet".to_owned();
                 (probe == Probe::Live, "starting", Some(why))
             }
             Vital::Running | Vital::ByHand => (true, vital.state(), None),

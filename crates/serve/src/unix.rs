@@ -62,15 +62,16 @@ fn remove_stale(path: &Path) -> io::Result<()> {
 fn advice(error: &io::Error) -> &'static str {
     match error.kind() {
         ErrorKind::AddrInUse => {
-            "somebody listens there, perhaps another instance of this program; choose another path"
+            "another process is already listening there, perhaps another instance of this program; \
+             choose another path"
         }
         ErrorKind::AlreadyExists => {
-            "there is a file that is no socket; remove it, or choose another path"
+            "the path exists and is not a socket; remove the file, or choose another path"
         }
-        ErrorKind::NotFound => "its directory does not exist; make it first",
+        ErrorKind::NotFound => "the parent directory does not exist; create it first",
         ErrorKind::PermissionDenied => {
-            "this user may not write to the directory; choose one of its own, as below /run"
+            "this user cannot write to the directory; choose a writable one, for example under /run"
         }
-        _ => "a path of less than 108 bytes, in a directory that this user may write to, will do",
+        _ => "use a path of less than 108 bytes in a directory that this user can write to",
     }
 }

@@ -134,8 +134,11 @@ impl fmt::Display for QuantileError {
 
 impl fmt::Display for Accuracy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let verdict =
-            if self.holds() { "as precise as it should be" } else { "not what was recorded" };
+        let verdict = if self.holds() {
+            "within the expected precision"
+        } else {
+            "does not match the recorded values"
+        };
         write!(f, "{verdict}: {} of {} values", self.counts.1, self.counts.0)?;
         write!(f, ", sum {} of {}", self.sums.1, self.sums.0)?;
         if let Some(worst) = self.worst {

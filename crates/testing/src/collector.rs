@@ -48,7 +48,7 @@ fn driven(registry: &Registry) -> (Arc<Engine>, ManualClock) {
     // A test should not see an incomplete snapshot because the machine stalled.
     let builder = Engine::builder().registry(registry).cut_timeout(TEST_CUT_TIMEOUT);
     let engine = builder.manual(&clock).start();
-    let engine = engine.unwrap_or_else(|error| panic!("no collector can be made: {error}"));
+    let engine = engine.unwrap_or_else(|error| panic!("cannot create a collector: {error}"));
     (Arc::new(engine), clock)
 }
 

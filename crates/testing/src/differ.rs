@@ -73,10 +73,10 @@ impl fmt::Display for Changed {
         f.write_str(&series_text(&self.name, &labels))?;
         match &self.did {
             Did::Nothing => f.write_str(" did not change"),
-            Did::Rose(by) => write!(f, " rose by {by}"),
+            Did::Rose(by) => write!(f, " increased by {by}"),
             Did::Went(Some(from), to) => write!(f, " went from {from} to {to}"),
             Did::Went(None, to) => write!(f, " is new, at {to}"),
-            Did::Counted(count, sum) => write!(f, " recorded {count} values, {sum} in all"),
+            Did::Counted(count, sum) => write!(f, " recorded {count} values with a sum of {sum}"),
             Did::Gone => f.write_str(" went"),
         }
     }
@@ -134,14 +134,14 @@ pub(super) fn missing(
     // Stable: series of one name stay in the order of their labels.
     all.sort_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
     let advice = match all.first() {
-        None => return format!("there is no {what}: nothing is registered here"),
+        None => return format!("there is no {what}: no metrics are registered"),
         Some((true, ..)) => {
-            "the metric is there, but no series of it carries these labels.".to_owned()
+            "the metric exists, but none of its series has these labels.".to_owned()
         }
         // A name that is less than half alike is no typing error.
         Some((false, alike, nearest, _)) if *alike >= 0.5 => format!("did you mean {nearest}?"),
-        Some(_) => "no name is like it.".to_owned(),
+        Some(_) => "no metric has a similar name.".to_owned(),
     };
     let lines = all.into_iter().map(|(_, _, _, line)| line);
-    format!("there is no {what}: {advice} There are:{}", list(lines))
+    format!("there is no {what}: {advice} Available series:{}", list(lines))
 }

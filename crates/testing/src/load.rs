@@ -37,7 +37,7 @@ fn positive(what: &str, value: f64) -> Result<f64, Error> {
     if value.is_normal() && value > 0.0 {
         return Ok(value);
     }
-    invalid("values", format!("{what} is {value}; a number above zero was expected"))
+    invalid("values", format!("{what} is {value}, but must be greater than zero"))
 }
 
 impl Values {
@@ -53,9 +53,10 @@ impl Values {
     pub fn uniform(low: u64, high: u64) -> Result<Values, Error> {
         match high.checked_sub(low).and_then(|span| span.checked_add(1)) {
             Some(count) => Ok(Values(Shape::Uniform { low, count })),
-            None => {
-                invalid("values", format!("{low} to {high} is no span of 1 to 2^64-1 integers"))
-            }
+            None => invalid(
+                "values",
+                format!("{low} to {high} must span between 1 and 2^64-1 integers"),
+            ),
         }
     }
 
@@ -86,7 +87,7 @@ impl Values {
     pub fn known(values: impl Into<Arc<[u64]>>) -> Result<Values, Error> {
         let values = values.into();
         if values.is_empty() {
-            return invalid("values", "a known workload has at least one value".to_owned());
+            return invalid("values", "a known workload needs at least one value".to_owned());
         }
         Ok(Values(Shape::Known(values)))
     }
@@ -127,15 +128,19 @@ fn checked_rate(per_second: f64) -> Result<f64, Error> {
     if (MIN_LOAD_RATE..=MAX_LOAD_RATE).contains(&per_second) {
         return Ok(per_second);
     }
-    invalid("rate", format!("{per_second} a second is not from {MIN_LOAD_RATE} to {MAX_LOAD_RATE}"))
+    invalid(
+        "rate",
+        format!("{per_second} per second is not between {MIN_LOAD_RATE} and {MAX_LOAD_RATE}"),
+    )
 }
 
 fn checked_span(what: &str, span: Duration) -> Result<u64, Error> {
     match u64::try_from(span.as_nanos()) {
         Ok(ns @ 1..) => Ok(ns),
-        _ => {
-            invalid("arrivals", format!("{what} is {span:?}; from 1 ns to 584 years was expected"))
-        }
+        _ => invalid(
+            "arrivals",
+            format!("{what} is {span:?}, but must be between 1 ns and 584 years"),
+        ),
     }
 }
 
@@ -163,7 +168,7 @@ impl Arrivals {
     pub fn bursts(size: u64, every: Duration) -> Result<Arrivals, Error> {
         let every_ns = checked_span("the time between bursts", every)?;
         if size == 0 {
-            return invalid("arrivals", "a burst has at least one operation".to_owned());
+            return invalid("arrivals", "a burst needs at least one operation".to_owned());
         }
         Ok(Arrivals(Pattern::Bursts { size, every_ns }))
     }

@@ -83,7 +83,7 @@ pub enum Fate {
 
 /// A builder for a [`Network`]. By default, messages arrive immediately, in order and exactly once.
 #[derive(Clone, Debug)]
-#[must_use = "there is no network until `build`"]
+#[must_use = "the network is not created until `build` is called"]
 pub struct NetworkBuilder {
     conditions: Conditions,
     /// Of random partitions: how often, how long, and until when.
@@ -117,7 +117,10 @@ impl Network {
     pub fn link(&self, from: usize, to: usize) -> Result<Link, Error> {
         let nodes = self.0.nodes;
         if from >= nodes || to >= nodes {
-            return invalid("link", format!("{from} to {to}, but nodes are 0 to {}", nodes - 1));
+            return invalid(
+                "link",
+                format!("cannot link {from} to {to}: the nodes are 0 to {}", nodes - 1),
+            );
         }
         let number = (from * nodes + to) as u64;
         let random = Random::stream(self.0.seed, "link", number);
@@ -229,13 +232,13 @@ impl NetworkBuilder {
     pub fn build(self) -> Result<Network, Error> {
         let NetworkBuilder { mut conditions, random } = self;
         if !(1..=MAX_NETWORK_NODES).contains(&conditions.nodes) {
-            let reason = format!("{} is not from 1 to {MAX_NETWORK_NODES}", conditions.nodes);
+            let reason = format!("{} is not between 1 and {MAX_NETWORK_NODES}", conditions.nodes);
             return invalid("nodes", reason);
         }
         let Conditions { loss, duplication, reordering, .. } = conditions;
         let shares = [("loss", loss), ("duplication", duplication), ("reordering", reordering)];
         if let Some((setting, share)) = shares.into_iter().find(|s| !(0.0..=1.0).contains(&s.1)) {
-            return invalid(setting, format!("{share} is no share from 0 to 1"));
+            return invalid(setting, format!("{share} is not between 0 and 1"));
         }
         if let Some(random) = random {
             add_random(&mut conditions, random)?;
@@ -245,8 +248,10 @@ impl NetworkBuilder {
             partition.side.dedup();
             let (side, nodes) = (&partition.side, conditions.nodes);
             if side.is_empty() || side.len() == nodes || side.iter().any(|node| *node >= nodes) {
-                let reason =
-                    format!("{side:?} is not some, and not all, of nodes 0 to {}", nodes - 1);
+                let reason = format!(
+                    "{side:?} must contain some, but not all, of the nodes 0 to {}",
+                    nodes - 1
+                );
                 return invalid("partition", reason);
             }
         }
@@ -261,9 +266,9 @@ fn check_count(partitions: usize) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::TooMany {
-        what: "partitions of a network".to_owned(),
+        what: "network partitions".to_owned(),
         limit: MAX_NETWORK_PARTITIONS,
-        advice: "draw them for a shorter time, or less often",
+        advice: "generate partitions over a shorter period, or less often",
     })
 }
 

@@ -65,7 +65,7 @@ impl Recorded {
         let rise = held(self.rise(name, labels));
         if rise != expected {
             let (what, family) = (series_text(name, labels), self.family(name));
-            panic!("{what} rose by {rise}, not by {expected}{family}");
+            panic!("{what} increased by {rise}, not by {expected}{family}");
         }
     }
 
@@ -108,7 +108,7 @@ impl Recorded {
         expected: &dyn Display,
     ) {
         let (what, family) = (series_text(name, labels), self.family(name));
-        panic!("{what} stands at {is}, not at {expected}{family}");
+        panic!("{what} is {is}, not {expected}{family}");
     }
 
     /// Asserts that a histogram exists, and returns its recorded values for further assertions.
@@ -147,14 +147,15 @@ impl Recorded {
         let (what, span) = (series_text(name, labels), self.since().span());
         if span.is_zero() {
             panic!(
-                "no time passed between the cuts, so {what}, which rose by {rise}, has no rate: move the clock"
+                "no time passed between the snapshots, so {what}, which increased by {rise}, has \
+                 no rate: advance the clock"
             );
         }
         let rate = rise as f64 / span.as_secs_f64();
         if !per_second.contains(&rate) {
             let family = self.family(name);
             panic!(
-                "{what} rose by {rate} a second ({rise} in {span:?}), not by {per_second:?}{family}"
+                "{what} increased by {rate} per second ({rise} in {span:?}), not by {per_second:?}{family}"
             );
         }
     }
@@ -184,11 +185,13 @@ impl Recorded {
         let [some, all] = [part, whole].map(|(name, labels)| held(self.rise(name, labels)));
         let [part, whole] = [part, whole].map(|(name, labels)| series_text(name, labels));
         if all == 0 {
-            panic!("{whole} did not rise, so {part} (which rose by {some}) is no share of it");
+            panic!(
+                "{whole} did not increase, so the share of {part} (which increased by {some}) is undefined"
+            );
         }
         let is = some as f64 / all as f64;
         if !share.contains(&is) {
-            panic!("{part} rose by {some}, {whole} by {all}: a share of {is}, not of {share:?}");
+            panic!("{part} increased by {some}, {whole} by {all}: a share of {is}, not {share:?}");
         }
     }
 
@@ -220,8 +223,8 @@ impl Recorded {
         let unexpected: Vec<String> =
             changed.iter().filter(is_unexpected).map(ToString::to_string).collect();
         let wrong: Vec<String> = [
-            ("what should not have changed did:", unexpected),
-            ("what should have changed did not:", unchanged),
+            ("these series changed unexpectedly:", unexpected),
+            ("these series were expected to change, but did not:", unchanged),
         ]
         .into_iter()
         .filter(|(_, series)| !series.is_empty())
@@ -247,7 +250,7 @@ impl Recorded {
         let what = series_text(name, labels);
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
             Some(other) if other != kind => {
-                format!("{what} is asked for as a {}, but it is a {}", kind.name(), other.name())
+                format!("{what} was requested as a {}, but it is a {}", kind.name(), other.name())
             }
             _ => self.missing_of_any(name, labels),
         }

@@ -95,9 +95,12 @@ impl std::error::Error for Waited {}
 impl fmt::Display for Waited {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Waited { what, limit, snapshots, .. } = self;
-        write!(f, "waited {limit:?} in vain until {what}, over {snapshots} snapshots. It was:")?;
+        write!(
+            f,
+            "timed out after {limit:?} and {snapshots} snapshots waiting until {what}. Observed values:"
+        )?;
         if self.values.is_empty() {
-            return write!(f, "\n  nothing: there was no snapshot");
+            return write!(f, "\n  none: no snapshot was taken");
         }
         for (index, (at, value)) in self.values.iter().enumerate() {
             if self.left_out > 0 && index == KEPT_FIRST {
@@ -105,7 +108,7 @@ impl fmt::Display for Waited {
             }
             write!(f, "\n  {:>9.3} s  {value}", at.as_secs_f64())?;
         }
-        write!(f, "\n  and so it stayed")
+        write!(f, "\n  (unchanged after that)")
     }
 }
 

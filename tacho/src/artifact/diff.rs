@@ -146,7 +146,7 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
         }
     }
     let parts =
-        [("counters, a second", rates), ("levels", stands), ("distributions", distributions)];
+        [("counters, per second", rates), ("levels", stands), ("distributions", distributions)];
     for (title, part) in parts.into_iter().filter(|(_, part)| !part.is_empty()) {
         header(out, title)?;
         out.push_str(&part);

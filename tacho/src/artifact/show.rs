@@ -28,7 +28,7 @@ pub fn show(run: &Run, all: bool) -> String {
 pub fn verdict(run: &Run) -> String {
     let mut text = run.status.to_string();
     if run.status == Status::Running {
-        text += " (it goes on, or was killed)";
+        text += " (still running, or killed)";
     }
     if let Some(error) = &run.error {
         text += &format!(": {}", escape(error));
@@ -57,9 +57,9 @@ fn write_head(out: &mut String, run: &Run) -> std::fmt::Result {
     }
     let counts = [
         (run.panics, "panics"),
-        (run.failed_writes, "writes that failed"),
-        (run.dropped_events, "events that are not kept"),
-        (run.dropped_facts, "facts that are not kept"),
+        (run.failed_writes, "failed writes"),
+        (run.dropped_events, "dropped events"),
+        (run.dropped_facts, "dropped facts"),
     ];
     for (count, name) in counts.into_iter().filter(|(count, _)| *count > 0) {
         row(name, &grouped(count))?;
@@ -83,10 +83,10 @@ fn write_memory(out: &mut String, run: &Run) -> std::fmt::Result {
 fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
     let rows = rows(run, all);
     if rows.is_empty() {
-        let why = if run.metrics_left_out { "too many to be kept" } else { "none" };
+        let why = if run.metrics_left_out { "dropped at the limit" } else { "none" };
         return writeln!(out, "\nmetrics: {why}");
     }
-    writeln!(out, "\n{:<48}{:>16}{:>14}", "counters and levels", "", "a second")?;
+    writeln!(out, "\n{:<48}{:>16}{:>14}", "counters and gauges", "", "per second")?;
     for (name, (unit, row)) in &rows {
         match row {
             Row::Counter(count) => {

@@ -48,7 +48,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         count => format!("{count} targets"),
     };
     match fleet.page() {
-        Some(page) => terminal::note_line(format_args!("{targets}; live page at {page}")),
+        Some(page) => terminal::note_line(format_args!("{targets}; dashboard at {page}")),
         None => terminal::note_line(format_args!("{targets}; nothing is served")),
     }
     let runtime = tokio::runtime::Builder::new_current_thread()

@@ -12,7 +12,7 @@ use super::{at, ms};
 /// The group of these rules.
 pub(super) const GROUP: &str = "recorded";
 /// What to do about rules that are in no directory.
-const ADVICE: &str = "This program's own rules are not here: --rules FILE";
+const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
 /// An alert that stands for one whose name is not known.
 const UNNAMED: &str = "RecordedAlert";
 /// Data that end so much before the others' have ended early.
@@ -94,7 +94,7 @@ fn unnamed() -> Value {
             "tachometer_rule_alerts{{alertstate=\"firing\"}} > 0 unless on () tachometer_health_state \
              unless on () ALERTS{{alertstate=\"firing\",alertname!=\"{UNNAMED}\"}}"
         ),
-        "annotations": { "summary": "{{ $value }} of the program's alerts fired", "action": ADVICE },
+        "annotations": { "summary": "{{ $value }} of the program's alerts were firing", "action": ADVICE },
     })
 }
 
@@ -105,8 +105,8 @@ fn unwatched() -> Value {
         "expr": "vector(1) unless on () {__name__=~\"tachometer_rule_alerts|tachometer_health_state\"}",
         "labels": { "severity": "warning" },
         "annotations": {
-            "summary": "No rule says whether this process was well",
-            "action": "Give some: --rules FILE",
+            "summary": "No rules are available to assess this process's health",
+            "action": "Load rules with --rules FILE",
         },
     })
 }
@@ -122,8 +122,8 @@ fn early(ends: &[(String, Duration)], to: Duration) -> Vec<Value> {
             "expr": format!("vector(time() - {}) > {}", end.as_secs_f64(), EARLY.as_secs()),
             "labels": { "instance": name, "component": name, "severity": "critical" },
             "annotations": {
-                "summary": format!("Its data end {first}at {}", at(*end)),
-                "description": "{{ $value | humanizeDuration }} before those of others.",
+                "summary": format!("The data ends {first}at {}", at(*end)),
+                "description": "Other processes have data for another {{ $value | humanizeDuration }}.",
             },
         })
     };

@@ -61,7 +61,7 @@ pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     let opened = Opened::start(args)?;
     terminal::note(&opened.said);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.context("signals cannot be waited for")?;
+    let runtime = runtime.context("cannot wait for signals")?;
     runtime.block_on(async {
         let ended = crate::run::ended(None);
         tokio::pin!(ended);
@@ -102,7 +102,7 @@ impl Read {
             let (name, path) = named(text);
             ensure!(
                 all.iter().all(|(known, _): &(String, History)| *known != name),
-                "two directories are called {name:?}; give one another name, as other={}",
+                "two directories are named {name:?}; give one another name, as in other={}",
                 path.display()
             );
             let history = history(&name, &path)?;
@@ -118,7 +118,8 @@ impl Read {
             ends.push((name.clone(), to));
             began = began.min(from);
         }
-        let ended = ends.iter().map(|(_, end)| *end).max().context("there is no generation yet")?;
+        let ended =
+            ends.iter().map(|(_, end)| *end).max().context("no snapshot has been taken yet")?;
         let series = all.iter().map(|(_, history)| history.series()).sum();
         let source: Arc<dyn Source> = match <[_; 1]>::try_from(all) {
             Ok([(_, history)]) => Arc::new(history),
@@ -177,7 +178,7 @@ impl Opened {
                 let place = listen::place(&settings, listener, "/");
                 format!("as of {}, {ago} ago: {place}", at(to))
             }
-            None => "nothing is served".to_owned(),
+            None => "the listener is disabled".to_owned(),
         };
         Ok(Opened { said, engine, _rules: rules, _listener: listener })
     }
@@ -222,7 +223,7 @@ fn stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     let line = |one: &InstantSample| {
         let (thread, seconds) = (one.labels.get("thread"), one.value.as_float());
         let (thread, seconds) = (thread.unwrap_or_default(), seconds.unwrap_or_default());
-        format!("  thread {thread:?} was inside a record or a group for {seconds:.1} s\n")
+        format!("  thread {thread:?} was inside an update or a group for {seconds:.1} s\n")
     };
     Ok(found.iter().map(line).collect())
 }

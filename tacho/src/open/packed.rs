@@ -22,8 +22,8 @@ const SEGMENT: &str = ".history";
 
 /// Packs what `directory` has now into `file`, while its process may go on. An existing `file` is not replaced.
 pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
-    let cannot = || format!("{} cannot be packed", directory.display());
-    let cannot_make = || format!("{} cannot be made", file.display());
+    let cannot = || format!("cannot archive {}", directory.display());
+    let cannot_make = || format!("cannot create {}", file.display());
     ensure!(
         file.symlink_metadata().is_err(),
         "{}: File exists; choose another name, or remove it",
@@ -41,9 +41,7 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         // Old ones are deleted meanwhile, and the newest grows.
         let segment = match File::open(entry.path()) {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
-            opened => {
-                opened.with_context(|| format!("{} cannot be read", entry.path().display()))?
-            }
+            opened => opened.with_context(|| format!("cannot read {}", entry.path().display()))?,
         };
         let length = segment.metadata().with_context(cannot)?.len();
         let mut header = tar::Header::new_gnu();
@@ -54,7 +52,7 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     }
     ensure!(
         segments > 0,
-        "{} has no history; name a directory that a process keeps it in",
+        "{} has no history; specify the history directory of a process",
         directory.display()
     );
     let written = archive.into_inner().and_then(GzEncoder::finish).and_then(|out| {
@@ -72,9 +70,10 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
 
 /// Unpacks what [`pack`] made. The folder goes with the value.
 pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
-    let cannot =
-        || format!("{} cannot be read; `tacho artifact pack` makes such files", file.display());
-    let folder = tempfile::tempdir().context("no temporary folder can be made")?;
+    let cannot = || {
+        format!("cannot read {}; expected an archive from `tacho artifact pack`", file.display())
+    };
+    let folder = tempfile::tempdir().context("cannot create a temporary directory")?;
     let from = File::open(file).with_context(cannot)?;
     let expanded =
         from.metadata().with_context(cannot)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);

@@ -24,7 +24,7 @@ pub fn marked(expression: &str, reason: &str) -> String {
             out.push_str(&format!("{}\n", mark(text, column)));
         }
     }
-    format!("the expression cannot be read here:\n{out}{reason}")
+    format!("cannot parse the expression:\n{out}{reason}")
 }
 
 /// An error about files, and behind each of its lines the one that it is about.

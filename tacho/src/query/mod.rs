@@ -59,5 +59,5 @@ fn time(text: &str) -> Result<i64, String> {
             i64::try_from(since.as_millis()).ok()
         }),
     };
-    ms.ok_or_else(|| "give seconds since 1970, or a time such as 2026-11-21T17:00:00Z".to_owned())
+    ms.ok_or_else(|| "use seconds since 1970, or a time such as 2026-11-21T17:00:00Z".to_owned())
 }

@@ -71,9 +71,9 @@ pub fn nothing(at_ms: i64, newest_ms: i64) -> String {
     let (at, newest) = (moment(at_ms), moment(newest_ms));
     match at_ms > newest_ms {
         true => format!(
-            "no series have this at {at}: the data end at {newest}, which is asked for without --at\n"
+            "no series match at {at}: the data ends at {newest}; omit --at to query that time\n"
         ),
-        false => format!("no series have this at {at}\n"),
+        false => format!("no series match at {at}\n"),
     }
 }
 
@@ -331,8 +331,8 @@ mod tests {
                       up{node=\"node two\"}  -12.5\n";
         assert_eq!(text(&answer, Some(&times), 10_000), wanted);
         assert!(!text(&answer, None, 10_000).contains("AGE"));
-        assert_eq!(nothing(0, 0), "no series have this at 1970-01-01T00:00:00.000Z\n");
-        assert!(nothing(60_000, 0).contains("the data end at 1970-01-01T00:00:00.000Z"));
+        assert_eq!(nothing(0, 0), "no series match at 1970-01-01T00:00:00.000Z\n");
+        assert!(nothing(60_000, 0).contains("the data ends at 1970-01-01T00:00:00.000Z"));
         assert!(nothing(i64::MIN, 0).contains("no series"));
     }
 

@@ -154,6 +154,6 @@ pub(super) fn share(text: &str) -> Result<f64, String> {
     };
     match digits.parse::<f64>() {
         Ok(number) if (0.0..=whole).contains(&number) => Ok(number / whole),
-        _ => Err("write it as 0.1% or 0.001".to_owned()),
+        _ => Err("use a value such as 0.1% or 0.001".to_owned()),
     }
 }

@@ -101,7 +101,7 @@ impl<S: Soaked> Workload for Driven<S> {
             flatten(ended)?;
         }
         if let Some(ended) = self.clients.try_join_next() {
-            ended.context("a client has panicked")?;
+            ended.context("a client panicked")?;
         }
         self.system.check().await
     }

@@ -19,7 +19,7 @@ impl FromStr for Growth {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let hint = || "write it as 20% or 64MiB".to_owned();
+        let hint = || "use a value such as 20% or 64MiB".to_owned();
         if let Some(digits) = text.strip_suffix('%') {
             let percent: f64 = digits.trim_end().parse().map_err(|_| hint())?;
             let is_sound = percent.is_finite() && percent >= 0.0;
@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(read("64MiB"), Ok(Growth::Bytes(64 * MIB)));
         assert_eq!((read("1 KiB"), read("7B")), (Ok(Growth::Bytes(1024)), Ok(Growth::Bytes(7))));
         for bad in ["", "20", "-1%", "x%", "NaN%", "64M", "99999999999GiB", "MiB"] {
-            assert_eq!(read(bad), Err("write it as 20% or 64MiB".to_owned()), "{bad}");
+            assert_eq!(read(bad), Err("use a value such as 20% or 64MiB".to_owned()), "{bad}");
         }
         assert_eq!((share("0.1%"), share("0.001"), share("1")), (Ok(0.001), Ok(0.001), Ok(1.0)));
         assert!(share("2").is_err() && share("101%").is_err() && share("NaN").is_err());

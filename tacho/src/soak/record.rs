@@ -59,16 +59,26 @@ impl Handles {
     fn register(registry: &Registry) -> Result<Self, Error> {
         let counter = |name: &str, help: &str| registry.counter(name, help);
         let by_peer =
-            registry.metric("soak_by_peer_total", "Records by peer.").limit(PEERS as usize / 2);
+            registry.metric("soak_by_peer_total", "Updates, by peer.").limit(PEERS as usize / 2);
         Ok(Self {
-            started: counter("soak_batches_started_total", "Batches begun.")?,
-            finished: counter("soak_batches_finished_total", "Batches ended.")?,
+            started: counter("soak_batches_started_total", "Batches started.")?,
+            finished: counter("soak_batches_finished_total", "Batches finished.")?,
             pairs: [
-                counter("soak_first_of_pair_total", "Recorded in groups with the second.")?,
-                counter("soak_second_of_pair_total", "Recorded in groups with the first.")?,
+                counter(
+                    "soak_first_of_pair_total",
+                    "The first of two counters that are updated in one group.",
+                )?,
+                counter(
+                    "soak_second_of_pair_total",
+                    "The second of two counters that are updated in one group.",
+                )?,
             ],
-            balance: registry.up_down_counter("soak_balance", "Back at zero after each batch.")?,
-            sizes: registry.histogram("soak_size", "Sizes of a log-normal distribution.")?,
+            balance: registry.up_down_counter(
+                "soak_balance",
+                "A balance that returns to zero after each batch.",
+            )?,
+            sizes: registry
+                .histogram("soak_size", "Sizes drawn from a log-normal distribution.")?,
             by_peer: by_peer.family(["peer"])?,
         })
     }
@@ -129,8 +139,7 @@ impl Workload for Record {
     }
 
     async fn start(setting: &Setting) -> anyhow::Result<Self> {
-        let handles =
-            Handles::register(setting.registry()).context("metrics cannot be registered")?;
+        let handles = Handles::register(setting.registry()).context("cannot register metrics")?;
         let count = setting.clients.unwrap_or(THREADS);
         let (is_over, tally) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()));
         let mut lanes = Vec::new();
@@ -147,7 +156,7 @@ impl Workload for Record {
                 tally: tally.clone(),
             };
             let thread = std::thread::Builder::new().name("soak-lane".to_owned());
-            lanes.push(thread.spawn(|| lane.run()).context("a thread cannot be started")?);
+            lanes.push(thread.spawn(|| lane.run()).context("cannot start a thread")?);
         }
         Ok(Self { engine: setting.engine.clone(), is_over, lanes, tally })
     }
@@ -156,7 +165,7 @@ impl Workload for Record {
         if let Some(ended) = self.lanes.iter().position(JoinHandle::is_finished) {
             let lane = self.lanes.swap_remove(ended);
             join(lane)?;
-            bail!("a thread has ended by itself");
+            bail!("a thread exited unexpectedly");
         }
         let now = self.engine.refresh();
         // One that is not complete says so, and promises less.
@@ -168,7 +177,7 @@ impl Workload for Record {
         self.is_over.store(true, Ordering::Relaxed);
         let Self { lanes, engine, tally, .. } = self;
         let joined = tokio::task::spawn_blocking(move || lanes.into_iter().try_for_each(join));
-        joined.await.context("the threads cannot be waited for")??;
+        joined.await.context("cannot join the threads")??;
         let now = engine.refresh();
         check(&now)?;
         let wanted = *tally.lock().unwrap_or_else(PoisonError::into_inner);
@@ -182,13 +191,13 @@ impl Workload for Record {
         };
         ensure!(counted == wanted, "the engine has {counted:?}, but {wanted:?} was recorded");
         let balance = now.up_down_counter("soak_balance")?;
-        ensure!(balance == 0, "what was added and taken away again stands at {balance}");
+        ensure!(balance == 0, "the balance is {balance} instead of 0");
         Ok(())
     }
 }
 
 fn join(lane: JoinHandle<anyhow::Result<()>>) -> anyhow::Result<()> {
-    lane.join().map_err(|_| anyhow::anyhow!("a thread of the workload has panicked"))?
+    lane.join().map_err(|_| anyhow::anyhow!("a workload thread panicked"))?
 }
 
 /// One thread after the other, until the run is over.
@@ -214,9 +223,8 @@ impl Lane {
             let recorded = std::thread::scope(|scope| {
                 let live = || self.live(life, &mut random, &sizes);
                 let worker = std::thread::Builder::new().name("soak-worker".to_owned());
-                let worker =
-                    worker.spawn_scoped(scope, live).context("a thread cannot be started")?;
-                worker.join().map_err(|_| anyhow::anyhow!("a recording thread has panicked"))
+                let worker = worker.spawn_scoped(scope, live).context("cannot start a thread")?;
+                worker.join().map_err(|_| anyhow::anyhow!("a recording thread panicked"))
             })?;
             let mut all = self.tally.lock().unwrap_or_else(PoisonError::into_inner);
             all.batches += recorded.batches;

@@ -82,7 +82,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verdict = match self.status {
             Verdict::Passed => "passed",
-            Verdict::Stopped => "stopped before its time",
+            Verdict::Stopped => "stopped early",
             Verdict::Failed(_) => "failed",
         };
         writeln!(f, "soak of {}, seed {}: {verdict}", self.workload, self.seed)?;
@@ -92,7 +92,7 @@ impl fmt::Display for Report {
             ("operations", grouped(self.operations)),
             ("succeeded", grouped(self.succeeded)),
             ("failed", grouped(self.failed)),
-            ("succeeded a second", grouped(self.per_second as u64)),
+            ("succeeded per second", grouped(self.per_second as u64)),
         ];
         write_facts(f, rows)?;
         write_distributions(f, self.latency.as_slice())?;
@@ -142,7 +142,7 @@ soak of raft, seed 42: failed
   operations                          60,006
   succeeded                           60,000
   failed                                   6
-  succeeded a second                   1,000
+  succeeded per second                 1,000
 
 memory            resident       virtual   threads
        0.0s       10.0 MiB     160.0 MiB         9

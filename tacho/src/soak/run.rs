@@ -108,7 +108,7 @@ fn artifact<W: Workload>(
 async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Setting, W)> {
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).label("workload", W::NAME);
-    let engine = Arc::new(engine.start().context("the engine cannot be started")?);
+    let engine = Arc::new(engine.start().context("cannot start the engine")?);
     let setting = Setting {
         seed,
         clients: args.clients,
@@ -146,7 +146,7 @@ impl Soak<'_> {
             errors.push(format!("no operation succeeded in {duration:.1?}"));
         }
         if let Some(panics @ 1..) = self.artifact.as_ref().map(Artifact::panics) {
-            errors.push(format!("{panics} threads panicked; the artifact has what they said"));
+            errors.push(format!("{panics} threads panicked; their messages are in the artifact"));
         }
         let status = match end {
             _ if !errors.is_empty() => Verdict::Failed(errors.clone()),

@@ -84,12 +84,12 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     if let Some(why) = &view.lost {
         first.push(Span::styled(" GONE ", of_severity("failing")));
         first.push(Span::from(format!(" {why}")).red());
-        return vec![Row::from(first), Row::from("What follows is what it said last.").dim()];
+        return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
     if view.is_silent() {
         let silence = figures::seconds(view.silence);
-        first.push(Span::styled(format!(" NO ANSWER for {silence} "), of_severity("failing")));
-        return vec![Row::from(first), Row::from("What follows is what it said last.").dim()];
+        first.push(Span::styled(format!(" NO RESPONSE for {silence} "), of_severity("failing")));
+        return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
     first.push(Span::styled(format!(" {} ", view.status()), of_severity(view.status())));
     if health.is_stale() {
@@ -130,9 +130,7 @@ fn alerts(view: &View) -> Vec<Row<'_>> {
     let mut rows: Vec<_> =
         degraded.map(|one| problem("degraded", format!(" {}", one.what))).collect();
     match &view.alerts_error {
-        Some(error) => {
-            rows.push(problem("unknown ", format!(" The alerts cannot be read: {error}")))
-        }
+        Some(error) => rows.push(problem("unknown ", format!(" Cannot read the alerts: {error}"))),
         None => rows.extend(causes(&view.alerts)),
     }
     rows
@@ -209,7 +207,7 @@ fn keys<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
             Span::from("PromQL: ").bold(),
             Span::from(text),
             Span::from("▏"),
-            Span::from("   Enter asks, Esc leaves").dim(),
+            Span::from("   Enter runs, Esc cancels").dim(),
         ]);
     }
     let range = humantime::format_duration(state.range()).to_string();

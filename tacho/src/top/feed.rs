@@ -51,7 +51,7 @@ fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     let values = Document::parse(text.as_bytes())?.values();
     anyhow::ensure!(
         values <= MAX_TOP_RESPONSE_VALUES,
-        "it has {values} JSON values, the limit is {MAX_TOP_RESPONSE_VALUES}"
+        "the response has {values} JSON values, but the limit is {MAX_TOP_RESPONSE_VALUES}"
     );
     Ok(serde_json::from_str(text)?)
 }
@@ -135,12 +135,14 @@ impl Feed {
             self.backend.get(path, &[]).map_err(|error| in_words(&self.url, &error))?;
         if status != 200 {
             return Err(anyhow!(
-                "{}{path} answers with status {status}\nThe process must serve its page (feature `page`), as `tacho raft` does.",
+                "{}{path} returned status {status}\nThe process must serve the dashboard (feature \
+                 `page`), as `tacho raft` does.",
                 self.url
             ));
         }
-        let reply: Reply<T> = parse(&text)
-            .map_err(|error| anyhow!("{}{path} is not as expected: {error}", self.url))?;
+        let reply: Reply<T> = parse(&text).map_err(|error| {
+            anyhow!("{}{path} returned an unexpected response: {error}", self.url)
+        })?;
         Ok(reply.data)
     }
 

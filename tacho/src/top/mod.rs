@@ -73,8 +73,8 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     std::thread::Builder::new()
         .name("tacho-feed".to_owned())
         .spawn(move || follow(&mut feed, &questions, &said))
-        .context("no thread can be started")?;
-    let mut terminal = ratatui::try_init().context("the terminal cannot be used")?;
+        .context("cannot start a thread")?;
+    let mut terminal = ratatui::try_init().context("cannot use the terminal")?;
     let shown = show(&mut terminal, first, &mut state, &asked, &answers);
     ratatui::restore();
     shown
@@ -107,7 +107,7 @@ fn show(
     answers: &Receiver<View>,
 ) -> anyhow::Result<()> {
     let mut wanted = state.wanted();
-    let lost = "the thread that asks has ended";
+    let lost = "the polling thread exited";
     questions.send(wanted.clone()).context(lost)?;
     let mut heard = Instant::now();
     loop {
@@ -123,8 +123,8 @@ fn show(
         let drawn = io::stdout()
             .sync_update(|_| terminal.draw(|frame| draw::page(frame, &view, state)).map(drop));
         drawn.and_then(|drawn| drawn).context("cannot draw")?;
-        if event::poll(PATIENCE).context("no keys can be read")?
-            && let Event::Key(key) = event::read().context("no keys can be read")?
+        if event::poll(PATIENCE).context("cannot read keyboard input")?
+            && let Event::Key(key) = event::read().context("cannot read keyboard input")?
             && key.kind == KeyEventKind::Press
             && state.key(key, &view)
         {

@@ -101,10 +101,13 @@ fn a_page_says_when_data_are_old_and_when_the_process_is_gone() {
     view.health.age_seconds = Some(9.0);
     assert!(drawn(&view, &state).contains("STALE"));
     view.silence = Duration::from_secs(5);
-    assert!(drawn(&view, &state).contains("NO ANSWER for 5s"));
+    assert!(drawn(&view, &state).contains("NO RESPONSE for 5s"));
     view.lost = Some("nobody answers".into());
     let text = drawn(&view, &state);
-    assert!(text.contains(" GONE  nobody answers") && text.contains("what it said last"), "{text}");
+    assert!(
+        text.contains(" GONE  nobody answers") && text.contains("last data received"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -120,7 +123,8 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
     assert_eq!(view.status(), "degraded");
     view.alerts_error = Some("timed out".into());
     let text = drawn(&view, &State::new(Duration::from_secs(300)));
-    for expected in ["9464  unknown ", "degraded the history is full", "cannot be read: timed out"]
+    for expected in
+        ["9464  unknown ", "degraded the history is full", "Cannot read the alerts: timed out"]
     {
         assert!(text.contains(expected), "{expected:?} is missing in\n{text}");
     }

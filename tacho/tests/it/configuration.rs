@@ -89,9 +89,9 @@ fn a_file_is_checked_with_what_it_names() {
     let wanted = [
         "tacho.toml is valid",
         "engine: a snapshot every 2s, node=\"n1\"",
-        "recording: 2 significant figures, 1 for raft_*; 1000 series a family; one event in 16",
-        "listener: http://127.0.0.1:9464/internal/metrics; for the user ann, whose password is in the file",
-        "for a token that is in the configuration; from 127.0.0.0/8",
+        "recording: 2 significant figures, 1 for raft_*; 1000 series per family; sampled metrics record one event in 16",
+        "listener: http://127.0.0.1:9464/internal/metrics; accepts the user ann, whose password is in the file",
+        "accepts a token that is in the configuration; from 127.0.0.0/8",
         "push: the last flush takes at most 5s",
         "target store: victoria-metrics at http://store:8428?********, every 10s, token in the variable TACHO_TEST_STORE_TOKEN",
     ];

@@ -66,7 +66,7 @@ fn the_command_writes_what_is_asked_for() {
         assert!(out.join(format!("prometheus/rules/{name}.yml")).exists(), "{said}");
     }
     for (line, reason) in [
-        ("grafana --bundle raf-t", "there is no bundle \"raf-t\"; there are raft, "),
+        ("grafana --bundle raf-t", "unknown bundle \"raf-t\"; the bundles are raft, "),
         ("prometheus --target http://host", "must have the form host:port"),
     ] {
         let (is_right, said) = generate(line, &out.join("wrong"));

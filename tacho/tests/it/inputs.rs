@@ -136,7 +136,7 @@ fn responses_that_expand_are_refused_within_bounded_memory() {
     });
     assert_refused(Path::new("."), &format!("query up --url {url}"), "missing field `metric`");
     let url = server(|_| (200, format!(r#"{{"data":[{}0]}}"#, "0,".repeat(1 << 20))));
-    assert_refused(Path::new("."), &format!("top --once {url}"), "JSON values, the limit is");
+    assert_refused(Path::new("."), &format!("top --once {url}"), "JSON values, but the limit is");
 }
 
 #[test]

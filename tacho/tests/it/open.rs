@@ -118,7 +118,7 @@ fn a_thread_that_held_snapshots_up_is_named() {
             history.sync(Duration::from_secs(60)).expect("it is written");
             let (_open, _, said) = opened(&[&directory]);
             assert_eq!(
-                said.contains("thread \"applier\" was inside a record or a group"),
+                said.contains("thread \"applier\" was inside an update or a group"),
                 names,
                 "{said}"
             );
@@ -147,7 +147,7 @@ fn what_is_no_history_is_said() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().display().to_string();
     let (ended, _, err) = output(tacho("open").arg(&path));
-    assert!(!ended.status.success() && err.contains("no history is there"), "{err}");
+    assert!(!ended.status.success() && err.contains("contains no history"), "{err}");
     let file = folder.path().join("notes.txt");
     std::fs::write(&file, "not packed").expect("a file");
     let (_, _, err) = output(tacho("open").arg(&file));
@@ -193,7 +193,8 @@ fn a_service_that_died_in_trouble_is_not_well() {
     let directory = directory.display().to_string();
     let (_open, url, said) = opened(&[&directory]);
     assert!(
-        said.contains("alert firing: KvSlow{") && said.contains("own rules are not here: --rules"),
+        said.contains("alert firing: KvSlow{")
+            && said.contains("rules were not stored; load them with --rules"),
         "{said}"
     );
     let health = || {
@@ -245,7 +246,8 @@ fn the_node_that_died_first_is_named() {
     };
     let directories = nodes.map(of);
     let (_open, url, said) = opened(&directories.each_ref().map(|one| &**one));
-    let first = "DataEnded{instance=\"n2\"}, critical, Its data end first, at 2023-11-14T22:14:20Z";
+    let first =
+        "DataEnded{instance=\"n2\"}, critical, The data ends first, at 2023-11-14T22:14:20Z";
     assert!(said.contains(first) && said.matches("DataEnded").count() == 1, "{said}");
     let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
     assert_eq!((ended.len(), &ended[0]["metric"]["instance"]), (1, &"n2".into()));

@@ -104,7 +104,7 @@ fn series_are_shown_in_rows() {
     assert_eq!(ask("\"a text\"", &now), "a text\n");
     let (code, out, err) = run(tacho(&["nothing", "--url", &url, "--at", &now]));
     assert_eq!((code, &*err), (0, "note: no series named nothing exists in this time range\n"));
-    assert!(out.contains("no series have this at 2023-11-14T22:18:20"), "{out}");
+    assert!(out.contains("no series match at 2023-11-14T22:18:20"), "{out}");
     let out = ask("histogram_quantile(0.5, rate(wait_seconds[1m]))", &now);
     assert!(out.contains("0.00100"), "{out}");
     assert!(ask("wait_seconds", &now).contains("count 300, sum 0.3, p50 0.00"), "{out}");
@@ -127,7 +127,7 @@ fn without_a_time_it_is_the_newest_that_there_is() {
     // Where there is nothing, it says where there is something.
     let (_, out, err) = ask(&[p99, "--at", "2026-12-21T08:00:00Z"]);
     assert_eq!(err, "note: wait_seconds has no samples in this time range\n");
-    assert!(out.contains("the data end at 2023-11-14T22:18:20.000Z"), "{out}");
+    assert!(out.contains("the data ends at 2023-11-14T22:18:20.000Z"), "{out}");
 }
 
 #[test]

@@ -115,11 +115,11 @@ fn a_limit_that_is_broken_fails_the_run_and_says_so() {
 fn what_cannot_be_done_is_told_before_anything_is_started() {
     let lines = [
         ("soak --for 0s", "must not be zero"),
-        ("soak --max-memory-growth much", "write it as 20% or 64MiB"),
-        ("soak --max-error-rate 2", "write it as 0.1% or 0.001"),
+        ("soak --max-memory-growth much", "use a value such as 20% or 64MiB"),
+        ("soak --max-error-rate 2", "use a value such as 0.1% or 0.001"),
         ("soak --faults 1ms", "must be at least 2s, or `off`"),
-        ("soak --faults -3s", "expected a length of time"),
-        ("soak --faults 200years", "longer than a hundred years"),
+        ("soak --faults -3s", "expected a duration"),
+        ("soak --faults 200years", "longer than 100 years"),
         ("soak --rate 0", "must be a number from 0.001"),
         ("soak --workload sleep", "[possible values: raft, hotstuff, record]"),
     ];
@@ -133,7 +133,7 @@ fn what_cannot_be_done_is_told_before_anything_is_started() {
     let (output, _, err) =
         output(tacho("soak --for 1h --workload record --artifact").arg(&missing));
     assert_eq!(output.status.code(), Some(1));
-    assert!(err.contains("nowhere/run.json") && err.contains("make it first"), "{err}");
+    assert!(err.contains("nowhere/run.json") && err.contains("create it first"), "{err}");
     for command in ["show", "diff"] {
         let mut command = tacho(&format!("artifact {command}"));
         let file = folder.path().join("broken.json");
@@ -181,7 +181,7 @@ fn an_interrupt_ends_a_soak_cleanly() {
     let output = child.wait_with_output().expect("it ends");
     assert!(output.status.success(), "{output:?}");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(text.contains(": stopped before its time\n") && text.contains("succeeded"), "{text}");
+    assert!(text.contains(": stopped early\n") && text.contains("succeeded"), "{text}");
     assert_eq!(Run::read(&file).expect("an artifact").status, Status::Stopped);
 }
 
@@ -193,7 +193,7 @@ fn a_kill_leaves_an_artifact_that_can_be_shown() {
     child.kill().expect("our own child");
     child.wait().expect("our own child");
     let text = show("show", &[&file]);
-    assert!(text.starts_with("soak record: running (it goes on, or was killed)\n"), "{text}");
+    assert!(text.starts_with("soak record: running (still running, or killed)\n"), "{text}");
     assert!(text.contains("soak_operations_total"), "{text}");
 }
 

@@ -3,29 +3,29 @@
 use tachometer_engine::labels;
 
 labels! {
-    /// Why a view was left.
+    /// The reason for a view change.
     pub enum ViewChange("reason") {
-        /// Its time was over before a block was certified.
+        /// The view timed out before a block was certified.
         Timeout = "timeout",
-        /// Another leader took over before its time was over.
+        /// Another leader took over before the view timed out.
         NewLeader = "new_leader",
-        /// Its leader misbehaved.
+        /// The leader misbehaved.
         Byzantine = "byzantine",
-        /// The others were seen to be further on.
+        /// Other replicas were already in a later view.
         Sync = "sync",
     }
 
-    /// What is voted for.
+    /// The phase that a vote belongs to.
     pub enum VotePhase("phase") {
         /// A block in the pipeline, where one vote counts for all phases.
         Generic = "generic",
-        /// That a block is certified.
+        /// A vote to certify a block.
         Prepare = "prepare",
-        /// That a certificate is locked.
+        /// A vote to lock a certificate.
         Precommit = "precommit",
-        /// That a block is committed.
+        /// A vote to commit a block.
         Commit = "commit",
-        /// That a change of validators is decided.
+        /// A vote to decide a change of the validator set.
         Decide = "decide",
     }
 
@@ -35,29 +35,29 @@ labels! {
         ConflictingCommit = "conflicting_commit",
         /// Two blocks have a certificate at one height and view.
         ConflictingCertificate = "conflicting_certificate",
-        /// A vote went to a block that contradicts the lock.
+        /// A vote was cast for a block that conflicts with the lock.
         LockViolation = "lock_violation",
-        /// The state after a block is not the one that others have.
+        /// The state after a block differs from that of other replicas.
         StateMismatch = "state_mismatch",
     }
 
     /// How a validator misbehaved.
     pub enum ByzantineBehavior("kind") {
-        /// It proposed, or voted for, two blocks in one view.
+        /// The validator proposed, or voted for, two blocks in one view.
         Equivocation = "equivocation",
-        /// A signature of it does not verify.
+        /// The validator sent an invalid signature.
         InvalidSignature = "invalid_signature",
-        /// It proposed a block that cannot be.
+        /// The validator proposed an invalid block.
         InvalidProposal = "invalid_proposal",
-        /// It voted for what was not proposed, or out of turn.
+        /// The validator voted out of turn, or for a block that was not proposed.
         InvalidVote = "invalid_vote",
-        /// It sent a certificate that does not verify.
+        /// The validator sent an invalid certificate.
         InvalidCertificate = "invalid_certificate",
-        /// It sent what is no message.
+        /// The validator sent a malformed message.
         MalformedMessage = "malformed_message",
     }
 
-    /// What a message is.
+    /// The kind of a message.
     pub enum Message("kind") {
         /// A block.
         Proposal = "proposal",
@@ -71,15 +71,15 @@ labels! {
         Timeout = "timeout",
         /// The proof that a view is over.
         AdvanceView = "advance_view",
-        /// Blocks for a replica that lacks them, and what asks for them.
+        /// A request for missing blocks, or the response to one.
         Sync = "sync",
-        /// Transactions on their way to a leader.
+        /// Transactions forwarded to a leader.
         Transaction = "transaction",
         /// Anything else.
         Other = "other",
     }
 
-    /// Who opened a connection.
+    /// The side that opened a connection.
     pub enum Connection("kind") {
         /// The peer.
         Inbound = "inbound",
@@ -89,33 +89,33 @@ labels! {
 
     /// Why a peer is no longer connected.
     pub enum Disconnection("reason") {
-        /// One of the two closed the connection.
+        /// Either side closed the connection.
         Closed = "closed",
-        /// It was silent for too long.
+        /// The peer was silent for too long.
         Timeout = "timeout",
         /// The connection broke.
         Network = "network",
-        /// What it sent is not the protocol.
+        /// The peer violated the protocol.
         Protocol = "protocol",
-        /// The node stops.
+        /// The node is shutting down.
         Shutdown = "shutdown",
     }
 
-    /// Why there is no connection to a peer.
+    /// Why a connection to a peer failed.
     pub enum ConnectionError("error") {
-        /// No answer in time.
+        /// The attempt timed out.
         Timeout = "timeout",
-        /// Nobody listens there.
+        /// The peer refused the connection.
         ConnectionRefused = "connection_refused",
-        /// There is no way to it.
+        /// The peer is unreachable.
         Network = "network",
-        /// The peer is not who it should be.
+        /// The peer failed to prove its identity.
         Handshake = "handshake",
         /// Anything else.
         Other = "other",
     }
 
-    /// What is done with stored data.
+    /// The kind of a storage operation.
     pub enum StorageOperation("op") {
         /// Look up a key.
         Read = "read",
@@ -127,13 +127,13 @@ labels! {
 
     /// How an operation ended.
     pub enum Outcome("result") {
-        /// As it should.
+        /// The operation succeeded.
         Ok = "ok",
-        /// With an error.
+        /// The operation failed.
         Error = "error",
     }
 
-    /// What is stored under a key.
+    /// The kind of data stored under a key.
     pub enum KeyType("key_type") {
         /// A block, or a part of it.
         Block = "block",
@@ -149,19 +149,19 @@ labels! {
         Other = "other",
     }
 
-    /// Whether a cache had what was asked of it.
+    /// The result of a cache lookup.
     pub enum CacheResult("result") {
-        /// It had.
+        /// The entry was in the cache.
         Hit = "hit",
-        /// It had not.
+        /// The entry was not in the cache.
         Miss = "miss",
     }
 
-    /// Whether a transaction can be.
+    /// The result of validating a transaction.
     pub enum Validity("result") {
-        /// It can.
+        /// The transaction is valid.
         Valid = "valid",
-        /// It cannot.
+        /// The transaction is invalid.
         Invalid = "invalid",
     }
 }

@@ -23,58 +23,60 @@ fn peer_silent() -> String {
 }
 
 bundle! {
-    /// What the network of a HotStuff-2 replica records.
+    /// Network metrics of a HotStuff-2 replica.
     pub struct NetworkMetrics("hotstuff_", "HotStuff-2 network") {
         "Messages":
-        /// Messages that were to be sent, by kind and peer; those that got lost included.
+        /// Messages submitted for sending, including those that were lost, by kind and peer.
         pub messages_sent: Family<Counter, 2> = "messages_sent_total", keys(["kind", "peer"])
-            => asks("What is sent, and to whom?"), titled("Messages sent");
+            => asks("Which messages are sent to each peer?"), titled("Messages sent");
         /// Messages received, by kind and peer.
         pub messages_received: Family<Counter, 2> = "messages_received_total", keys(["kind", "peer"])
-            => asks("What is received, and who is silent?"), titled("Messages received"), headline(),
+            => asks("Which messages are received, and which peers are silent?"), titled("Messages received"), headline(),
                plots("sum without (kind) (rate(hotstuff_messages_received_total[$window]))", "{{peer}}"),
                alert(Alert::when("HotStuffPeerSilent", peer_silent())
                    .hold(Duration::from_secs(2))
                    .severity(Severity::Critical)
                    .component("network")
                    .summary("Replica {{ $labels.peer }} is silent")
-                   .description("Nothing has come from it for some seconds while most others were heard all the time, or for 30 s.")
-                   .action("Look whether its process runs, what it said last, and at the network to it."));
-        /// Messages that are known not to have arrived: the queue was full, the connection broke, there was none. The engine
-        /// adds it to the original list, to derive the delivery ratio from it.
+                   .description("The replica has sent no message for several seconds while most \
+                                 other peers kept sending, or none for 30 s.")
+                   .action("Check that its process is running, then check its latest log lines and \
+                            the network path to it."));
+        /// Messages known to be lost because the queue was full or the connection was broken or
+        /// missing.
         pub messages_lost: Counter = "messages_lost_total"
             => asks("Are messages lost?"), titled("Messages lost");
-        /// Handling a received message, by kind.
+        /// Time to process a received message, by kind.
         pub message_processing_duration: EnumFamily<Histogram, Message> =
             "message_processing_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("Does handling messages hold consensus up?"), titled("Handling a message");
-        /// Messages that wait to be handled or sent.
+            => asks("Does message processing delay consensus?"), titled("Message processing time");
+        /// Messages waiting to be processed or sent.
         pub message_queue_length: Gauge = "message_queue_length"
-            => asks("Does the replica keep up with its messages?"), titled("Messages waiting");
+            => asks("Does the replica keep up with its messages?"), titled("Queued messages");
 
         "Bytes":
         /// Bytes sent, by peer.
         pub bytes_sent: Family<Counter, 1> = "bytes_sent_total", keys(["peer"])
-            => asks("How much data is each peer sent?"), titled("Bytes sent"), shown_in(PanelUnit::BytesPerSecond);
+            => asks("How much data is sent to each peer?"), titled("Bytes sent"), shown_in(PanelUnit::BytesPerSecond);
         /// Bytes received, by peer.
         pub bytes_received: Family<Counter, 1> = "bytes_received_total", keys(["peer"])
             => asks("How much data does each peer send?"), titled("Bytes received"), shown_in(PanelUnit::BytesPerSecond);
-        /// What the network can carry for this replica, in bytes a second, both directions together; 0 if nobody knows. The
-        /// engine adds it to the original list, to derive the use of bandwidth from it.
+        /// Bandwidth available to this replica in bytes per second, in both directions combined; 0
+        /// if unknown.
         pub bandwidth_limit: Gauge = "bandwidth_limit_bytes", unit(Unit::Bytes)
-            => asks("How much can the network carry?"), titled("Bandwidth"), shown_in(PanelUnit::BytesPerSecond);
+            => asks("What is the bandwidth limit?"), titled("Bandwidth"), shown_in(PanelUnit::BytesPerSecond);
 
         "Peers":
-        /// Peers that are connected.
+        /// Connected peers.
         pub active_peers: Gauge = "active_peers"
             => asks("How many peers are connected?"), titled("Connected peers"), headline();
-        /// Connections to peers, by who opened them.
+        /// Connections to peers, by the side that opened them.
         pub peer_connections: EnumFamily<Counter, Connection> = "peer_connections_total"
-            => asks("Do peers reconnect all the time?"), titled("Connections opened"),
+            => asks("Do peers reconnect frequently?"), titled("Connections opened"),
                plots("increase(hotstuff_peer_connections_total[$window])", "{{kind}}"), shown_in(PanelUnit::Number);
         /// Connections to peers that ended, by reason.
         pub peer_disconnections: EnumFamily<Counter, Disconnection> = "peer_disconnections_total"
-            => asks("Do peers go, and why?"), titled("Disconnections"), shown_in(PanelUnit::PerSecond),
+            => asks("Do peers disconnect, and why?"), titled("Disconnections"), shown_in(PanelUnit::PerSecond),
                alert(Alert::when_beyond(
                        "HotStuffPeerDisconnects",
                        "sum without (reason) (rate(hotstuff_peer_disconnections_total[5m]))",
@@ -82,10 +84,10 @@ bundle! {
                    )
                    .component("network")
                    .summary("Peers disconnect often")
-                   .description("{{ $value | humanize }} lost connections a second, over 5 minutes.")
-                   .action("Look at the network between the nodes, and whether peers restart.")),
+                   .description("{{ $value | humanize }} connections per second were lost over the last 5 minutes.")
+                   .action("Check the network between the nodes, and whether peers are restarting.")),
                plots("rate(hotstuff_peer_disconnections_total[$window])", "{{reason}}");
-        /// From a message to a peer to its answer.
+        /// Time from sending a message to a peer until its response.
         pub peer_latency: Family<Histogram, 1> =
             "peer_latency_seconds", unit(Unit::Nanoseconds), keys(["peer"])
             => asks("Which peer is slow?"), titled("Peer latency"), headline(),
@@ -96,25 +98,25 @@ bundle! {
                    )
                    .hold(Duration::from_secs(30))
                    .component("network")
-                   .summary("Peer {{ $labels.peer }} answers slowly")
-                   .description("The 99th percentile of its latencies is {{ $value | humanizeDuration }}.")
-                   .action("Look at the network to the peer, and at its load."));
-        /// Partitions of the network that this replica found itself in.
+                   .summary("Peer {{ $labels.peer }} responds slowly")
+                   .description("The 99th percentile of the peer's latency is {{ $value | humanizeDuration }}.")
+                   .action("Check the peer's load and the network path to it."));
+        /// Network partitions that this replica detected.
         pub network_partitions: Counter = "network_partitions_total"
-            => asks("Was the network divided?"), titled("Partitions of the network"),
+            => asks("Was the network partitioned?"), titled("Network partitions"),
                plots("increase(hotstuff_network_partitions_total[$window])", ""), shown_in(PanelUnit::Number);
         /// Peers that cannot be reached because of a partition.
         pub partition_affected_peers: Gauge = "partition_affected_peers"
-            => asks("How many peers are on the other side?"), titled("Peers beyond a partition"),
+            => asks("How many peers does a partition cut off?"), titled("Partitioned peers"),
                alert(Alert::when_beyond("HotStuffPartitioned", "hotstuff_partition_affected_peers", Bound::Above(0.0))
                    .hold(Duration::from_secs(10))
                    .component("network")
-                   .summary("The network is divided")
-                   .description("{{ $value }} peers cannot be reached because of a partition of the network.")
-                   .action("Look at the network: a third of the validators beyond it stops consensus."));
-        /// Connections that did not come about, by error.
+                   .summary("The network is partitioned")
+                   .description("{{ $value }} peers are unreachable because of a network partition.")
+                   .action("Check the network: consensus stops if a third of the validators are unreachable."));
+        /// Failed connection attempts, by error.
         pub connection_failures: EnumFamily<Counter, ConnectionError> = "connection_failures_total"
-            => asks("Why are peers not connected?"), titled("Failed connections");
+            => asks("Why do connections to peers fail?"), titled("Failed connections");
     }
     derived {
         "Messages":
@@ -127,9 +129,9 @@ bundle! {
                alert(Alert::when_beyond("HotStuffMessageLoss", "1 - hotstuff_message_delivery_ratio", Bound::Above(0.05))
                    .hold(Duration::from_secs(15))
                    .component("network")
-                   .summary("Messages are lost")
-                   .description("{{ $value | humanizePercentage }} of the messages do not arrive.")
-                   .action("Look at the network between the nodes, and at the length of message queues.")),
+                   .summary("Messages are being lost")
+                   .description("{{ $value | humanizePercentage }} of messages are not delivered.")
+                   .action("Check the network between the nodes and the length of the message queues.")),
                plots("1 - hotstuff_message_delivery_ratio", "");
         "Bytes":
         /// The part of the bandwidth that a minute's bytes took; nothing while the bandwidth is not known.
@@ -137,12 +139,12 @@ bundle! {
             "(sum without (peer) (rate(hotstuff_bytes_sent_total[1m])) \
              + sum without (peer) (rate(hotstuff_bytes_received_total[1m]))) / (hotstuff_bandwidth_limit_bytes > 0)",
             unit(Unit::Ratio)
-            => asks("Is the network full?"), titled("Use of bandwidth"),
+            => asks("Is the network saturated?"), titled("Bandwidth utilization"),
                alert(Alert::when_beyond("HotStuffBandwidthFull", "hotstuff_bandwidth_utilization_ratio", Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("network")
-                   .summary("The network is full")
+                   .summary("The network is saturated")
                    .description("{{ $value | humanizePercentage }} of the bandwidth has been in use for a minute.")
-                   .action("Look which peer takes it; smaller blocks or a faster network are what helps."));
+                   .action("Find the peer that uses the most bandwidth. Reduce the block size or use a faster network."));
     }
 }

@@ -7,27 +7,27 @@ use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 
 bundle! {
-    /// What the storage of a HotStuff-2 replica records.
+    /// Storage metrics of a HotStuff-2 replica.
     pub struct StorageMetrics("hotstuff_", "HotStuff-2 storage") {
         "Operations":
         /// Operations on stored keys, by result.
         pub storage_operations: EnumFamily<Counter, (StorageOperation, Outcome)> = "storage_operations_total"
-            => asks("How much is read and written, and does it fail?"), titled("Storage operations"), headline();
-        /// Reading a key.
+            => asks("How many reads and writes are there, and do they fail?"), titled("Storage operations"), headline();
+        /// Time to read a key.
         pub storage_read_duration: EnumFamily<Histogram, KeyType> =
             "storage_read_duration_seconds", unit(Unit::Nanoseconds)
             => asks("Are reads slow?"), titled("Storage reads");
-        /// Writing a key.
+        /// Time to write a key.
         pub storage_write_duration: EnumFamily<Histogram, KeyType> =
             "storage_write_duration_seconds", unit(Unit::Nanoseconds)
             => asks("Are writes slow?"), titled("Storage writes"), headline();
-        /// Writing a batch of operations, until it is durable.
+        /// Time to write a batch of operations durably.
         pub storage_batch_duration: Histogram = "storage_batch_duration_seconds", unit(Unit::Nanoseconds)
             => asks("Is the disk slow?"), titled("Batch write");
-        /// Operations written together.
+        /// Operations in each batch.
         pub storage_batch_operations: Histogram = "storage_batch_operations"
-            => asks("How well are writes batched?"), titled("Operations a batch");
-        /// Operations that failed, whatever they were.
+            => asks("How well are writes batched?"), titled("Operations per batch");
+        /// Failed storage operations of any kind.
         pub storage_errors: Counter = "storage_errors_total"
             => asks("Does storage fail?"), titled("Storage errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
@@ -37,9 +37,9 @@ bundle! {
                    )
                    .severity(Severity::Critical)
                    .component("storage")
-                   .summary("Storage fails")
-                   .description("{{ $value }} operations failed within 5 minutes.")
-                   .action("Look at the disk, its free space, and the log.")),
+                   .summary("Storage operations are failing")
+                   .description("{{ $value }} operations failed in the last 5 minutes.")
+                   .action("Check the disk, its free space, and the log.")),
                plots("increase(hotstuff_storage_errors_total[5m])", "");
 
         "Size":
@@ -47,37 +47,36 @@ bundle! {
         pub storage_size: Gauge = "storage_size_bytes", unit(Unit::Bytes)
             => asks("How much is stored?"), titled("Bytes stored"), headline(),
                plots_apart(
-                   "Growth of storage",
+                   "Storage growth",
                    "How fast does storage grow?",
                    PanelUnit::BytesPerSecond,
                    "deriv(hotstuff_storage_size_bytes[5m])",
                    "",
                );
-        /// Bytes that can be stored; 0 if nobody knows. The engine adds it to the original list, to derive the use of
-        /// storage from it.
+        /// Storage capacity in bytes; 0 if unknown.
         pub storage_capacity: Gauge = "storage_capacity_bytes", unit(Unit::Bytes)
             => asks("How much can be stored?"), titled("Storage capacity");
 
         "Cache":
         /// Requests to the cache in front of storage, by result.
         pub cache_requests: EnumFamily<Counter, CacheResult> = "cache_requests_total"
-            => asks("Does the cache help?"), titled("Requests to the cache");
+            => asks("Does the cache help?"), titled("Cache requests");
         /// Bytes in the cache.
         pub cache_size: Gauge = "cache_size_bytes", unit(Unit::Bytes)
-            => asks("How large is the cache?"), titled("Bytes in the cache");
+            => asks("How large is the cache?"), titled("Cache size");
     }
     derived {
         "Size":
         /// The part of the capacity that is in use; nothing while the capacity is not known.
         "storage_utilization_ratio" = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0)",
             unit(Unit::Ratio)
-            => asks("When is storage full?"), titled("Use of storage"),
+            => asks("How full is storage?"), titled("Storage utilization"),
                alert(Alert::when_beyond("HotStuffStorageFull", "hotstuff_storage_utilization_ratio", Bound::Above(0.85))
                    .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)
                    .component("storage")
                    .summary("Storage is nearly full")
                    .description("{{ $value | humanizePercentage }} of the capacity is in use.")
-                   .action("Prune old blocks, or make room."));
+                   .action("Prune old blocks, or add capacity."));
     }
 }

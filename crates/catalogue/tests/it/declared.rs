@@ -22,10 +22,10 @@ fn holds(path: &str, made: &str) {
 #[test]
 fn the_rules_for_raft_are_those_of_the_bundle() {
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    let head = "# Alerts for a Raft node that records `tachometer::catalogue::raft`, as its declaration has them: evaluated in the\n\
-                # process by `tachometer::rules`, or by a Prometheus that scrapes the nodes (`RaftDataStale` needs scrapes more often\n\
-                # than every 10 s, `RaftCommitsStalled` than every 15 s). Thresholds are for a cluster in one place, with elections\n\
-                # within a second; adapt them.\n";
+    let head = "# Alerts for a Raft node, generated from the declaration of `tachometer::catalogue::raft`. Evaluate them in the\n\
+                # process with `tachometer::rules`, or in a Prometheus that scrapes the nodes. `RaftDataStale` needs a scrape interval\n\
+                # below 10 s, and `RaftCommitsStalled` one below 15 s. The thresholds suit a cluster at one site whose elections take\n\
+                # less than a second; adapt them to yours.\n";
     // Programs count on what the first release had.
     let rules: Vec<String> = file.to_yaml().split("\n  - ").map(str::to_owned).collect();
     let is_later = |rule: &&String| rule.starts_with("alert: RaftFollowerSilent");
@@ -62,9 +62,9 @@ fn the_rules_of_all_bundles_can_be() {
 #[test]
 fn each_bundle_has_its_page() {
     let bundles = tachometer::catalogue::declarations();
-    let mut index = "# The catalogue\n\nWhat the bundles of `tachometer::catalogue` record, derive and warn of. Each page is made of the \
-                     bundle's declaration, as its handles, panels and rules are; `tacho generate` writes dashboards and rule files \
-                     of it.\n\n| bundle | about | series | alerts |\n|---|---|---|---|\n".to_owned();
+    let mut index = "# The catalogue\n\nThese pages list the metrics, derived series and alerts of the bundles in \
+                     `tachometer::catalogue`. Each page is generated from the bundle's declaration, from which `tacho generate` \
+                     also writes dashboards and rule files.\n\n| Bundle | Description | Series | Alerts |\n|---|---|---|---|\n".to_owned();
     let mut kept = vec!["README.md".to_owned(), "tachometer.md".to_owned()];
     for bundle in &bundles {
         let file = format!("{}.md", bundle.id());
@@ -77,7 +77,7 @@ fn each_bundle_has_its_page() {
         );
         kept.push(file);
     }
-    index += "\nWhat tachometer records of itself is [on a page](tachometer.md), too.\n";
+    index += "\n[tachometer's own metrics](tachometer.md) have a separate page.\n";
     holds("docs/catalogue/README.md", &index);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/catalogue");
     for entry in std::fs::read_dir(folder).unwrap() {
@@ -89,10 +89,10 @@ fn each_bundle_has_its_page() {
 /// The page of own metrics: the tables of all crates that have any.
 #[test]
 fn own_metrics_have_their_page() {
-    let mut page = "# tachometer\n\nWhat the engine and the crates around it record of themselves, in the engine's registry, unless \
-                    `EngineBuilder::own_metrics` turns it off. Each part has its series from when it is started. Made of the \
-                    declarations. Beside these, `tachometer_rejected_records_total` has the records of `static` handles that could \
-                    not be registered.\n"
+    let mut page = "# tachometer\n\ntachometer records these metrics about itself in the engine's registry, unless \
+                    `EngineBuilder::own_metrics` disables them. A component's series appear when it starts. In addition, \
+                    `tachometer_rejected_records_total` counts the updates of `static` handles that could not be registered. \
+                    This page is generated from the declarations.\n"
         .to_owned();
     let all = [
         tachometer_engine::inside::own_declarations(),

@@ -282,10 +282,10 @@ fn in_words(panel: &Panel) -> String {
     };
     let unit = match panel.unit {
         PanelUnit::Number => "",
-        PanelUnit::PerSecond => ", a second",
+        PanelUnit::PerSecond => ", per second",
         PanelUnit::Seconds => ", in seconds",
         PanelUnit::Bytes => ", in bytes",
-        PanelUnit::BytesPerSecond => ", in bytes a second",
+        PanelUnit::BytesPerSecond => ", in bytes per second",
         PanelUnit::Ratio => ", a ratio",
         other => panic!("{other:?}"),
     };

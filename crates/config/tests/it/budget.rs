@@ -32,9 +32,12 @@ fn the_configured_budget_holds_for_what_is_there_already() {
         assert_eq!(processor["limit"], 0.05);
 
         let error = BudgetConfig { memory: Some(1_000), processor: None }.apply().unwrap_err();
-        assert!(error.to_string().contains("1000 bytes are below 1048576"), "{error}");
+        assert!(
+            error.to_string().contains("1000 bytes is below the minimum of 1048576"),
+            "{error}"
+        );
         let error = BudgetConfig { memory: None, processor: Some(0.0) }.apply().unwrap_err();
-        assert!(error.to_string().contains("a part of one processor"), "{error}");
+        assert!(error.to_string().contains("a fraction of one CPU"), "{error}");
         std::fs::write(&path, "[budget]\nmemory = \"much\"\n").unwrap();
         let error = BudgetConfig::load(Some(&path)).unwrap_err().to_string();
         assert!(error.contains("budget.toml") && error.contains("line 2"), "{error}");

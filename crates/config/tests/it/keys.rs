@@ -28,9 +28,9 @@ fn an_unknown_key_is_named_with_its_line_and_what_there_is() {
 #[test]
 fn a_wrong_value_is_named_with_its_key_and_what_was_expected() {
     let wrong = [
-        ("interval = 5", "`interval`: 5 has no unit; expected a length of time"),
-        ("interval = \"soon\"", "`interval`: \"soon\" is none; expected a length of time"),
-        ("interval = true", "`interval`: invalid type: boolean `true`, expected a length of time"),
+        ("interval = 5", "`interval`: 5 has no unit; expected a duration"),
+        ("interval = \"soon\"", "`interval`: \"soon\" is invalid; expected a duration"),
+        ("interval = true", "`interval`: invalid type: boolean `true`, expected a duration"),
         (
             "own_metrics = \"yes\"",
             "`own_metrics`: invalid type: string \"yes\", expected a boolean",
@@ -78,7 +78,7 @@ fn a_wrong_variable_is_named() {
         ("TACHOMETER_ENGINE_INTERVAL", "5", "5 has no unit"),
         ("TACHOMETER_ENGINE_OWN_METRICS", "perhaps", "expected a boolean"),
         ("TACHOMETER_MOTOR_SPEED", "1", "unknown field `motor`"),
-        ("TACHOMETER_SPEED", "1", "names no key"),
+        ("TACHOMETER_SPEED", "1", "does not name a configuration key"),
     ];
     for (name, value, expected) in wrong {
         let error = Config::parse_with("", [(name, value)]).unwrap_err().to_string();
@@ -134,7 +134,7 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         ("[recording]\ndefault_precision = 4", 2, "`default_precision`: expected 1, 2 or 3"),
         ("[recording]\ndefault_precision = \"two\"", 2, "expected 1, 2 or 3: significant figures"),
         ("[recording.precision]\n\"raft*x\" = 1", 2, "expected a metric's name"),
-        ("[recording]\nfamily_limit = 0", 2, "`recording.family_limit`: 0 is not from 1 to"),
+        ("[recording]\nfamily_limit = 0", 2, "`recording.family_limit`: 0 is not between 1 and"),
         (
             "[recording]\nsample_every = 0",
             2,
@@ -324,12 +324,15 @@ fn thresholds_of_alerts_are_read_and_checked() {
     );
 
     let wrong = [
-        ("cpu = 90.0", "`alerts.cpu`: 90 is no threshold for a part of a whole"),
-        ("stale_data = \"0s\"", "`alerts.stale_data`: 0s is not from 1ms to 1d"),
+        ("cpu = 90.0", "`alerts.cpu`: 90 is no threshold for a ratio"),
+        (
+            "stale_data = \"0s\"",
+            "`alerts.stale_data`: 0s is out of range: use whole milliseconds between 1ms and 1d",
+        ),
         ("stale_data = 10", "10 has no unit"),
         (
             "consensus = \"raft\"\nsafety_violations = 0",
-            "`alerts.safety_violations`: Raft has no series for it",
+            "`alerts.safety_violations`: Raft has no metric for this threshold",
         ),
         ("consensus = \"paxos\"", "expected `hotstuff2` or `raft`"),
         ("cpu_usage = 0.9", "unknown field `cpu_usage`"),

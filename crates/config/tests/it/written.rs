@@ -82,7 +82,7 @@ fn a_file_is_read_as_it_was_saved_and_names_files_beside_it() {
     assert!(error.contains("line 2") && error.contains("save the file as UTF-8"), "{error}");
     // As text programs write them.
     let error = Config::parse("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
-    assert!(error.contains("line 2") && error.contains("use a plain one"), "{error}");
+    assert!(error.contains("line 2") && error.contains("replace it with ASCII"), "{error}");
     fs::write(folder.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
     fs::write(&file, text).unwrap();
     let error = Config::check_file(&file).unwrap_err().to_string();

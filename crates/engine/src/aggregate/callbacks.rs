@@ -111,7 +111,7 @@ pub(super) struct Callbacks {
 impl Callbacks {
     pub(super) fn new(pulse: Option<Arc<Pulse>>, conditions: &Arc<Conditions>) -> Callbacks {
         let condition =
-            conditions.add(Part::Engine, "no metric callback is blocked any more".into());
+            conditions.add(Part::Engine, "metric callbacks are no longer blocked".into());
         Callbacks { pulse, helper: None, blocked: Vec::new(), late: Vec::new(), condition }
     }
 
@@ -219,7 +219,8 @@ impl Helper {
             HELPS.set(Arc::as_ptr(&pulse).addr());
             own.serve();
         };
-        let thread = OwnThread::spawn("tachometer-call", "start a thread for callbacks", serve);
+        let thread =
+            OwnThread::spawn("tachometer-call", "start a thread for metric callbacks", serve);
         Some(Helper { desk, thread: thread.ok()? })
     }
 }

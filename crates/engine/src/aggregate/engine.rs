@@ -53,7 +53,7 @@ pub struct Engine {
 
 /// A builder for an [`Engine`].
 #[derive(Debug)]
-#[must_use = "nothing runs until `start`"]
+#[must_use = "the engine does not run until `start` is called"]
 pub struct EngineBuilder {
     registry: Registry,
     interval: Duration,
@@ -108,8 +108,9 @@ impl Making {
             return;
         }
         self.told = Some(now);
-        let so = format!("metrics keep their time, and follow if it lasts for {CLOCK_PATIENCE:?}");
-        tell(Level::Warn, format_args!("the system's clock was set, and is {off:+.0} s off: {so}"));
+        let so =
+            format!("metric timestamps follow the change only if it lasts for {CLOCK_PATIENCE:?}");
+        tell(Level::Warn, format_args!("the system clock jumped and is now {off:+.0} s off: {so}"));
     }
 }
 
@@ -265,7 +266,10 @@ impl EngineBuilder {
     pub fn start(self) -> Result<Engine, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.interval < MIN_INTERVAL {
-            return invalid("interval", format!("{:?} is below {MIN_INTERVAL:?}", self.interval));
+            return invalid(
+                "interval",
+                format!("{:?} is below the minimum of {MIN_INTERVAL:?}", self.interval),
+            );
         }
         let constant = checked_labels(self.labels, Kind::Histogram)?;
         locks::watch_forks();
@@ -320,7 +324,7 @@ impl EngineBuilder {
         let thread = match manual {
             true => OwnThread::none(),
             false => {
-                let attempt = "start the aggregator's thread";
+                let attempt = "start the aggregator thread";
                 OwnThread::spawn("tachometer", attempt, move || own.run())?
             }
         };

@@ -44,8 +44,8 @@ impl Losses {
     pub(super) fn new(conditions: &Arc<Conditions>) -> Losses {
         let condition = |recovery: &str| conditions.add(Part::Engine, recovery.to_owned());
         Losses {
-            stragglers: condition("no thread holds snapshots up any more"),
-            rejected: condition("no metric is refused any more"),
+            stragglers: condition("threads no longer delay snapshots"),
+            rejected: condition("metric registrations are no longer refused"),
             throttled: condition("monitoring is within its CPU budget again"),
             panics: condition("metric callbacks no longer panic"),
             records: (
@@ -62,7 +62,7 @@ impl Losses {
                 searches: 1,
                 searched: None,
                 counts: BTreeMap::new(),
-                condition: condition("no new label values overflow their family any more"),
+                condition: condition("new label values no longer overflow their family"),
             },
         }
     }

@@ -23,60 +23,64 @@ use tachometer_kernel::sync::barrier;
 const GENERATIONS: &str = "tachometer_generations_total";
 
 crate::bundle! {
-    /// What the engine and the crates around it record of themselves.
+    /// Metrics that the engine records about itself.
     pub(crate) struct OwnMetrics("tachometer_") {
         "Engine":
-        /// How the engine runs here; always 1.
+        /// Information about how the engine is running; always 1.
         info: Info = "info",
             label("barrier", barrier::mode().name()),
             label("clock", clock::name()),
             label("version", env!("CARGO_PKG_VERSION"));
-        /// Records that went to shared cells: a full arena, or a thread without a shard.
+        /// Updates that used shared storage because a shard was full or the thread had no shard.
         overflow_records: Statistic<OVERFLOW_RECORDS> = "overflow_records_total";
-        /// Records of full families, or with a label value that is too long.
+        /// Updates sent to an overflow series because the family was full or a label value was too
+        /// long.
         overflow_series: Statistic<OVERFLOW_SERIES> = "overflow_series_records_total";
-        /// Exemplars without a place: a full arena, or a thread without a shard. Their values were recorded.
+        /// Exemplars dropped because a shard was full or the thread had no shard. Their values were
+        /// still recorded.
         dropped_exemplars: Statistic<DROPPED_EXEMPLARS> = "dropped_exemplars_total";
-        /// Records of histograms for which the system had no memory.
+        /// Histogram observations lost because the system was out of memory.
         lost_records: Statistic<LOST_RECORDS> = "lost_records_total";
         /// Snapshots published.
         generations: Counter = "generations_total";
-        /// Snapshots for which a thread stopped inside a record was not waited for any longer.
+        /// Snapshots published after the wait for a thread to finish an update timed out.
         incomplete: Counter = "incomplete_cuts_total";
-        /// Shards read while a thread was inside a record.
+        /// Shards read while a thread was in the middle of an update.
         moving: Counter = "moving_shards_total";
-        /// For how long a thread has held snapshots up, inside a record or with a group open, by its name; 0 since it went on.
+        /// How long a thread has delayed snapshots with an unfinished update or an open group, by
+        /// thread name; 0 once it continues.
         stragglers: Family<Gauge, 1> = "straggler_seconds",
             unit(Unit::Seconds), keys(["thread"]), limit(STRAGGLER_SERIES), expire_after(STRAGGLER_SERIES_IDLE);
-        /// Intervals in which the aggregator was too late to make a snapshot.
+        /// Intervals skipped because the aggregator was too late to take a snapshot.
         dropped_ticks: Counter = "dropped_ticks_total";
-        /// How often the system's clock was set to another time. The engine's goes on, and follows what lasts.
+        /// Jumps of the system clock. The engine's clock follows a jump only if it lasts.
         clock_jumps: Counter = "clock_jumps_total";
-        /// What the system's clock shows more than the engine's time.
+        /// How far the system clock is ahead of the engine's clock.
         clock_off: Gauge = "clock_off_seconds", unit(Unit::Seconds);
-        /// Processor time of the engine's own threads, of all engines of the process.
+        /// CPU time used by the threads of all engines in the process.
         spent: EnumFamily<Counter, Work> = "processor_seconds_total", unit(Unit::Nanoseconds);
-        /// Bytes that histories, queues and requests keep, of all engines of the process.
+        /// Memory used by the histories, queues and requests of all engines in the process.
         kept: EnumFamily<Gauge, Kept> = "kept_bytes", unit(Unit::Bytes);
-        /// Panics in callbacks: of gauges, which then show NaN, and of what is called before snapshots.
+        /// Panics in gauge callbacks, whose gauges then show NaN, and in callbacks that run before
+        /// snapshots.
         callback_panics: Counter = "callback_panics_total";
         /// Problems that degrade monitoring: data is dropped, or rules cannot be evaluated. `/health` describes them.
         degradations: EnumFamily<Gauge, Part> = "degradations";
-        /// From the flip of a cut until all shards stood still.
+        /// Time that a snapshot waited for threads to finish their updates.
         wait: Histogram = "cut_wait_seconds", unit(Unit::Nanoseconds);
-        /// Making one snapshot: cut, merge, publish.
+        /// Time to take, merge and publish one snapshot.
         generation: Histogram = "generation_seconds", unit(Unit::Nanoseconds);
-        /// Shards: the largest number of recording threads alive at once.
+        /// Allocated shards, which is the peak number of concurrent recording threads.
         shards: Gauge = "shards";
-        /// Shards that a thread owns now.
+        /// Shards currently owned by a thread.
         shards_in_use: Gauge = "shards_in_use";
-        /// Shards that the last cut had to read; the others were idle.
+        /// Shards that the last snapshot had to read; the others were idle.
         shards_read: Gauge = "shards_read";
         /// Address space reserved for shards.
         arena_bytes: Gauge = "arena_bytes";
-        /// Series of this registry.
+        /// Series in this registry.
         series: Gauge = "series";
-        /// Static handles that could not be registered as they stand; see tachometer_rejected_records_total.
+        /// Static handles that could not be registered; see tachometer_rejected_records_total.
         rejected: Gauge = "rejected_registrations";
     }
 }

@@ -50,12 +50,12 @@ impl Vital {
             Vital::Late(by) => {
                 let (by, seconds) = (by.as_secs_f64(), interval.as_secs_f64());
                 Some(format!(
-                    "the aggregator is {by:.3} s late at an interval of {seconds:.3} s: the machine may be short of CPU time"
+                    "the aggregator is {by:.3} s late (its interval is {seconds:.3} s): the \
+                     machine may be short of CPU time"
                 ))
             }
             Vital::Died => {
-                let why =
-                    "the aggregator's thread panicked; the panic is in the process's error output";
+                let why = "the aggregator thread panicked; see the panic message on standard error";
                 Some(why.to_owned())
             }
             Vital::Stopped => Some("the metrics engine of this process was stopped".to_owned()),

@@ -10,12 +10,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tachometer_kernel::uptime;
 
-/// What tells the aggregator the time.
+/// A source of time for the engine.
 pub trait Clock: Send + Sync + fmt::Debug {
-    /// Now.
+    /// Returns the current time.
     fn now(&self) -> Moment;
 
-    /// The same on the monotonic clock alone, which is sooner read.
+    /// Returns only the monotonic time, which is faster to read.
     fn elapsed(&self) -> Duration {
         self.now().elapsed
     }
@@ -46,12 +46,12 @@ pub fn unix_now() -> Duration {
     Duration::from_nanos(steady().time(read_system))
 }
 
-/// The system's clocks.
+/// The system's wall clock and monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemClock(Instant);
 
 impl SystemClock {
-    /// The system's clocks, from now on.
+    /// Creates a clock whose monotonic time starts now.
     #[allow(clippy::new_without_default, reason = "each begins at its own moment")]
     pub fn new() -> Self {
         SystemClock(Instant::now())
@@ -68,7 +68,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// A clock that stands still until it is moved. Clones are the same clock.
+/// A clock that changes only when it is advanced. Clones share the same time.
 ///
 /// ```
 /// use std::time::Duration;
@@ -86,7 +86,7 @@ pub struct ManualClock {
 }
 
 impl ManualClock {
-    /// A clock that shows `unix`, the time since 1970-01-01 UTC.
+    /// Creates a clock set to `unix`, the time since the Unix epoch.
     pub fn at(unix: Duration) -> Self {
         ManualClock { ahead_ns: Arc::new(AtomicU64::new(nanos(unix))), elapsed_ns: Arc::default() }
     }

@@ -31,7 +31,7 @@ fn open<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[must_use = "nothing is set until `apply`"]
+#[must_use = "the budget has no effect until `apply` is called"]
 pub struct Budget {
     memory: Option<usize>,
     processor: Option<f64>,
@@ -79,12 +79,16 @@ impl Budget {
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if let Some(bytes) = self.memory.filter(|bytes| *bytes < MIN_BUDGET_MEMORY) {
-            return invalid("memory", format!("{bytes} bytes are below {MIN_BUDGET_MEMORY}"));
+            return invalid(
+                "memory",
+                format!("{bytes} bytes is below the minimum of {MIN_BUDGET_MEMORY}"),
+            );
         }
         let is_fit = |share: f64| share.is_finite() && share >= MIN_BUDGET_PROCESSOR;
         if let Some(share) = self.processor.filter(|share| !is_fit(*share)) {
             let reason = format!(
-                "{share} is not from {MIN_BUDGET_PROCESSOR} up; it is a part of one processor, as 0.05"
+                "{share} is out of range; use a fraction of one CPU that is at least \
+                 {MIN_BUDGET_PROCESSOR}, such as 0.05"
             );
             return invalid("processor", reason);
         }

@@ -92,7 +92,7 @@ pub enum Condition {
 
 /// An alert of a bundle. See the [module documentation](super) for an example.
 #[derive(Clone, Debug, PartialEq)]
-#[must_use = "an alert alone does nothing: it belongs into a declaration"]
+#[must_use = "an alert has no effect until it is added to a declaration"]
 pub struct Alert {
     /// The alert's name, such as `RaftNoLeader`.
     pub name: &'static str,

@@ -33,8 +33,8 @@ impl Bundle {
         let mut page = format!("# {}\n\n{}\n\n", self.title(), escaped(self.help()));
         let _ = writeln!(
             page,
-            "Handles: `{}`, whose names begin with `{}` unless registered otherwise. Made of the declaration: what is wrong \
-             here is wrong there.",
+            "The handles are in `{}`. Metric names start with `{}` unless the bundle is registered \
+             with another prefix. This page is generated from the bundle's declaration.",
             self.name(),
             self.prefix()
         );
@@ -42,7 +42,8 @@ impl Bundle {
             let heading = if section.is_empty() { "Series" } else { section };
             let _ = write!(
                 page,
-                "\n## {heading}\n\n| series | type | what it is | labels | question, and its panel |\n|---|---|---|---|---|\n"
+                "\n## {heading}\n\n| Series | Type | Description | Labels | Question and panel \
+                 |\n|---|---|---|---|---|\n"
             );
             series.iter().for_each(|series| row(&mut page, series));
         }
@@ -85,10 +86,10 @@ fn plotted(panel: &Panel) -> String {
     };
     let unit = match panel.unit {
         PanelUnit::Number => "",
-        PanelUnit::PerSecond => ", a second",
+        PanelUnit::PerSecond => ", per second",
         PanelUnit::Seconds => ", in seconds",
         PanelUnit::Bytes => ", in bytes",
-        PanelUnit::BytesPerSecond => ", in bytes a second",
+        PanelUnit::BytesPerSecond => ", in bytes per second",
         PanelUnit::Ratio => ", a ratio",
     };
     let plots: Vec<_> =
@@ -96,7 +97,7 @@ fn plotted(panel: &Panel) -> String {
     let bounds: Vec<_> =
         panel.thresholds.iter().map(|threshold| format!("; bound `{}`", threshold.bound)).collect();
     format!(
-        "{} *{}*: {kind}{unit}, of {}{}",
+        "{} *{}*: {kind}{unit}, from {}{}",
         escaped(&panel.question),
         escaped(&panel.title),
         plots.join(", "),
@@ -136,15 +137,13 @@ fn warn(page: &mut String, series: &Series, alert: &Alert) {
     };
     let _ = write!(
         page,
-        "\n### {}\n\nOf `{}`. Severity `{}`, component `{}`",
+        "\n### {}\n\nBased on `{}`. Severity `{}`, component `{}`",
         alert.name,
         series.full_name(),
         alert.severity.as_str(),
         alert.component
     );
-    for (span, what) in
-        [(alert.hold, "once it has held for"), (alert.keep_firing, "and goes on for")]
-    {
+    for (span, what) in [(alert.hold, "fires after"), (alert.keep_firing, "keeps firing for")] {
         if !span.is_zero() {
             let _ = write!(page, ", {what} {}", seconds(span));
         }

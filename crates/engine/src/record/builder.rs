@@ -19,7 +19,7 @@ use tachometer_kernel::Statistic;
 ///
 /// Registering the same definition with the same labels again returns the same series.
 #[derive(Clone, Debug)]
-#[must_use = "nothing is registered until the type is named"]
+#[must_use = "the metric is not registered until a method such as `counter` is called"]
 pub struct MetricBuilder<'a> {
     pub(crate) registry: &'a Registry,
     name: String,

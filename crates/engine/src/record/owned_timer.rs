@@ -7,7 +7,7 @@ use std::time::Duration;
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]
-#[must_use = "a timer that is dropped at once measures nothing"]
+#[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct OwnedTimer {
     /// `None` once the timer has stopped.
     histogram: Option<Histogram>,
@@ -18,7 +18,7 @@ pub struct OwnedTimer {
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]
-#[must_use = "a timer that is dropped at once measures nothing"]
+#[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct LookupTimer<'a, const N: usize> {
     /// `None` once the timer has stopped.
     histogram: Option<Lookup<'a, Histogram, N>>,

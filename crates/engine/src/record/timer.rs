@@ -23,7 +23,7 @@ use tachometer_kernel::sync::Ordering;
 /// let took = timer.stop();
 /// ```
 #[derive(Debug)]
-#[must_use = "a timer that is dropped at once measures nothing"]
+#[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct Timer<'a> {
     histogram: HistogramRef<'a>,
     start: u64,
@@ -115,7 +115,7 @@ impl Drop for Timer<'_> {
 ///
 /// A thread without a shard times every call. N is capped at [`MAX_SAMPLE_EVERY`].
 #[derive(Debug)]
-#[must_use = "a timer that is dropped at once measures nothing"]
+#[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct SampledTimer<'a> {
     histogram: HistogramRef<'a>,
     start: u64,

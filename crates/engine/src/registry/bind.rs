@@ -92,7 +92,7 @@ impl Registry {
         self.bind_one(definition, own, source, |there, _| match there {
             ValueSource::Process(_) | ValueSource::One => Ok(()),
             _ => {
-                let existing = format!("{definition} of the program's own");
+                let existing = format!("{definition}, registered by the application");
                 Err(Error::Conflict { existing, refused: definition.to_string() })
             }
         })
@@ -160,7 +160,10 @@ impl Registry {
         let refused = format!("the metric {:?} is refused: {error}", definition.name);
         let (bound, is_new) = self.bind_refused(definition, len, error);
         if is_new {
-            tell(Level::Error, format_args!("{refused} (its records: {REJECTED_RECORDS})"));
+            tell(
+                Level::Error,
+                format_args!("{refused} (its updates are counted in {REJECTED_RECORDS})"),
+            );
         }
         bound
     }
@@ -215,7 +218,7 @@ fn check_different(definition: &Definition, labels: &[Labels]) -> Result<(), Err
         None => Ok(()),
         Some(pair) => {
             let reason = format!(
-                "two of its series have the labels {:?}; give each value of a label enum a text of its own",
+                "two of its series have the labels {:?}; give each variant of a label enum a distinct value",
                 pair[0]
             );
             Err(Error::InvalidName { name: definition.name.clone(), reason })
@@ -244,7 +247,7 @@ fn sorted(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Vec<(String, 
         return Err(Error::TooMany {
             what: format!("labels on one series ({})", labels.len()),
             limit: MAX_LABELS,
-            advice: "each label multiplies the series; drop those that no question needs",
+            advice: "each label multiplies the number of series; remove labels that you do not query",
         });
     }
     for (name, value) in &labels {

@@ -13,7 +13,7 @@ use tachometer_kernel::histogram::Shape;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Kind {
-    /// A count that only rises.
+    /// A count that only increases.
     Counter,
     /// A count that threads add to and subtract from. Exported as a gauge.
     UpDownCounter,
@@ -23,18 +23,19 @@ pub enum Kind {
     Histogram,
     /// Labels about the program itself, with the value 1. Exported as a gauge where a format has no such type.
     Info,
-    /// Which one of some states holds: a series for each. Exported as a gauge where a format has no such type.
+    /// The current state out of a fixed set, with one series per state. Exported as a gauge where
+    /// a format has no such type.
     StateSet,
 }
 
 impl Kind {
     #[doc(hidden)]
-    /// Whether formats without a word of their own for it show it as a gauge that was set.
+    /// Returns whether formats that lack this type export it as a gauge.
     pub fn is_gauge(self) -> bool {
         matches!(self, Kind::Gauge | Kind::Info | Kind::StateSet)
     }
 
-    /// The name of the type, as errors say it.
+    /// Returns the name of the type, as used in error messages.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Counter => "counter",
@@ -47,14 +48,15 @@ impl Kind {
     }
 }
 
-/// The unit of recorded values. Pages show the base unit: nanoseconds are exported as seconds.
+/// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
+/// seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Unit {
-    /// No unit, or one that the name tells; exported as recorded. [Durations](crate::Histogram::record_duration) are converted to
-    /// the unit of time that the name ends in.
+    /// No unit, or one given only by the name; exported as recorded.
+    /// [Durations](crate::Histogram::record_duration) are converted to the unit of time that the name ends in.
     None,
-    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's name may also name no unit at all.
+    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's name may also omit the unit.
     Nanoseconds,
     /// Recorded and exported in seconds; the name ends in `_seconds`. [Durations](crate::Histogram::record_duration) keep their
     /// fractions.
@@ -63,7 +65,8 @@ pub enum Unit {
     Bytes,
     /// A ratio from 0 to 1; the name ends in `_ratio`.
     Ratio,
-    /// Recorded in billionths, exported as what they are parts of: for histograms of values with fractions whose unit nothing tells.
+    /// Recorded in billionths and exported in whole units: for histograms of fractional values
+    /// without a known unit.
     Billionths,
 }
 
@@ -87,23 +90,25 @@ impl Unit {
     }
 }
 
-/// The `le` bounds that a histogram exports, in the exported unit, ascending. `+Inf` is always added.
+/// The `le` bounds that a histogram exports, in the exported unit and in ascending order. `+Inf` is
+/// always added.
 ///
-/// The histogram itself is finer (see [`Precision`]); the bounds only choose what a page shows. A bound inside one of the
-/// histogram's own buckets counts that whole bucket, so a bucket's count is right for a bound within the precision of
-/// the one that is printed (0.8 % at two figures).
+/// The histogram's internal buckets are finer (see [`Precision`]); the bounds only select what is
+/// exported. A bound that falls inside an internal bucket includes that whole bucket, so each count
+/// is exact for a bound that is within the histogram's precision of the exported one (0.8 % at two
+/// figures).
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Buckets {
     /// By unit: [`Buckets::LATENCY`] for nanoseconds, [`Buckets::SIZE`] for bytes, [`Buckets::FRACTION`] for billionths,
-    /// [`Buckets::COUNT`] else.
+    /// and [`Buckets::COUNT`] otherwise.
     Auto,
-    /// Exactly these.
+    /// The given bounds.
     Fixed(&'static [f64]),
 }
 
 impl Buckets {
-    /// From 1 µs to 10 s, three a decade: 22 bounds.
+    /// From 1 µs to 10 s, three per decade: 22 bounds.
     pub const LATENCY: &'static [f64] = &[
         1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2,
         2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
@@ -124,11 +129,11 @@ impl Buckets {
         268435456.0,
         1073741824.0,
     ];
-    /// From 1 to 100,000, three a decade: 16 bounds.
+    /// From 1 to 100,000, three per decade: 16 bounds.
     pub const COUNT: &'static [f64] =
         &[1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5];
 
-    /// From 0.001 to 100,000, three a decade: 25 bounds.
+    /// From 0.001 to 100,000, three per decade: 25 bounds.
     pub const FRACTION: &'static [f64] = &[
         1e-3, 2e-3, 5e-3, 1e-2, 2e-2, 5e-2, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
         200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5,
@@ -155,18 +160,20 @@ impl Buckets {
         let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
         if bounds.len() > MAX_BUCKETS {
             return Err(invalid(format!(
-                "{name} has {} bounds, the limit is {MAX_BUCKETS}; fewer do, the histogram keeps full precision inside",
+                "{name} has {} bounds, but the limit is {MAX_BUCKETS}; use fewer bounds, which \
+                 does not reduce the histogram's internal precision",
                 bounds.len()
             )));
         }
         if let Some(bound) = bounds.iter().find(|b| !b.is_finite() || **b < 0.0) {
             return Err(invalid(format!(
-                "{name} has the bound {bound}; bounds are finite and not negative, +Inf is added by itself"
+                "{name} has the bound {bound}; bounds must be finite and not negative (+Inf is \
+                 added automatically)"
             )));
         }
         match bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
             Some(pair) => Err(invalid(format!(
-                "{name} has {} before {}; bounds ascend strictly",
+                "{name} has {} before {}; bounds must be in strictly ascending order",
                 pair[0], pair[1]
             ))),
             None => Ok(()),
@@ -174,7 +181,7 @@ impl Buckets {
     }
 }
 
-/// How finely a histogram tells values apart: significant decimal figures, as in HdrHistogram.
+/// The precision of a histogram in significant decimal figures, as in HdrHistogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Precision {
     /// Buckets at most 6.25 % wide; 192 bytes an octave and bank.
@@ -211,18 +218,18 @@ impl Precision {
     }
 }
 
-/// A metric's definition. Two registrations of one name must agree in all of it.
+/// A metric's definition. Two registrations of the same name must have identical definitions.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Definition {
     /// The full name, prefix and suffixes included.
     pub name: String,
-    /// One sentence for whoever reads the page.
+    /// The help text: one sentence that describes the metric.
     pub help: String,
     /// The type.
     pub kind: Kind,
     /// The unit of recorded values.
     pub unit: Unit,
-    /// How finely a histogram tells values apart; other types ignore it.
+    /// The precision of a histogram. Other types ignore it.
     pub precision: Precision,
     /// The bounds that a histogram exports; other types ignore them.
     pub buckets: Buckets,
@@ -255,10 +262,10 @@ impl Definition {
         check_metric_name(&self.name)?;
         let refuse = |reason: String| Err(Error::InvalidName { name: self.name.clone(), reason });
         if self.kind == Kind::Info && self.name.strip_suffix("_info").is_none_or(str::is_empty) {
-            return refuse("an info metric's name ends in _info".to_owned());
+            return refuse("the name of an info metric must end in _info".to_owned());
         }
         if matches!(self.kind, Kind::Info | Kind::StateSet) && self.unit != Unit::None {
-            return refuse(format!("a metric of type {} has no unit", self.kind.name()));
+            return refuse(format!("a metric of type {} cannot have a unit", self.kind.name()));
         }
         if let Some(unit) = self.unit.suffix().filter(|_| !self.is_unnamed_duration()) {
             let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
@@ -273,7 +280,7 @@ impl Definition {
             return Err(Error::TooMany {
                 what: format!("bytes of help for {:?}", self.name),
                 limit: MAX_HELP_BYTES,
-                advice: "say it in a sentence",
+                advice: "shorten the help text",
             });
         }
         self.buckets.check(&self.name)
@@ -340,17 +347,21 @@ const RESERVED: [&str; 3] = ["_bucket", "_count", "_sum"];
 fn check_name(name: &str, what: &str, also: impl Fn(char) -> bool) -> Result<(), Error> {
     let refuse = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
     if name.is_empty() {
-        return refuse(format!("a {what} name is not empty"));
+        return refuse(format!("a {what} name must not be empty"));
     }
     if name.len() > MAX_NAME_BYTES {
-        return refuse(format!("it has {} bytes, the limit is {MAX_NAME_BYTES}", name.len()));
+        return refuse(format!(
+            "the name has {} bytes, but the limit is {MAX_NAME_BYTES}",
+            name.len()
+        ));
     }
     let fits = |(i, c): (usize, char)| {
         c == '_' || c.is_ascii_alphabetic() || also(c) || (i > 0 && c.is_ascii_digit())
     };
     match name.char_indices().find(|&at| !fits(at)) {
         Some((at, c)) => refuse(format!(
-            "{c:?} at byte {at}; a {what} name has ASCII letters, digits and '_' and does not begin with a digit"
+            "invalid character {c:?} at byte {at}; a {what} name may contain only ASCII letters, \
+             digits and '_', and must not start with a digit"
         )),
         None => Ok(()),
     }
@@ -367,10 +378,10 @@ pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
     let refuse =
         |reason: &str| Err(Error::InvalidName { name: name.to_owned(), reason: reason.to_owned() });
     if name.starts_with("__") {
-        return refuse("labels that begin with __ are Prometheus's own");
+        return refuse("label names that start with __ are reserved by Prometheus");
     }
     if kind == Kind::Histogram && name == "le" {
-        return refuse("le is the label of a histogram's buckets");
+        return refuse("le is reserved for histogram buckets");
     }
     Ok(())
 }
@@ -381,7 +392,7 @@ pub fn check_label_value(name: &str, value: &str) -> Result<(), Error> {
         return Err(Error::TooMany {
             what: format!("bytes in the value of label {name:?} ({})", value.len()),
             limit: MAX_LABEL_VALUE_BYTES,
-            advice: "label values are names, not texts: shorten it",
+            advice: "shorten the label value",
         });
     }
     Ok(())

@@ -50,7 +50,7 @@ use tachometer_kernel::sync::held::Busy;
 #[doc(hidden)]
 pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
-/// A namespace of metrics. Clones are the same registry.
+/// A namespace of metrics. Clones refer to the same registry.
 #[derive(Clone)]
 pub struct Registry {
     pub(crate) inner: Arc<Inner>,
@@ -68,7 +68,8 @@ impl fmt::Debug for Registry {
     }
 }
 
-/// A registry that is not kept alive: for what the registry keeps itself, as [`Registry::before_snapshots`] does.
+/// A reference that does not keep a registry alive. Use it in values that the registry owns, such
+/// as the callbacks of [`Registry::before_snapshots`].
 #[derive(Clone)]
 pub struct WeakRegistry {
     inner: Weak<Inner>,
@@ -76,7 +77,7 @@ pub struct WeakRegistry {
 }
 
 impl WeakRegistry {
-    /// The registry, if somebody still has it.
+    /// Returns the registry, or `None` if it has been dropped.
     pub fn upgrade(&self) -> Option<Registry> {
         Some(Registry { inner: self.inner.upgrade()?, scope: self.scope.clone() })
     }
@@ -84,7 +85,7 @@ impl WeakRegistry {
 
 crate::debug! { WeakRegistry { scope } }
 
-/// A `static` handle that could not be registered as it stands.
+/// A `static` handle that could not be registered.
 #[derive(Clone, Debug)]
 pub struct Rejected {
     /// The name of the metric.
@@ -108,21 +109,22 @@ impl Default for Registry {
 }
 
 impl Registry {
-    /// An empty registry.
+    /// Creates an empty registry.
     pub fn new() -> Self {
         Registry { inner: Arc::new(Inner::default()), scope: Labels::default() }
     }
 
-    /// The registry in which `static` handles register on first use.
+    /// Returns the registry in which `static` handles register on first use.
     pub fn global() -> &'static Registry {
         &GLOBAL
     }
 
-    /// A view of this registry whose series carry `labels` too, after those of this view. [`Registry::unregister`] removes
-    /// them all.
+    /// Returns a view of this registry that adds `labels` to its series, after the labels of this
+    /// view. [`Registry::unregister`] removes all series of the view.
     ///
     /// # Errors
-    /// A label's name is invalid or used twice, a value is too long, or there are too many labels.
+    /// Returns an error if a label name is invalid or used twice, a value is too long, or there are
+    /// too many labels.
     pub fn scope<K: AsRef<str>, V: AsRef<str>>(
         &self,
         labels: impl IntoIterator<Item = (K, V)>,
@@ -133,18 +135,18 @@ impl Registry {
         Ok(Registry { inner: self.inner.clone(), scope: checked_labels(all, Kind::Histogram)? })
     }
 
-    /// This view, without keeping the registry alive.
+    /// Returns a reference to this view that does not keep the registry alive.
     pub fn downgrade(&self) -> WeakRegistry {
         WeakRegistry { inner: Arc::downgrade(&self.inner), scope: self.scope.clone() }
     }
 
-    /// The labels that every series made through this view carries.
+    /// Returns the labels that this view adds to every series.
     pub fn constant_labels(&self) -> &[(String, String)] {
         &self.scope
     }
 
-    /// What the bundles that were registered here say of themselves, in the order in which they came: each once for a prefix,
-    /// however many scopes have it.
+    /// Returns the declarations of the registered bundles, in registration order. Each appears once
+    /// per prefix, regardless of how many scopes use it.
     pub fn bundles(&self) -> Vec<Arc<Bundle>> {
         let _setup = locks::setup();
         self.inner.lock().bundles.clone()
@@ -199,8 +201,8 @@ impl Registry {
         names.chain(all.iter().flat_map(|definition| definition.claims())).collect()
     }
 
-    /// The `static` handles that could not be registered as they stand, and why. Their records are not lost: they are
-    /// shown under `tachometer_rejected_records_total`.
+    /// Returns the `static` handles that could not be registered, with their errors. Their updates
+    /// are counted in `tachometer_rejected_records_total`.
     pub fn rejected(&self) -> Vec<Rejected> {
         // As for a change: `fork` knows this lock, not the registry's own.
         let _setup = locks::setup();

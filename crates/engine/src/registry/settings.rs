@@ -10,7 +10,7 @@ use crate::Error;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_FAMILY_LIMIT};
 use tachometer_kernel::locks;
 
-/// What holds in a [`Registry`] for metrics that do not say it themselves; see [`Registry::configure`].
+/// Defaults and overrides for the metrics of a [`Registry`]; see [`Registry::configure`].
 ///
 /// ```
 /// use tachometer::{Precision, Registry, RegistrySettings};
@@ -24,7 +24,7 @@ use tachometer_kernel::locks;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
-#[must_use = "nothing is set until `Registry::configure`"]
+#[must_use = "the settings have no effect until they are passed to `Registry::configure`"]
 pub struct RegistrySettings {
     precision: Precision,
     /// By pattern, in the order in which they were given.
@@ -40,7 +40,8 @@ impl Default for RegistrySettings {
 }
 
 impl RegistrySettings {
-    /// What holds if nothing is set: two figures, and [`DEFAULT_FAMILY_LIMIT`] series a family.
+    /// Creates the default settings: two significant figures, and [`DEFAULT_FAMILY_LIMIT`] series
+    /// per family.
     pub const fn new() -> Self {
         RegistrySettings {
             precision: Precision::Two,
@@ -50,15 +51,17 @@ impl RegistrySettings {
         }
     }
 
-    /// How finely histograms tell values apart that do not say it themselves.
+    /// Sets the precision of histograms that do not specify their own.
     pub fn precision(mut self, precision: Precision) -> Self {
         self.precision = precision;
         self
     }
 
-    /// How finely the histograms of `pattern` tell values apart, whatever they say themselves. A pattern is a metric's full
-    /// name, or the beginning of names and a `*`: `raft_*`. A name goes before a beginning, a longer beginning before a
-    /// shorter one, and of two that are the same the later one holds.
+    /// Sets the precision of the histograms that match `pattern`, overriding their own setting.
+    ///
+    /// A pattern is a full metric name, or a prefix followed by `*`, such as `raft_*`. A full name
+    /// takes precedence over a prefix, and a longer prefix over a shorter one. If a pattern is
+    /// given twice, the later setting applies.
     pub fn precision_of(mut self, pattern: impl Into<String>, precision: Precision) -> Self {
         let pattern = pattern.into();
         self.by_name.retain(|(other, _)| *other != pattern);
@@ -75,16 +78,18 @@ impl RegistrySettings {
         self
     }
 
-    /// How many series a family with labels known at run time may have, if it does not say so itself; at most
-    /// [`MAX_FAMILY_LIMIT`].
+    /// Sets the series limit of families with run-time labels that do not specify their own. The
+    /// maximum is [`MAX_FAMILY_LIMIT`].
     pub fn family_limit(mut self, series: usize) -> Self {
         self.family_limit = series;
         self
     }
 
     #[doc(hidden)]
+    /// Validates the settings.
+    ///
     /// # Errors
-    /// What makes no sense.
+    /// Returns an error if a pattern is invalid or the series limit is out of range.
     pub fn check(&self) -> Result<(), Error> {
         self.by_name.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
         for (pattern, buckets) in &self.buckets {
@@ -95,7 +100,7 @@ impl RegistrySettings {
         if (1..=most).contains(&self.family_limit) {
             return Ok(());
         }
-        let reason = format!("{} is not from 1 to {most}", self.family_limit);
+        let reason = format!("{} is not between 1 and {most}", self.family_limit);
         Err(Error::InvalidSetting { setting: "family_limit", reason })
     }
 
@@ -121,7 +126,7 @@ pub fn check_pattern(pattern: &str) -> Result<(), Error> {
         return Ok(());
     }
     let reason = format!(
-        "{pattern:?} is neither a metric's name nor the beginning of one and a '*', as raft_* is"
+        "{pattern:?} is neither a metric name nor a prefix followed by '*', such as raft_*"
     );
     Err(Error::InvalidSetting { setting: "precision_of", reason })
 }
@@ -145,14 +150,15 @@ impl Settings {
 }
 
 impl Registry {
-    /// Makes settings for the whole registry, views of it included. To be called before its first histogram or family
-    /// with labels known at run time is registered: those of [`Registry::global`], first thing in `main`; those of a
-    /// registry that an engine serves, before the engine is started.
+    /// Applies settings to the whole registry, including its views.
     ///
-    /// Making the same settings again does nothing. Cost: none where anything is recorded.
+    /// Call this before registering any histogram or family with run-time labels, and before
+    /// starting the registry's engine. For [`Registry::global`], call it at the start of `main`.
+    /// Applying the same settings again has no effect. Settings add no cost to recording.
     ///
     /// # Errors
-    /// A histogram or family was registered before; a pattern is none; the limit of series is out of range.
+    /// Returns an error if a histogram or family is already registered, a pattern is invalid, or
+    /// the series limit is out of range.
     pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
         settings.check()?;
         let _setup = locks::setup();
@@ -162,8 +168,8 @@ impl Registry {
         }
         if let Some(name) = &state.settings.asked_by {
             let reason = format!(
-                "they come too late: {name} is registered already; configure the registry before anything is \
-                 registered in it and before its engine starts"
+                "{name} is already registered; configure the registry before registering any \
+                 metric in it and before starting its engine"
             );
             return Err(Error::InvalidSetting { setting: "registry settings", reason });
         }

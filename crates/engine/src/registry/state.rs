@@ -227,7 +227,7 @@ impl Tables {
         }
         if !whole {
             let existing = format!(
-                "{definition}, some of the series as single ones, with a callback, or with other states"
+                "{definition}, with some series registered individually, with a callback, or with other states"
             );
             let refused = format!("{definition} with {} series", labels.len());
             return Err(Error::Conflict { existing, refused });

@@ -4,9 +4,10 @@ use super::{HistogramSnapshot, Snapshot, Value};
 use crate::Error;
 use std::time::Duration;
 
-/// What was recorded between two snapshots of one engine.
+/// The change between two snapshots of one engine.
 ///
-/// A series that is not in the earlier one counts from zero; one that fell (it expired and came back) counts as new.
+/// A series that is missing from the earlier snapshot counts from zero. A series whose value
+/// decreased, because it expired and came back, counts as new.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -18,23 +19,23 @@ impl<'a> Delta<'a> {
         Delta { earlier, later }
     }
 
-    /// The time between the two cuts, on the monotonic clock.
+    /// Returns the time between the two snapshots, on the monotonic clock.
     pub fn span(&self) -> Duration {
         self.later.elapsed().saturating_sub(self.earlier.elapsed())
     }
 
-    /// How much a counter rose, summed over its series.
+    /// Returns the increase of a counter, summed over its series.
     ///
     /// # Errors
-    /// The later snapshot has no counter of that name.
+    /// Returns an error if the later snapshot has no counter with that name.
     pub fn counter(&self, name: &str) -> Result<u64, Error> {
         self.counter_with(name, &[])
     }
 
-    /// How much a counter rose, summed over the series that carry all of `labels`.
+    /// Returns the increase of a counter, summed over the series that have all of `labels`.
     ///
     /// # Errors
-    /// The later snapshot has no such series.
+    /// Returns an error if the later snapshot has no such series.
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
         // For the error, and its advice.
         self.later.counter_with(name, labels)?;
@@ -52,28 +53,29 @@ impl<'a> Delta<'a> {
         Ok(self.later.select(name, labels).map(rise).fold(0, u64::wrapping_add))
     }
 
-    /// How much a counter rose a second; zero over no time.
+    /// Returns the increase of a counter per second, or zero if no time passed.
     ///
     /// # Errors
-    /// The later snapshot has no counter of that name.
+    /// Returns an error if the later snapshot has no counter with that name.
     pub fn rate(&self, name: &str) -> Result<f64, Error> {
         let seconds = self.span().as_secs_f64();
         let rise = self.counter(name)? as f64;
         Ok(if seconds > 0.0 { rise / seconds } else { 0.0 })
     }
 
-    /// What a histogram recorded, merged over its series.
+    /// Returns the new observations of a histogram, merged over its series.
     ///
     /// # Errors
-    /// The later snapshot has no histogram of that name.
+    /// Returns an error if the later snapshot has no histogram with that name.
     pub fn histogram(&self, name: &str) -> Result<HistogramSnapshot, Error> {
         self.histogram_with(name, &[])
     }
 
-    /// What a histogram recorded, merged over the series that carry all of `labels`.
+    /// Returns the new observations of a histogram, merged over the series that have all of
+    /// `labels`.
     ///
     /// # Errors
-    /// The later snapshot has no such series.
+    /// Returns an error if the later snapshot has no such series.
     pub fn histogram_with(
         &self,
         name: &str,

@@ -6,12 +6,14 @@ use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout};
 use std::sync::Arc;
 
 impl Snapshot {
-    /// This snapshot with only the series that `keep` wants, of which it is told the name and the labels. The generation,
-    /// the time and what is known about completeness stay. What refused handles recorded
-    /// ([`Snapshot::rejected_records`]) is asked for once, without labels, as `tachometer_rejected_records_total`.
+    /// Returns a snapshot with only the series for whose name and labels `keep` returns `true`. The
+    /// generation, time and completeness are unchanged. For the updates of refused handles
+    /// ([`Snapshot::rejected_records`]), `keep` is called once with
+    /// `tachometer_rejected_records_total` and no labels.
     ///
-    /// Cost: a call of `keep` for each series and a copy of what it wants. Histograms are shared, not copied. An encoder
-    /// that is given the result renders its identities anew, so give it one of its own.
+    /// This calls `keep` for each series and copies those that it selects. Histograms are shared,
+    /// not copied. Use a separate encoder for the result, because encoding it invalidates the
+    /// encoder's cached names and labels.
     ///
     /// ```
     /// use tachometer::{Engine, Registry};

@@ -28,7 +28,7 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct HdrInterval {
-    /// Tells several series in one log apart. It has no commas, spaces or line breaks.
+    /// Distinguishes the series of one log. It must not contain commas, spaces or line breaks.
     pub tag: Option<String>,
     /// When the interval began: since 1970-01-01 UTC if the log has a start or base time, and otherwise as logged.
     pub start: Duration,
@@ -56,7 +56,7 @@ impl HdrInterval {
                 let line = 1 + log.iter().take(offset).filter(|byte| **byte == b'\n').count();
                 unreadable(
                     format!("line {line}"),
-                    "it is no complete interval or comment".to_owned(),
+                    "the line is not a complete interval or a comment".to_owned(),
                 )
             })?;
             match entry {
@@ -101,7 +101,7 @@ impl HdrInterval {
         for HdrInterval { tag, start, duration, histogram } in intervals {
             let tag = tag.as_deref().map(|tag| {
                 Tag::new(tag)
-                    .ok_or_else(|| invalid(format!("the tag {tag:?} has a separator in it")))
+                    .ok_or_else(|| invalid(format!("the tag {tag:?} contains a separator")))
             });
             // Readers with signed integers refuse the 64-bit range of `to_hdr`.
             let (highest, figures) =

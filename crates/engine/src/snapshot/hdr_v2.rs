@@ -132,15 +132,16 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, Refused> {
     let (cookie, rest) = word(bytes)?;
     if cookie != COMPRESSED_COOKIE {
         return Err(format!(
-            "it begins with {cookie:#010x}, not with {COMPRESSED_COOKIE:#010x}, the compressed V2 form's mark"
+            "the data starts with {cookie:#010x} instead of {COMPRESSED_COOKIE:#010x}, the cookie \
+             of the compressed V2 format"
         ));
     }
     let (length, packed) = word(rest)?;
     if length as usize != packed.len() {
-        return Err(format!("it says {length} bytes follow, but {} do", packed.len()));
+        return Err(format!("the header declares {length} bytes, but {} follow", packed.len()));
     }
     let payload = inflate(packed)?;
-    let header = payload.get(..HEADER).ok_or("its header is cut off")?;
+    let header = payload.get(..HEADER).ok_or("the header is truncated")?;
     let at = |at: usize| u32::from_be_bytes(header[at..at + 4].try_into().expect("four bytes"));
     let counts = &payload[HEADER..];
     let precision = match at(12) {
@@ -148,19 +149,28 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, Refused> {
         2 => Precision::Two,
         3 => Precision::Three,
         figures => {
-            return Err(format!("it has {figures} significant figures; 1, 2 or 3 can be read"));
+            return Err(format!(
+                "the histogram has {figures} significant figures; only 1, 2 and 3 are supported"
+            ));
         }
     };
     match (at(0), at(4) as usize, at(8)) {
         (COOKIE, length, 0) if length == counts.len() => {}
         (COOKIE, length, 0) => {
-            return Err(format!("it says {length} bytes of counts, but has {}", counts.len()));
+            return Err(format!(
+                "the header declares {length} bytes of counts, but {} follow",
+                counts.len()
+            ));
         }
-        (COOKIE, ..) => return Err("its buckets are shifted, which is not supported".to_owned()),
-        (other, ..) => return Err(format!("what was compressed begins with {other:#010x}")),
+        (COOKIE, ..) => return Err("shifted buckets are not supported".to_owned()),
+        (other, ..) => {
+            return Err(format!(
+                "the decompressed data starts with the unknown cookie {other:#010x}"
+            ));
+        }
     }
     let lowest = u64::from(at(16)) << 32 | u64::from(at(20));
-    let magnitude = lowest.checked_ilog2().ok_or("its lowest discernible value is 0")?;
+    let magnitude = lowest.checked_ilog2().ok_or("the lowest discernible value is 0")?;
     let mut buckets = buckets(precision, counts)?;
     if magnitude > 0 {
         for (ordinal, _) in &mut buckets {
@@ -186,7 +196,7 @@ pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, Refu
 }
 
 fn word(bytes: &[u8]) -> Result<(u32, &[u8]), Refused> {
-    let (word, rest) = bytes.split_first_chunk().ok_or("it is cut off")?;
+    let (word, rest) = bytes.split_first_chunk().ok_or("the data is truncated")?;
     Ok((u32::from_be_bytes(*word), rest))
 }
 
@@ -200,7 +210,9 @@ fn inflate(packed: &[u8]) -> Result<Vec<u8>, Refused> {
         match status.map_err(|error| format!("zlib: {error}"))? {
             Status::StreamEnd if out.len() > longest => {}
             Status::StreamEnd if decompress.total_in() as usize == packed.len() => return Ok(out),
-            Status::StreamEnd => return Err("bytes follow the compressed ones".to_owned()),
+            Status::StreamEnd => {
+                return Err("unexpected bytes follow the compressed data".to_owned());
+            }
             _ if out.len() <= longest && out.len() == out.capacity() => {
                 out.reserve_exact(out.len().min(longest + 1 - out.len()));
                 continue;
@@ -208,10 +220,10 @@ fn inflate(packed: &[u8]) -> Result<Vec<u8>, Refused> {
             _ if out.len() <= longest && (decompress.total_in() as usize, out.len()) != done => {
                 continue;
             }
-            _ if out.len() <= longest => return Err("the compressed bytes are cut off".to_owned()),
+            _ if out.len() <= longest => return Err("the compressed data is truncated".to_owned()),
             _ => {}
         }
-        return Err(format!("it is longer than {longest} bytes, more than any histogram"));
+        return Err(format!("the data exceeds {longest} bytes, the maximum size of a histogram"));
     }
 }
 
@@ -223,12 +235,12 @@ fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, 
         bytes = rest;
         let step = if value < 0 { value.unsigned_abs() } else { 1 };
         if step > (most - ordinal) as u64 {
-            return Err(format!("it has more than {most} buckets"));
+            return Err(format!("the histogram has more than {most} buckets"));
         }
         if value > 0 {
             total = total.saturating_add(value as u64);
             if total > MAX_JSON_COUNT {
-                return Err(format!("it has more than {MAX_JSON_COUNT} values"));
+                return Err(format!("the histogram has more than {MAX_JSON_COUNT} values"));
             }
             all.push((ordinal, value as u64));
         }
@@ -246,17 +258,18 @@ fn take_integer(bytes: &[u8]) -> Result<(i64, &[u8]), Refused> {
             return Ok(((value >> 1) as i64 ^ -((value & 1) as i64), &bytes[at + 1..]));
         }
     }
-    Err("its last count is cut off".to_owned())
+    Err("the last count is truncated".to_owned())
 }
 
 /// Bytes of Base64 text.
 pub fn from_base64(text: &str) -> Result<Vec<u8>, Refused> {
-    STANDARD.decode(text).map_err(|error| format!("no Base64: {error}"))
+    STANDARD.decode(text).map_err(|error| format!("invalid Base64: {error}"))
 }
 
 impl HistogramSnapshot {
-    /// The compressed V2 form of HdrHistogram, which its readers in any language take. Every count is in it; the exact sum,
-    /// minimum and maximum are not, which the form has no place for. Counts above `i64::MAX` are written as that.
+    /// Encodes the histogram in HdrHistogram's compressed V2 format, which its implementations in
+    /// other languages can read. The format keeps every count, but not the exact sum, minimum or
+    /// maximum. Counts are capped at `i64::MAX`.
     ///
     /// ```
     /// # use tachometer::{Engine, HistogramSnapshot, Registry, Unit};
@@ -273,13 +286,13 @@ impl HistogramSnapshot {
         HdrV2::default().bytes(self).to_vec()
     }
 
-    /// The histogram of `unit` that another program wrote in the compressed V2 form. The sum counts each value with the
-    /// middle of its bucket; minimum and maximum are those of the buckets. If its lowest discernible value is above 1, each
-    /// count goes to the middle of its wider bucket.
+    /// Decodes a histogram of `unit` from the compressed V2 format. The sum is estimated from the
+    /// midpoints of the buckets, and the minimum and maximum from their bounds. If the lowest
+    /// discernible value is above 1, each count is placed at the midpoint of its wider bucket.
     ///
     /// # Errors
-    /// The bytes are not that form, or the histogram has a precision that is not ours, or more than
-    /// [`MAX_JSON_COUNT`] values.
+    /// Returns an error if the bytes are malformed, the precision is not 1 to 3 significant
+    /// figures, or the histogram has more than [`MAX_JSON_COUNT`] values.
     pub fn from_hdr_v2(bytes: &[u8], unit: Unit) -> Result<Self, Error> {
         let at = "its bytes".to_owned();
         decode(bytes, unit).map_err(|reason| Error::Unreadable { what: "HdrHistogram", at, reason })

@@ -14,11 +14,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::histogram::{Counts, Shape};
 
-/// A distribution at one moment: cumulative since its series began.
+/// The distribution of all values that a series has recorded up to one moment.
 ///
-/// Values are in the unit that was recorded (nanoseconds, bytes, items). Buckets are those of the `hdrhistogram` crate at
-/// the same significant figures, so that [`HistogramSnapshot::to_hdr`] and [`HistogramSnapshot::from_hdr`] keep every
-/// count. Merging loses nothing: snapshots of other threads, times and machines add up.
+/// Values are in the recorded unit (nanoseconds, bytes, items). The buckets match those of the
+/// `hdrhistogram` crate at the same precision, so [`HistogramSnapshot::to_hdr`] and
+/// [`HistogramSnapshot::from_hdr`] keep every count. Merging snapshots from other threads, times or
+/// machines is lossless.
 #[derive(Clone, Debug)]
 pub struct HistogramSnapshot {
     precision: Precision,
@@ -39,7 +40,7 @@ impl PartialEq for HistogramSnapshot {
 impl Eq for HistogramSnapshot {}
 
 impl HistogramSnapshot {
-    /// A histogram without values.
+    /// Creates a histogram without values.
     pub fn empty(precision: Precision, unit: Unit) -> Self {
         Self::new(precision, unit, Counts::new(precision.shape()))
     }
@@ -97,7 +98,7 @@ impl HistogramSnapshot {
         Self::from_counts(definition, Arc::new(Counts::new(definition.precision.shape())))
     }
 
-    /// How finely values are told apart.
+    /// Returns the precision of the histogram.
     pub fn precision(&self) -> Precision {
         self.precision
     }
@@ -111,20 +112,22 @@ impl HistogramSnapshot {
         self.unit
     }
 
-    /// How many values were recorded.
+    /// Returns the number of recorded values.
     pub fn count(&self) -> u64 {
         self.counts.count()
     }
 
-    /// Whether nothing was recorded: then there is no minimum, maximum, mean or quantile.
+    /// Returns `true` if nothing was recorded. An empty histogram has no minimum, maximum, mean or
+    /// quantile.
     pub fn is_empty(&self) -> bool {
         self.count() == 0
     }
 
-    /// The exact sum of all values, in the recorded unit.
+    /// Returns the sum of all values, in the recorded unit.
     ///
-    /// Exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the histogram's precision are recorded in
-    /// one generation: 500 million spans of an hour in nanoseconds, say. Beyond that it is a lower bound.
+    /// The sum is exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the
+    /// histogram's precision are recorded between two snapshots: for example, 500 million durations
+    /// of an hour in nanoseconds. Beyond that it is a lower bound.
     pub fn sum(&self) -> u128 {
         self.counts.sum()
     }
@@ -149,10 +152,11 @@ impl HistogramSnapshot {
         (!self.is_empty()).then_some(self.counts.extremes().max)
     }
 
-    /// The value below or at which the fraction `q` (0 to 1) of all values lies: the upper end of its bucket, or the
-    /// exact minimum or maximum where that is closer. Off by at most the precision (0.8 % at two figures).
+    /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
+    /// if the histogram is empty.
     ///
-    /// `None` without values: empty is not zero.
+    /// The result is the upper bound of a bucket, or the exact minimum or maximum if that is
+    /// closer. Its error is at most the precision (0.8 % at two figures).
     pub fn quantile(&self, q: f64) -> Option<u64> {
         if self.is_empty() || q.is_nan() {
             return None;
@@ -169,7 +173,8 @@ impl HistogramSnapshot {
         self.quantile(q).map(|value| self.scale.duration(value))
     }
 
-    /// The buckets that have counts, ascending: smallest value, largest value, count.
+    /// Returns the non-empty buckets in ascending order, as smallest value, largest value and
+    /// count.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
         self.counts.buckets()
     }
@@ -185,8 +190,8 @@ impl HistogramSnapshot {
         self.counts.cumulative(bounds).collect()
     }
 
-    /// The same counts in an `hdrhistogram::Histogram` over the whole 64-bit range. It keeps no exact sum, and its
-    /// minimum and maximum are those of the buckets.
+    /// Converts the counts to an `hdrhistogram::Histogram` that covers the whole 64-bit range. The
+    /// result has no exact sum, and its minimum and maximum are bucket bounds.
     pub fn to_hdr(&self) -> hdrhistogram::Histogram<u64> {
         let figures = self.precision.figures();
         let mut hdr = hdrhistogram::Histogram::new_with_bounds(1, u64::MAX, figures)
@@ -197,18 +202,20 @@ impl HistogramSnapshot {
         hdr
     }
 
-    /// The counts of an `hdrhistogram::Histogram` that has 1 to 3 significant figures. It keeps no exact sum or extremes, so each
-    /// value counts as the middle of its bucket.
+    /// Converts an `hdrhistogram::Histogram`. That type has no exact sum or extremes, so each value
+    /// counts as the midpoint of its bucket.
     ///
     /// # Errors
-    /// Its precision is not one of ours.
+    /// Returns an error if the precision is not 1 to 3 significant figures.
     pub fn from_hdr(hdr: &hdrhistogram::Histogram<u64>, unit: Unit) -> Result<Self, Error> {
         let precision = match hdr.sigfig() {
             figures @ 1..=3 => Precision::of(figures),
             figures => {
                 return Err(Error::InvalidSetting {
                     setting: "hdrhistogram",
-                    reason: format!("it has {figures} significant figures; 1, 2 or 3 can be read"),
+                    reason: format!(
+                        "the histogram has {figures} significant figures; only 1, 2 and 3 are supported"
+                    ),
                 });
             }
         };

@@ -32,11 +32,12 @@ use std::ops::Add as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What all threads recorded up to one moment.
+/// The values of all metrics at one moment.
 ///
-/// It contains every update that happened before the call that made it ([`Engine::refresh`](crate::Engine::refresh)). If it
-/// [is complete](Snapshot::is_complete), it is also causally consistent: if one update happened before another, it never has the
-/// later one without the earlier one. That includes gauges, except those that are read from a callback.
+/// It contains every update that happened before the call that made it
+/// ([`Engine::refresh`](crate::Engine::refresh)). If it [is complete](Snapshot::is_complete), it is
+/// also causally consistent: if one update happened before another, it never has the later one
+/// without the earlier one. That includes gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) generation: u64,
@@ -78,17 +79,18 @@ impl Snapshot {
         self.moment
     }
 
-    /// The number of this generation: 1 for the first that an engine makes, rising by one. 0 before the first.
+    /// Returns the sequence number of this snapshot. An engine's first snapshot is 1, and the empty
+    /// snapshot before it is 0.
     pub fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// When the cut was made, on the wall's clock: since 1970-01-01 UTC.
+    /// Returns the wall-clock time of the snapshot, since the Unix epoch.
     pub fn unix_time(&self) -> Duration {
         self.moment.unix
     }
 
-    /// When the cut was made, on the engine's monotonic clock.
+    /// Returns the time of the snapshot on the engine's monotonic clock.
     pub fn elapsed(&self) -> Duration {
         self.moment.elapsed
     }
@@ -109,22 +111,22 @@ impl Snapshot {
         self.deferred
     }
 
-    /// Shards that were read while a thread was inside a record.
+    /// Returns the number of shards that were read while a thread was in the middle of an update.
     pub fn moving_shards(&self) -> usize {
         self.moving
     }
 
-    /// All series, by name and labels.
+    /// Returns all series, ordered by name and labels.
     pub fn series(&self) -> impl Iterator<Item = SeriesView<'_>> {
         self.columns.layout.series().map(|(definition, series)| self.view(definition, series))
     }
 
-    /// The number of series.
+    /// Returns the number of series.
     pub fn len(&self) -> usize {
         self.columns.layout.scalars + self.columns.layout.histograms
     }
 
-    /// Whether there is no series.
+    /// Returns `true` if the snapshot has no series.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -156,9 +158,10 @@ impl Snapshot {
         }
     }
 
-    /// The series of `name` that carry all of `labels`.
+    /// Returns the series of `name` that have all of `labels`.
     ///
-    /// Here and in the other lookups, an empty value selects the series that lack the label, as in PromQL.
+    /// Here and in the other lookups, an empty value selects the series that lack the label, as in
+    /// PromQL.
     pub fn select<'a>(
         &'a self,
         name: &'a str,
@@ -189,18 +192,18 @@ impl Snapshot {
         (same.identity == series.identity).then_some(same.value)
     }
 
-    /// The value of a counter, summed over its series.
+    /// Returns the value of a counter, summed over its series.
     ///
     /// # Errors
-    /// There is no counter of that name.
+    /// Returns an error if there is no counter with that name.
     pub fn counter(&self, name: &str) -> Result<u64, Error> {
         self.counter_with(name, &[])
     }
 
-    /// The value of a counter, summed over the series that carry all of `labels`.
+    /// Returns the value of a counter, summed over the series that have all of `labels`.
     ///
     /// # Errors
-    /// There is no such series.
+    /// Returns an error if there is no such series.
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
         self.total(name, labels, Kind::Counter, u64::wrapping_add, |value| match value {
             Value::Counter(count) => Some(count),
@@ -208,18 +211,18 @@ impl Snapshot {
         })
     }
 
-    /// The value of an up-down counter, summed over its series.
+    /// Returns the value of an up-down counter, summed over its series.
     ///
     /// # Errors
-    /// There is no up-down counter of that name.
+    /// Returns an error if there is no up-down counter with that name.
     pub fn up_down_counter(&self, name: &str) -> Result<i64, Error> {
         self.up_down_counter_with(name, &[])
     }
 
-    /// The value of an up-down counter, summed over the series that carry all of `labels`.
+    /// Returns the value of an up-down counter, summed over the series that have all of `labels`.
     ///
     /// # Errors
-    /// There is no such series.
+    /// Returns an error if there is no such series.
     pub fn up_down_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<i64, Error> {
         self.total(name, labels, Kind::UpDownCounter, i64::wrapping_add, |value| match value {
             Value::UpDownCounter(count) => Some(count),
@@ -227,18 +230,18 @@ impl Snapshot {
         })
     }
 
-    /// The value of a gauge, summed over its series.
+    /// Returns the value of a gauge, summed over its series.
     ///
     /// # Errors
-    /// There is no gauge of that name.
+    /// Returns an error if there is no gauge with that name.
     pub fn gauge(&self, name: &str) -> Result<f64, Error> {
         self.gauge_with(name, &[])
     }
 
-    /// The value of a gauge, summed over the series that carry all of `labels`.
+    /// Returns the value of a gauge, summed over the series that have all of `labels`.
     ///
     /// # Errors
-    /// There is no such series.
+    /// Returns an error if there is no such series.
     pub fn gauge_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
         self.total(name, labels, Kind::Gauge, f64::add, |value| match value {
             Value::Gauge(value) => Some(value),
@@ -258,18 +261,19 @@ impl Snapshot {
         found.reduce(add).ok_or_else(|| self.missing(name, labels, kind))
     }
 
-    /// A histogram, merged over its series, in the [unit](HistogramSnapshot::unit) that it was registered with.
+    /// Returns a histogram, merged over its series, in the [unit](HistogramSnapshot::unit) that it
+    /// was registered with.
     ///
     /// # Errors
-    /// There is no histogram of that name.
+    /// Returns an error if there is no histogram with that name.
     pub fn histogram(&self, name: &str) -> Result<Arc<HistogramSnapshot>, Error> {
         self.histogram_with(name, &[])
     }
 
-    /// A histogram, merged over the series that carry all of `labels`.
+    /// Returns a histogram, merged over the series that have all of `labels`.
     ///
     /// # Errors
-    /// There is no such series.
+    /// Returns an error if there is no such series.
     pub fn histogram_with(
         &self,
         name: &str,
@@ -298,22 +302,22 @@ impl Snapshot {
             Some(series) if series.definition.kind != kind => {
                 format!("{name} is a {}", series.definition.kind.name())
             }
-            Some(_) => "the metric exists, but none of its series carries these labels".to_owned(),
+            Some(_) => "the metric exists, but none of its series has these labels".to_owned(),
             None => {
-                "a static handle appears with its first use, or with register(); check the name"
+                "check the name; a static handle appears only after its first use or a call to register()"
                     .to_owned()
             }
         };
         Error::NoSuchSeries { asked, advice }
     }
 
-    /// What `static` handles recorded that could not be registered as they stand: name, and count of what was recorded. Gauges and
-    /// up-down counters have none.
+    /// Returns the name and the recorded count of each `static` handle that could not be
+    /// registered. Gauges and up-down counters have no count.
     pub fn rejected_records(&self) -> &[(String, u64)] {
         &self.rejected
     }
 
-    /// What was recorded between `earlier` and this snapshot.
+    /// Returns the change between `earlier` and this snapshot.
     pub fn since<'a>(&'a self, earlier: &'a Snapshot) -> Delta<'a> {
         Delta::new(earlier, self)
     }

@@ -16,8 +16,8 @@ pub struct SeriesView<'a> {
     pub labels: &'a [(String, String)],
     /// The value.
     pub value: Value<'a>,
-    /// When the series began, at the latest, since 1970-01-01 UTC: the time of the last snapshot that did not have it, or
-    /// of the engine's start.
+    /// Returns the creation time of the series, since the Unix epoch: the time of the last snapshot
+    /// that did not have it, or of the engine's start.
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],
@@ -25,15 +25,16 @@ pub struct SeriesView<'a> {
 }
 
 impl<'a> SeriesView<'a> {
-    /// The exact smallest and largest value that a histogram recorded in this generation alone (since the one before).
+    /// Returns the exact smallest and largest value that a histogram recorded since the previous
+    /// snapshot.
     ///
-    /// A generation that follows an incomplete one may repeat the extremes of that one.
+    /// A snapshot that follows an incomplete one may repeat that snapshot's extremes.
     pub fn generation_extremes(&self) -> Option<(u64, u64)> {
         self.extremes.filter(|e| !e.is_empty()).map(|e| (!e.not_min, e.max))
     }
 
-    /// The latest exemplars that are known of a histogram, by ascending value: at most one for each factor of two. Those of
-    /// the last generations stay until others take their place, or the series goes.
+    /// Returns the latest exemplars of a histogram in ascending order of value, at most one per
+    /// power of two. An exemplar remains until another replaces it or the series is removed.
     pub fn exemplars(&self) -> &'a [Exemplar] {
         self.exemplars
     }
@@ -54,9 +55,9 @@ pub fn has_labels(labels: &[(String, String)], wanted: &[(&str, &str)]) -> bool 
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Value<'a> {
-    /// A count that only rises.
+    /// A count that only increases.
     Counter(u64),
-    /// A count that rises and falls.
+    /// A count that can increase and decrease.
     UpDownCounter(i64),
     /// A value that was set; 1 for an info metric, 0 or 1 for a state.
     Gauge(f64),

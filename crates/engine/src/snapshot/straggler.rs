@@ -5,15 +5,18 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::cut::Cut;
 
-/// A thread that holds snapshots up: stopped inside a record, or with a [group](crate::group()) open.
+/// A thread that delays snapshots because it is stopped in the middle of an update or has a
+/// [group](crate::group()) open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Straggler {
-    /// What it was called when a snapshot first did not wait for it: 15 bytes, as the system has it.
+    /// The thread's name when a snapshot first timed out waiting for it. The system truncates names
+    /// to 15 bytes.
     pub name: String,
-    /// The number that the system gave it, which debuggers and `top -H` show; 0 for one without a shard of its own.
+    /// The system's thread ID, as shown by debuggers and `top -H`, or 0 for a thread without its
+    /// own shard.
     pub thread: u32,
-    /// When that snapshot was made, on the engine's monotonic clock.
+    /// The time of that snapshot, on the engine's monotonic clock.
     pub since: Duration,
 }
 
@@ -51,8 +54,9 @@ fn name_of(thread: u32) -> String {
 }
 
 impl Snapshot {
-    /// The threads that were not waited for any longer, the one that holds snapshots up for longest first; of
-    /// [`Snapshot::moving_shards`] the first [`MAX_STRAGGLERS`](crate::limits::MAX_STRAGGLERS).
+    /// Returns the threads for which this snapshot timed out, longest delay first. The list has at
+    /// most [`MAX_STRAGGLERS`](crate::limits::MAX_STRAGGLERS) of the [`Snapshot::moving_shards`]
+    /// threads.
     pub fn stragglers(&self) -> &[Straggler] {
         &self.stragglers
     }
@@ -62,7 +66,7 @@ impl Snapshot {
         let held = |one: &Straggler| self.moment.elapsed.saturating_sub(one.since);
         let all: Vec<_> = self.stragglers.iter().filter(|one| held(one) >= longer).collect();
         let names: Vec<_> = all.iter().map(|one| one.to_string()).collect();
-        let why = "snapshots are incomplete, as threads stay inside a record or a group";
+        let why = "snapshots are incomplete because these threads have not finished an update or closed a group";
         (!names.is_empty()).then(|| format!("{why}: {}", names.join(", ")))
     }
 }

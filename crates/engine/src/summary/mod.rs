@@ -105,7 +105,10 @@ impl SummarySettings {
             return invalid("quantiles", reason);
         }
         if self.window.is_zero() {
-            return invalid("window", "it is zero; use several engine intervals".to_owned());
+            return invalid(
+                "window",
+                "the value must not be zero; use several engine intervals".to_owned(),
+            );
         }
         Ok(())
     }

@@ -10,14 +10,14 @@ fn metric_names_that_break_the_rules() {
     let registry = Registry::new();
     let long = "x".repeat(MAX_NAME_BYTES + 1);
     for (name, why) in [
-        ("", "a metric name is not empty"),
-        ("9lives_total", "'9' at byte 0; a metric name has ASCII letters"),
+        ("", "a metric name must not be empty"),
+        ("9lives_total", "'9' at byte 0; a metric name may contain only ASCII letters"),
         ("requests-total", "'-' at byte 8"),
         ("requests total", "' ' at byte 8"),
         ("anfragen_größe", "'ö' at byte 11"),
         ("requests_total\n", "'\\n' at byte 14"),
         ("{}", "'{' at byte 0"),
-        (&long, "it has 257 bytes, the limit is 256"),
+        (&long, "the name has 257 bytes, but the limit is 256"),
     ] {
         let error = registry.counter(name, "Counted.").expect_err(name);
         let Error::InvalidName { name: named, .. } = &error else { panic!("{error:?}") };
@@ -35,13 +35,13 @@ fn metric_names_that_break_the_rules() {
 fn label_names_that_break_the_rules() {
     let registry = Registry::new();
     let names = [
-        ("", "a label name is not empty"),
+        ("", "a label name must not be empty"),
         ("9", "'9' at byte 0"),
         ("peer-id", "'-' at byte 4"),
         ("job:name", "':' at byte 3"),
         ("größe", "'ö' at byte 2"),
-        ("__name__", "Prometheus's own"),
-        ("__x", "Prometheus's own"),
+        ("__name__", "reserved by Prometheus"),
+        ("__x", "reserved by Prometheus"),
     ];
     for (name, why) in names {
         let errors = [
@@ -56,9 +56,9 @@ fn label_names_that_break_the_rules() {
         }
     }
     let le = registry.metric("size", "Sizes.").label("le", "1").histogram().unwrap_err();
-    assert!(le.to_string().contains("le is the label of a histogram's buckets"), "{le}");
+    assert!(le.to_string().contains("le is reserved for histogram buckets"), "{le}");
     let le = registry.metric("size", "Sizes.").family::<Histogram, 1>(["le"]).unwrap_err();
-    assert!(le.to_string().contains("le is the label of a histogram's buckets"), "{le}");
+    assert!(le.to_string().contains("le is reserved for histogram buckets"), "{le}");
     registry.metric("le_total", "A counter may.").label("le", "1").counter().unwrap();
 }
 
@@ -137,7 +137,7 @@ fn a_second_definition_is_refused_with_both() {
         assert!(refused.contains(difference), "{refused}");
         let text = error.to_string();
         assert!(text.contains(existing) && text.contains(refused), "{text}");
-        assert!(text.contains("give one of them another name, or make both the same"), "{text}");
+        assert!(text.contains("rename one of them, or make the definitions identical"), "{text}");
     }
     assert_eq!(by_hand(&registry).refresh().len(), 2);
 }
@@ -172,7 +172,7 @@ fn one_series_has_one_origin() {
     metric().label("color", "red").counter().unwrap().inc();
     let error = metric().enum_family::<Counter, Color>().unwrap_err();
     assert!(matches!(&error, Error::Conflict { .. }), "{error}");
-    assert!(error.to_string().contains("some of the series as single ones"), "{error}");
+    assert!(error.to_string().contains("some series registered individually"), "{error}");
     let keys = || registry.metric("by_peer_total", "By peer.");
     keys().family::<Counter, 1>(["peer"]).unwrap();
     let error = keys().family::<Counter, 1>(["node"]).unwrap_err();
@@ -199,11 +199,11 @@ fn bounds_that_are_no_buckets() {
     let many: &'static [f64] = (0..=MAX_BUCKETS).map(|i| i as f64).collect::<Vec<_>>().leak();
     for (bounds, why) in [
         (&[1.0, f64::NAN][..], "has the bound NaN"),
-        (&[1.0, f64::INFINITY], "+Inf is added by itself"),
+        (&[1.0, f64::INFINITY], "+Inf is added automatically"),
         (&[-1.0, 1.0], "has the bound -1"),
-        (&[2.0, 1.0], "has 2 before 1; bounds ascend strictly"),
+        (&[2.0, 1.0], "has 2 before 1; bounds must be in strictly ascending order"),
         (&[1.0, 1.0], "has 1 before 1"),
-        (many, "has 513 bounds, the limit is 512"),
+        (many, "has 513 bounds, but the limit is 512"),
     ] {
         let metric = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(bounds));
         let error = metric.histogram().unwrap_err();

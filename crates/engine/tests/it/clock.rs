@@ -122,5 +122,5 @@ fn a_jump_is_told_once_on_standard_error() {
     }) else {
         return;
     };
-    assert_eq!(said.matches("the system's clock was set, and is +172800 s off").count(), 1);
+    assert_eq!(said.matches("the system clock jumped and is now +172800 s off").count(), 1);
 }

@@ -101,9 +101,9 @@ fn check(from: &str, lines: &Receiver<(String, String)>) {
     assert_eq!(error, format!("{from} tachometer ERROR"));
     assert!(refused.starts_with("the metric \"refused total\" is refused: "), "{refused}");
     assert_eq!(warning, format!("{from} tachometer WARN"));
-    assert!(held_up.starts_with("snapshots are incomplete, as threads stay"), "{held_up}");
+    assert!(held_up.starts_with("snapshots are incomplete because these threads"), "{held_up}");
     drop(open);
-    next("INFO", "no thread holds snapshots up any more");
+    next("INFO", "threads no longer delay snapshots");
 }
 
 #[test]

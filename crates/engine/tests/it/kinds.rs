@@ -171,12 +171,12 @@ fn what_breaks_the_rules_is_refused() {
     let info = |metric: MetricBuilder<'_>| metric.info().err();
     let metric = |name| registry.metric(name, "Help.");
     for (error, part) in [
-        (info(metric("build")), "ends in _info"),
-        (info(metric("_info")), "ends in _info"),
-        (info(metric("time_seconds_info").unit(Unit::Seconds)), "has no unit"),
-        (states(metric("up_seconds").unit(Unit::Seconds)), "has no unit"),
+        (info(metric("build")), "must end in _info"),
+        (info(metric("_info")), "must end in _info"),
+        (info(metric("time_seconds_info").unit(Unit::Seconds)), "cannot have a unit"),
+        (states(metric("up_seconds").unit(Unit::Seconds)), "cannot have a unit"),
         (states(metric("a:role")), "a label name has"),
-        (states(metric("__role")), "Prometheus's own"),
+        (states(metric("__role")), "reserved by Prometheus"),
         (states(metric("role").label("role", "x")), "twice"),
     ] {
         let error = error.unwrap_or_else(|| panic!("nothing said {part:?}"));

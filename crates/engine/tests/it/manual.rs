@@ -115,7 +115,7 @@ fn labels_of_engines_and_scopes() {
     assert_eq!(with(&[("shard", "3"), ("zone", "z"), ("group", "orders")]).unwrap(), 3);
     let error = with(&[("shard", "4")]).unwrap_err();
     assert!(matches!(error, Error::NoSuchSeries { .. }));
-    assert!(error.to_string().contains("none of its series carries these labels"), "{error}");
+    assert!(error.to_string().contains("none of its series has these labels"), "{error}");
     let labels = [("peer", "p"), ("shard", "3"), ("node", "n-1"), ("cluster", "c")];
     assert_eq!(now.counter_with("by_peer_total", &labels).unwrap(), 4);
     let error = now.gauge("count_total").unwrap_err().to_string();

@@ -86,7 +86,10 @@ fn statics_take_what_the_global_registry_says() {
         Registry::global().configure(settings.clone()).unwrap();
         let error = Registry::global().configure(settings.precision(Precision::Two)).unwrap_err();
         let Error::InvalidSetting { reason, .. } = &error else { panic!("{error}") };
-        assert!(reason.contains("too late") && reason.contains("settings_"), "{error}");
+        assert!(
+            reason.contains("is already registered") && reason.contains("settings_"),
+            "{error}"
+        );
     });
 }
 
@@ -123,7 +126,7 @@ fn an_engine_s_own_histograms_make_settings_late() {
     let registry = Registry::new();
     let _engine = Engine::builder().registry(&registry).start().unwrap();
     let error = registry.configure(RegistrySettings::new().family_limit(7)).unwrap_err();
-    assert!(error.to_string().contains("before its engine starts"), "{error}");
+    assert!(error.to_string().contains("before starting its engine"), "{error}");
     for wrong in [0, tachometer::limits::MAX_FAMILY_LIMIT + 1] {
         let error =
             Registry::new().configure(RegistrySettings::new().family_limit(wrong)).unwrap_err();

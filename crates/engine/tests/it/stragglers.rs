@@ -151,9 +151,9 @@ fn an_operator_is_told_when_it_lasts_and_when_it_is_over() {
     let Some(said) = stderr_of(hold_up_briefly_and_then_for_long) else { return };
     let lines: Vec<_> = said.lines().filter(|line| line.starts_with("tachometer: ")).collect();
     let [began, over] = lines[..] else { panic!("{said}") };
-    let why = "tachometer: snapshots are incomplete, as threads stay inside a record or a group: ";
+    let why = "tachometer: snapshots are incomplete because these threads have not finished an update or closed a group: ";
     assert!(began.starts_with(&format!("{why}\"a\\\"b\\n\" (")), "{began}");
-    assert_eq!(over, "tachometer: no thread holds snapshots up any more");
+    assert_eq!(over, "tachometer: threads no longer delay snapshots");
 }
 
 fn hold_up_briefly_and_then_for_long() {

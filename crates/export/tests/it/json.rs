@@ -209,11 +209,11 @@ fn what_other_programs_leave_out_is_worked_out() {
             format!("\"count\":\"{count}\",\"sum\":\"{sum}\",\"min\":5,\"max\":4,{HDR}{hdr}\""),
             ".min: it is above the maximum, 4",
         ),
-        (format!("\"count\":0,\"sum\":\"0\",{HDR}!!\""), ".hdr: no Base64"),
-        (format!("\"count\":0,\"sum\":\"0\",{HDR}AAAA\""), ".hdr: it is cut off"),
+        (format!("\"count\":0,\"sum\":\"0\",{HDR}!!\""), ".hdr: invalid Base64"),
+        (format!("\"count\":0,\"sum\":\"0\",{HDR}AAAA\""), ".hdr: the data is truncated"),
         (
             format!("\"count\":0,\"sum\":\"0\",{HDR}AAAAAAAAAAA=\""),
-            ".hdr: it begins with 0x00000000",
+            ".hdr: the data starts with 0x00000000",
         ),
     ];
     for (fields, reason) in wrong {
@@ -312,15 +312,18 @@ fn histograms_of_other_makes_are_refused_with_a_reason() {
     // 2 in zigzag is one value; 1 and what follows are minus 2^63, a run of zeros.
     let run = [0xFF; 9];
     for (bytes, reason) in [
-        (packed(&payload(COOKIE, 0, 4, 1, &[2])), "it has 4 significant figures"),
-        (packed(&payload(COOKIE, 0, 0, 1, &[2])), "it has 0 significant figures"),
-        (packed(&payload(COOKIE, 0, 2, 0, &[2])), "its lowest discernible value is 0"),
+        (packed(&payload(COOKIE, 0, 4, 1, &[2])), "the histogram has 4 significant figures"),
+        (packed(&payload(COOKIE, 0, 0, 1, &[2])), "the histogram has 0 significant figures"),
+        (packed(&payload(COOKIE, 0, 2, 0, &[2])), "the lowest discernible value is 0"),
         (packed(&payload(COOKIE, 0, 2, 1 << 63, &[3, 2])), "a value exceeds 64 bits"),
-        (packed(&payload(COOKIE, 7, 2, 1, &[2])), "its buckets are shifted"),
-        (packed(&payload(1, 0, 2, 1, &[2])), "what was compressed begins with 0x00000001"),
-        (packed(&payload(COOKIE, 0, 2, 1, &run)), "it has more than 7424 buckets"),
-        (packed(&payload(COOKIE, 0, 2, 1, &[2; 8000])), "it has more than 7424 buckets"),
-        (packed(&payload(COOKIE, 0, 2, 1, &[0x80])), "its last count is cut off"),
+        (packed(&payload(COOKIE, 7, 2, 1, &[2])), "shifted buckets are not supported"),
+        (
+            packed(&payload(1, 0, 2, 1, &[2])),
+            "the decompressed data starts with the unknown cookie 0x00000001",
+        ),
+        (packed(&payload(COOKIE, 0, 2, 1, &run)), "the histogram has more than 7424 buckets"),
+        (packed(&payload(COOKIE, 0, 2, 1, &[2; 8000])), "the histogram has more than 7424 buckets"),
+        (packed(&payload(COOKIE, 0, 2, 1, &[0x80])), "the last count is truncated"),
         (
             packed(&payload(
                 COOKIE,
@@ -329,12 +332,12 @@ fn histograms_of_other_makes_are_refused_with_a_reason() {
                 1,
                 &[0xFE, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F],
             )),
-            "it has more than 36028797018963968 values",
+            "the histogram has more than 36028797018963968 values",
         ),
-        (packed(&[0; 12]), "its header is cut off"),
+        (packed(&[0; 12]), "the header is truncated"),
         // A bomb: 8 MB of zeros in 8 kB.
-        (packed(&vec![0; 8 << 20]), "it is longer than"),
-        ([packed(&payload(COOKIE, 0, 2, 1, &[2])), vec![0]].concat(), "it says"),
+        (packed(&vec![0; 8 << 20]), "the data exceeds"),
+        ([packed(&payload(COOKIE, 0, 2, 1, &[2])), vec![0]].concat(), "the header declares"),
     ] {
         let error = error(&bytes);
         assert!(error.starts_with("cannot read this HdrHistogram at its bytes: "), "{error}");

@@ -64,7 +64,7 @@ use tachometer_engine::{Error, Registry};
 ///
 /// A probe can be reused after its node restarts. Clones refer to the same probe.
 #[derive(Clone)]
-#[must_use = "nothing is recorded until it follows a node"]
+#[must_use = "the probe records nothing until it follows a node"]
 pub struct Probe {
     metrics: RaftMetrics,
     proposal_timeout: Option<u64>,

@@ -122,15 +122,15 @@ impl HttpLayer {
     /// definition, or if there are too many series.
     pub fn new(registry: &Registry) -> Result<HttpLayer, Error> {
         let keys = ["method", "route", "status"];
-        let durations = "From the call to the end of the response.";
+        let durations = "Time from the request to the end of the response.";
         let durations = registry.metric("http_request_duration_seconds", durations);
-        let in_flight = "Requests begun and not ended.";
+        let in_flight = "Requests in progress.";
         let in_flight = registry.up_down_counter("http_requests_in_flight", in_flight)?;
-        let dropped = "Requests whose future was dropped before it answered.";
+        let dropped = "Requests whose future was dropped before it produced a response.";
         let dropped = registry.metric("http_requests_dropped_total", dropped);
         let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
         Ok(Self::of(HttpMetrics {
-            requests: registry.metric("http_requests_total", "Requests answered.").family(keys)?,
+            requests: registry.metric("http_requests_total", "Completed requests.").family(keys)?,
             durations: Durations::ByStatus(durations.unit(Unit::Nanoseconds).family(keys)?),
             in_flight: Some(in_flight),
             dropped: dropped.family(["method", "route", "reason"])?,

@@ -56,7 +56,7 @@ fn a_check_that_hangs_holds_up_no_other() {
         .unwrap();
     let report = wait_for_report(&health, |report| report.engine == "running");
     assert_eq!((of(&report, "storage").state, of(&report, "ledger").state), (Failing, Warning));
-    assert_eq!(whats(&report, "storage"), ["no answer for more than 50ms"]);
+    assert_eq!(whats(&report, "storage"), ["the check has not returned for more than 50ms"]);
     let since_ms = of(&report, "storage").issues[0].since_ms;
     let issue = &of(&report, "ledger").issues[0];
     assert_eq!((issue.check.as_deref(), issue.value), (Some("counts"), Some(0.5)));
@@ -68,7 +68,7 @@ fn a_check_that_hangs_holds_up_no_other() {
     assert_eq!(of(&report, "storage").issues[0].since_ms, since_ms);
     // What comes too late does not count.
     answer.send(CheckOutcome::healthy()).unwrap();
-    let late = |report: &HealthReport| whats(report, "storage")[0].starts_with("the answer took");
+    let late = |report: &HealthReport| whats(report, "storage")[0].starts_with("the check took");
     let report = wait_for_report(&health, late);
     assert_eq!(of(&report, "storage").issues[0].since_ms, since_ms);
     assert_eq!(of(&report, "storage").checks[0].timeouts, 1, "the same one");
@@ -83,7 +83,7 @@ fn nothing_is_ready_before_every_check_answered_once() {
         .check("ledger", "slow", NEVER, NEVER, slow)
         .start(&engine)
         .unwrap();
-    let waits = "the check \"slow\" of \"ledger\" has not answered yet";
+    let waits = "the check \"slow\" of \"ledger\" has not returned yet";
     let report = wait_for_report(&health, |report| report.why.as_deref() == Some(waits));
     assert_eq!((report.status, report.engine, report.ready), (Failing, "starting", false));
     assert_eq!(of(&report, "ledger").checks[1].state, None);
@@ -106,7 +106,7 @@ fn a_panic_is_an_outcome() {
     let payloads: [(Box<dyn std::any::Any + Send>, &str); 3] = [
         (Box::new("on purpose"), "on purpose"),
         (Box::new("once \"again\"".to_owned()), "once \"again\""),
-        (Box::new(7), "it did not say why"),
+        (Box::new(7), "no panic message"),
     ];
     for (payload, wanted) in payloads {
         send.send(payload).unwrap();
@@ -193,7 +193,7 @@ fn by_hand_checks_run_when_they_are_told_to_and_time_is_the_clocks() {
     assert_eq!(since(&step(), "consensus"), (Healthy, 4));
     takes.store(3, Ordering::Relaxed);
     let report = step();
-    assert_eq!(whats(&report, "storage"), ["the answer took 3s, more than the time limit of 2s"]);
+    assert_eq!(whats(&report, "storage"), ["the check took 3s, which exceeds its timeout of 2s"]);
     assert_eq!(of(&report, "storage").issues[0].since_ms / 1_000 - 1_700_000_000, 5);
     takes.store(0, Ordering::Relaxed);
     assert_eq!(step().status, Healthy);

@@ -143,11 +143,11 @@ fn settings_that_make_no_sense_are_refused() {
     let twice = check("a", "b", HOUR, HOUR).check("a", "b", HOUR, HOUR, CheckOutcome::healthy);
     let long = "x".repeat(MAX_HEALTH_NAME_BYTES + 1);
     for (builder, wanted) in [
-        (check("", "b", HOUR, HOUR), "component: a name has 1 to 128 bytes"),
-        (check("a", &long, HOUR, HOUR), "check: a name has 1 to 128 bytes"),
-        (twice, "two of the name \"b\" for \"a\""),
+        (check("", "b", HOUR, HOUR), "component: a name must have 1 to 128 bytes"),
+        (check("a", &long, HOUR, HOUR), "check: a name must have 1 to 128 bytes"),
+        (twice, "the name \"b\" is used twice for the component \"a\""),
         (check("a", "b", zero, HOUR), "the interval of \"b\" is 0ns"),
-        (check("a", "b", HOUR, zero), "the time limit of \"b\" is 0ns"),
+        (check("a", "b", HOUR, zero), "the timeout of \"b\" is 0ns"),
         (Health::builder().rules_every(zero), "rules_every: 0ns is below"),
     ] {
         let error = builder.start(&engine).unwrap_err().to_string();

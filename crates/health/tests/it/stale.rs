@@ -21,11 +21,11 @@ fn without_generations_it_is_failing_at_the_time_of_the_question() {
     seconds(&stand, 1);
     let report = stand.health.report();
     assert_eq!((report.status, report.engine, report.ready), (Failing, "late", false));
-    assert!(report.why.unwrap().contains("the latest generation is 5.000 s old"));
+    assert!(report.why.unwrap().contains("the latest snapshot is 5.000 s old"));
     assert_eq!(state_of(&stand.health.report(), "metrics"), (Failing, 7));
     assert_eq!(state_of(&stand.health.report(), "network"), (Healthy, 0), "as far as is known");
     let issue = &of(&stand.health.report(), "metrics").issues[0].clone();
-    assert!(issue.what.starts_with("the data are stale: no generation"), "{issue:?}");
+    assert!(issue.what.starts_with("the data is stale: no snapshot"), "{issue:?}");
     assert_eq!(issue.since_ms / 1_000 - BEGIN, 2, "since the last generation");
     // Rules that are evaluated over data that no longer come do not mend it.
     stand.evaluate();
@@ -48,7 +48,10 @@ fn rules_that_are_no_longer_evaluated_are_failing() {
     stand.engine.refresh();
     let report = stand.health.report();
     assert_eq!((report.status, report.engine), (Failing, "by hand"));
-    assert_eq!(whats(&report, "metrics"), ["no rule was evaluated for longer than three times 1s"]);
+    assert_eq!(
+        whats(&report, "metrics"),
+        ["rules have not been evaluated for more than three intervals of 1s"]
+    );
     assert_eq!(report.why.as_deref(), Some("metrics is failing; rules are no longer evaluated"));
     assert_eq!(stand.step().status, Healthy);
 }
@@ -61,7 +64,7 @@ fn rules_can_be_expected_at_an_interval_of_their_own() {
     stand.engine.refresh();
     let report = stand.health.report();
     assert_eq!((report.status, report.engine, report.ready), (Failing, "starting", false));
-    assert_eq!(report.why.as_deref(), Some("no rule was evaluated yet"));
+    assert_eq!(report.why.as_deref(), Some("rules have not been evaluated yet"));
     assert_eq!(stand.step().status, Healthy);
     for _ in 0..60 {
         seconds(&stand, 1);
@@ -114,7 +117,7 @@ fn nothing_is_healthy_before_the_first_generation() {
     let stand = Stand::new(QUIET);
     let report = stand.health.report();
     assert_eq!((report.status, report.engine, report.generation), (Failing, "starting", None));
-    assert_eq!(report.why.as_deref(), Some("the first interval is not over yet"));
+    assert_eq!(report.why.as_deref(), Some("the first snapshot has not been taken yet"));
     stand.engine.refresh();
     let report = stand.health.report();
     assert_eq!((report.status, report.generation), (Healthy, Some(1)), "no rules are expected");

@@ -33,8 +33,7 @@ fn a_thread_that_holds_snapshots_up_is_a_warning_with_its_name() {
         assert_eq!((report.status, report.ready), (Warning, true));
         assert_eq!(report.why.as_deref(), Some("metrics is warning"));
         let [what] = whats(&report, "metrics")[..] else { panic!("{report:?}") };
-        let why =
-            "snapshots are incomplete, as threads stay inside a record or a group: \"applier\" (";
+        let why = "snapshots are incomplete because these threads have not finished an update or closed a group: \"applier\" (";
         assert!(what.starts_with(why), "{what}");
         assert_eq!(of(&report, "metrics").issues[0].since_ms, (BEGIN + 2) * 1_000);
         assert_eq!(state_of(&after_a_second(), "metrics"), (Warning, 2));

@@ -48,13 +48,15 @@ pub(super) struct Input<'a>(pub(super) &'a [u8]);
 
 impl<'a> Input<'a> {
     pub(super) fn byte(&mut self) -> Result<u8, &'static str> {
-        let (&byte, rest) = self.0.split_first().ok_or("it ends within a number")?;
+        let (&byte, rest) =
+            self.0.split_first().ok_or("the data ends in the middle of a number")?;
         self.0 = rest;
         Ok(byte)
     }
 
     pub(super) fn take(&mut self, bytes: usize) -> Result<&'a [u8], &'static str> {
-        let (taken, rest) = self.0.split_at_checked(bytes).ok_or("it ends within a text")?;
+        let (taken, rest) =
+            self.0.split_at_checked(bytes).ok_or("the data ends in the middle of a string")?;
         self.0 = rest;
         Ok(taken)
     }
@@ -92,7 +94,7 @@ impl<'a> Input<'a> {
     pub(super) fn count(&mut self) -> Result<usize, &'static str> {
         let count = self.number()?;
         if count > self.0.len() as u64 {
-            return Err("it counts more than it has");
+            return Err("a count exceeds the remaining data");
         }
         Ok(count as usize)
     }
@@ -100,9 +102,9 @@ impl<'a> Input<'a> {
     pub(super) fn text(&mut self, most: usize) -> Result<&'a str, &'static str> {
         let length = self.count()?;
         if length > most {
-            return Err("a text is longer than the limit");
+            return Err("a string is longer than the limit");
         }
-        std::str::from_utf8(self.take(length)?).map_err(|_| "a text is not UTF-8")
+        std::str::from_utf8(self.take(length)?).map_err(|_| "a string is not valid UTF-8")
     }
 
     pub(super) fn float(&mut self, last: u64) -> Result<u64, &'static str> {
@@ -125,7 +127,7 @@ impl<'a> Input<'a> {
             let ordinal = next.saturating_add(self.number()?);
             let count = self.number()?;
             if ordinal >= most as u64 || count == 0 {
-                return Err("a bucket cannot be");
+                return Err("a bucket is invalid");
             }
             buckets.push((ordinal as u32, count));
             next = ordinal + 1;

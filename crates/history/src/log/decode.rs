@@ -56,7 +56,7 @@ impl Decoder {
     /// Reads a row. After an error nothing more can be read.
     pub(super) fn read(&mut self, payload: &[u8], row: &mut Row) -> Result<(), &'static str> {
         let input = &mut Input(payload);
-        self.time = self.time.checked_add(input.signed()?).ok_or("a time is too large")?;
+        self.time = self.time.checked_add(input.signed()?).ok_or("a timestamp is too large")?;
         row.time = self.time;
         (row.gone, row.came, row.changed) = Default::default();
         let mut last = -1;
@@ -64,7 +64,7 @@ impl Decoder {
             let number = self.number(input, &mut last)?;
             let series = &mut self.series[number];
             if !std::mem::take(&mut series.there) {
-                return Err("a series goes that was not there");
+                return Err("a row removes an unknown series");
             }
             row.gone.push(number);
         }
@@ -76,13 +76,13 @@ impl Decoder {
         let mut last = -1;
         let changes = input.count()?;
         if changes > self.series.len() {
-            return Err("more series change than there are");
+            return Err("a row changes more series than exist");
         }
         for _ in 0..changes {
             let number = self.number(input, &mut last)?;
             let series = &mut self.series[number];
             if !series.there {
-                return Err("a series changes that is not there");
+                return Err("a row changes an unknown series");
             }
             let content = if series.key.is_histogram() {
                 let most = HistogramSnapshot::most_ordinals(series.key.definition.precision);
@@ -98,7 +98,7 @@ impl Decoder {
             row.changed.push((number, content));
         }
         if !input.0.is_empty() {
-            return Err("there is something behind a row");
+            return Err("unexpected bytes follow a row");
         }
         Ok(())
     }
@@ -116,10 +116,10 @@ impl Decoder {
             0 => Origin::Continues,
             flags::NEW => Origin::New,
             flags::UNKNOWN => Origin::Unknown,
-            _ => return Err("a series began in two ways"),
+            _ => return Err("a series has conflicting start flags"),
         };
         if says & !flags::ALL != 0 {
-            return Err("a flag is not known");
+            return Err("a flag is unknown");
         }
         let number = if says & flags::NAMED != 0 {
             let key = self.key(input)?;
@@ -128,14 +128,15 @@ impl Decoder {
         } else {
             self.number(input, last)?
         };
-        let age = i64::try_from(input.number()?).map_err(|_| "a time is too large")?;
+        let age = i64::try_from(input.number()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
         series.there = true;
         let content = if series.key.is_histogram() {
             let most = HistogramSnapshot::most_ordinals(series.key.definition.precision);
             Content::Histogram(input.gain(most)?)
         } else {
-            let bits = input.take(8)?.first_chunk().ok_or("it ends within a number")?;
+            let bits =
+                input.take(8)?.first_chunk().ok_or("the data ends in the middle of a number")?;
             series.bits = u64::from_le_bytes(*bits);
             Content::Scalar(series.bits)
         };
@@ -156,7 +157,7 @@ impl Decoder {
         for _ in 0..count {
             let name = input.text(MAX_NAME_BYTES)?;
             if labels.last().is_some_and(|last| last.0.as_str() >= name) {
-                return Err("labels are not in order");
+                return Err("labels are not sorted");
             }
             labels.push((name.to_owned(), input.text(usize::MAX)?.to_owned()));
         }
@@ -166,13 +167,13 @@ impl Decoder {
 
 fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
     let name = input.text(MAX_NAME_BYTES)?.to_owned();
-    check_metric_name(&name).map_err(|_| "a metric's name cannot be")?;
+    check_metric_name(&name).map_err(|_| "a metric name is invalid")?;
     let help = input.text(MAX_HELP_BYTES)?.to_owned();
-    let kind = *KINDS.get(usize::from(input.byte()?)).ok_or("a type is not known")?;
-    let unit = *UNITS.get(usize::from(input.byte()?)).ok_or("a unit is not known")?;
+    let kind = *KINDS.get(usize::from(input.byte()?)).ok_or("a metric type is unknown")?;
+    let unit = *UNITS.get(usize::from(input.byte()?)).ok_or("a unit is unknown")?;
     let precision = match input.byte()? {
         figures @ 1..=3 => Precision::of(figures),
-        _ => return Err("a precision is not known"),
+        _ => return Err("a precision is unknown"),
     };
     // The bounds that are exported are the program's, and it says them anew when it registers the metric.
     Ok(Definition { name, help, kind, unit, precision, buckets: Buckets::Auto })

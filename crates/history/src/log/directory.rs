@@ -38,12 +38,14 @@ pub(crate) struct Directory {
 
 fn refused(path: &Path, attempt: &str, error: &io::Error) -> Error {
     let advice = match error.kind() {
-        ErrorKind::NotFound => "; make the folder that it is to be in first",
+        ErrorKind::NotFound => "; create the parent directory first",
         ErrorKind::PermissionDenied => {
-            "; give it to the user that this process runs as, or name another directory"
+            "; grant access to the user that this process runs as, or choose another directory"
         }
-        ErrorKind::NotADirectory | ErrorKind::AlreadyExists => "; name a directory",
-        _ if may_pass(error.kind()) => "; make room, have it writable, or name another directory",
+        ErrorKind::NotADirectory | ErrorKind::AlreadyExists => "; the path must be a directory",
+        _ if may_pass(error.kind()) => {
+            "; free some space, make the directory writable, or choose another one"
+        }
         _ => "",
     };
     Error::Io {
@@ -65,7 +67,7 @@ impl Directory {
         if let Err(error) = made
             && error.kind() != ErrorKind::AlreadyExists
         {
-            let refused = refused(path, "make the directory", &error);
+            let refused = refused(path, "create the directory", &error);
             return if may_pass(error.kind()) {
                 Ok(Err(refused.to_string()))
             } else {
@@ -76,7 +78,7 @@ impl Directory {
             |entry: io::Result<DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
         let names = std::fs::read_dir(path).and_then(|all| all.map(name).collect());
         let names: Vec<String> =
-            names.map_err(|error| refused(path, "look into the directory", &error))?;
+            names.map_err(|error| refused(path, "list the directory", &error))?;
         // A copy may lack the lock.
         let is_own = |name: &String| name == LOCK || format::number_of(name).is_some();
         if !names.is_empty() && !names.iter().any(is_own) {
@@ -123,32 +125,32 @@ impl Directory {
             io::Result::Ok((file, bytes, length))
         };
         let (file, bytes, length) =
-            read(&path).map_err(|error| refused(&path, "read the history's segment", &error))?;
+            read(&path).map_err(|error| refused(&path, "read the history segment", &error))?;
         let reason = match Header::read(&bytes) {
             Ok(header) if header.number == number => {
                 let segment = Segment { path, bytes: length, last: i64::MIN, span: header.span };
                 self.found.push(Found { header, bytes, file, segment });
                 return Ok(());
             }
-            Ok(_) => "it has the name of another segment",
+            Ok(_) => "the file name does not match the segment number",
             Err(Unfit::Version(version)) => {
                 let known = format::VERSION;
                 let reason = format!(
-                    "it is of version {version} of the format, and this program knows {known}: use a program that is \
-                     as new, or name another directory"
+                    "the file has format version {version}, but this program supports {known}: \
+                     upgrade the program, or choose another directory"
                 );
                 return Err(unfit(&path, reason));
             }
-            Err(Unfit::Foreign) => "it is not a segment, and is left as it is",
+            Err(Unfit::Foreign) => "the file is not a history segment and is left unchanged",
             Err(Unfit::Torn) => {
                 // The process was killed when it had just made it: there is nothing in it.
                 let _ = std::fs::remove_file(&path);
-                "it ends within its header"
+                "the header is truncated"
             }
             Err(Unfit::Damaged) => {
                 let path = path.clone();
                 self.lost.push(Segment { path, bytes: length, last: i64::MAX, span: 0 });
-                "its header is damaged"
+                "the header is damaged"
             }
         };
         self.damage.push(Damage::new(path, 0..length, &reason));
@@ -186,7 +188,8 @@ fn lock(path: &Path) -> Result<Result<Locked, String>, Error> {
         let holder = holder(&path);
         let holder = holder.map_or("another process".to_owned(), |id| format!("process {id}"));
         let reason = format!(
-            "{holder} keeps its history there: give each a directory of its own, or stop that one first"
+            "{holder} keeps its history there: give each process its own directory, or stop the \
+             other process first"
         );
         unfit(path.parent().unwrap_or(&path), reason)
     })?;

@@ -48,13 +48,14 @@ pub(crate) fn look(
                 pieces.push(piece);
             }
             Ok(Err(Unfit::Version(version))) => {
-                let reason =
-                    format!("it has version {version} of the format: use a program that is as new");
+                let reason = format!(
+                    "the history has format version {version}: upgrade this program to read it"
+                );
                 return Err(unfit(&file, &reason));
             }
             // The process is just making it.
             Ok(Err(Unfit::Torn)) => {}
-            Ok(Err(_)) => opened.damage.push(Damage::new(file, 0..0, &"its header is damaged")),
+            Ok(Err(_)) => opened.damage.push(Damage::new(file, 0..0, &"the header is damaged")),
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(refused(&file, &error)),
         }
@@ -62,7 +63,7 @@ pub(crate) fn look(
     if pieces.is_empty() {
         return Err(unfit(
             path,
-            "no history is there; name the directory that a process keeps its history in",
+            "the directory contains no history; specify the history directory of a process",
         ));
     }
     let mut store = Store::new(&tiers(&pieces), max_bytes);

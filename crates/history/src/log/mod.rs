@@ -74,7 +74,7 @@ impl Log {
         let begins = encoder.end(&mut record);
         if record.len() > MAX_HISTORY_RECORD_BYTES {
             let why = format!(
-                "a row of {} bytes is more than {MAX_HISTORY_RECORD_BYTES}: there are too many series",
+                "a row of {} bytes exceeds the limit of {MAX_HISTORY_RECORD_BYTES}: there are too many series",
                 record.len()
             );
             return self.queue.fail(tier, why, true);

@@ -127,7 +127,7 @@ fn read(
     let (mut segment, mut row, mut last) = (Filled::default(), Row::default(), None);
     let scanned = format::rows(from, header, length, |bytes| {
         if ended(bytes.len()) {
-            return Err("nobody reads it any more");
+            return Err("reading was cancelled");
         }
         segment.decoder.read(bytes, &mut row)?;
         let time = row.time;

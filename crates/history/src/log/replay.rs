@@ -128,7 +128,7 @@ impl<'a> Replay<'a> {
         row: Row,
     ) -> Result<(), &'static str> {
         if self.last[tier].is_some_and(|last| row.time <= last) {
-            return Err("a row is not later than the one before");
+            return Err("a row is not later than the previous row");
         }
         if segment.ids.is_empty() {
             self.catch_up_all(false);

@@ -30,7 +30,7 @@ impl Damage {
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Damage { file, offset, bytes, reason } = self;
-        write!(f, "{}: {bytes} bytes from byte {offset} on are skipped: {reason}", file.display())
+        write!(f, "{}: skipped {bytes} bytes at offset {offset}: {reason}", file.display())
     }
 }
 

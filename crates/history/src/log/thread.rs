@@ -38,7 +38,7 @@ impl OnDisk {
         }
         let queue = place.queue.clone();
         let run = move || run(held, &place, directory);
-        let thread = OwnThread::spawn("tachometer-history", "start the history's thread", run)?;
+        let thread = OwnThread::spawn("tachometer-history", "start the history thread", run)?;
         Ok(OnDisk { queue, thread })
     }
 }

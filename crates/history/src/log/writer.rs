@@ -220,7 +220,7 @@ impl Writer {
         while self.bytes() + bytes > self.disk_bytes {
             let Some(at) = self.tiers.iter().rposition(|tier| tier.oldest().is_some()) else {
                 return Err(format!(
-                    "a row of {bytes} bytes has no room within disk_bytes, which are {}: allow more",
+                    "a row of {bytes} bytes does not fit within disk_bytes ({}); raise disk_bytes",
                     self.disk_bytes
                 ));
             };

@@ -10,7 +10,10 @@ fn a_file_has_one_owner_at_a_time_and_a_copy_has_none() {
     let owner = Owner::of(&file).unwrap();
     let second = Owner::of(&file).unwrap_err();
     assert_eq!(second.kind(), std::io::ErrorKind::ResourceBusy);
-    assert_eq!(second.to_string(), format!("process {} writes it", std::process::id()));
+    assert_eq!(
+        second.to_string(),
+        format!("process {} is writing to the file", std::process::id())
+    );
     // Of a process that was killed, the lock's file stays and locks nothing.
     std::fs::copy(folder.join("state.lock"), folder.join("copy.lock")).unwrap();
     drop((Owner::of(&folder.join("copy")).unwrap(), owner));

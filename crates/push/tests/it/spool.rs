@@ -108,7 +108,10 @@ fn a_spool_in_a_file_survives_a_restart_even_with_a_torn_end() {
     let second = Node::new();
     let other = Pusher::builder(&second.engine).target("t", target()).start().unwrap();
     let in_use = other.status()[0].spool_error.clone().unwrap();
-    assert!(in_use.contains(&format!("process {} writes it", std::process::id())), "{in_use}");
+    assert!(
+        in_use.contains(&format!("process {} is writing to the file", std::process::id())),
+        "{in_use}"
+    );
     assert_eq!(other.status()[0].waiting, 0);
     drop(other);
     let flush = pusher.stop();

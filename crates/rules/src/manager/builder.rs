@@ -19,7 +19,7 @@ use tachometer_query::Source;
 
 /// A builder for a [`RuleManager`].
 #[derive(Default)]
-#[must_use = "nothing is evaluated until `start`"]
+#[must_use = "rules are not evaluated until `start` is called"]
 pub struct RuleManagerBuilder {
     files: Vec<RuleFile>,
     settings: RuleSettings,
@@ -107,7 +107,7 @@ impl RuleManagerBuilder {
         if engine.is_running() && !history.is_of(&engine.handle()) {
             return Err(Error::InvalidSetting {
                 setting: "history",
-                reason: "it keeps another engine's generations; start one on this engine"
+                reason: "the history belongs to another engine; start a history on this engine"
                     .to_owned(),
             });
         }

@@ -38,7 +38,7 @@ impl Conditions {
             failing: condition("all rules can be evaluated again"),
             late: condition("rules are evaluated on time again"),
             panics: condition("rule evaluation no longer panics"),
-            unrecorded: condition("the results of rules fit their memory again"),
+            unrecorded: condition("rule results fit within their memory limit again"),
             dropped: condition("a new RuleManager evaluates rules"),
             lateness_ms: millis(engine.interval().saturating_mul(2).max(MIN_LATENESS)),
             last: Mutex::default(),

@@ -15,28 +15,30 @@ tachometer_engine::labels! {
 }
 
 tachometer_engine::bundle! {
-    /// What a rule manager records.
+    /// Metrics of a rule manager.
     pub(super) struct Manager("tachometer_rule_") {
         "Rules":
-        /// Evaluations of rules.
+        /// Rule evaluations.
         evaluations: Counter = "evaluations_total";
-        /// Evaluations of rules that failed; /api/v1/rules says why.
+        /// Failed rule evaluations; see /api/v1/rules for the errors.
         failures: Counter = "evaluation_failures_total";
-        /// Evaluating all rules that are due, and telling those who want to know.
+        /// Time to evaluate all due rules and notify their observers.
         duration: Histogram = "evaluation_duration_seconds", unit(Unit::Nanoseconds);
-        /// Generations at which no rule was evaluated, as the evaluation before took too long.
+        /// Snapshots for which rules were not evaluated because the previous evaluation took too
+        /// long.
         pub(super) skipped: Counter = "skipped_generations_total";
-        /// Evaluations at the clock's time, as no generation came.
+        /// Evaluations triggered by the clock because no snapshot arrived.
         pub(super) overdue: Counter = "overdue_evaluations_total";
-        /// Alerts that are pending, and that fire.
+        /// Pending and firing alerts.
         alerts: EnumFamily<Gauge, Active> = "alerts";
-        /// Alerts that are left out, as their rules have as many as their limits allow.
+        /// Alerts omitted because their rules reached their limits.
         left_out: Gauge = "left_out_alerts";
-        /// Panics of those who are told of evaluations, and of evaluations.
+        /// Panics in rule evaluations and their observers.
         pub(super) panics: Counter = "panics_total";
-        /// Samples of rules that were not kept: too many series, or not later than the last.
+        /// Samples from rules that were dropped because of the series limit or an out-of-order
+        /// timestamp.
         dropped: Gauge = "dropped_samples";
-        /// How often the state of rules could not be written, or read.
+        /// Failed attempts to write or read the rule state.
         pub(super) unsaved: Counter = "state_failures_total";
     }
 }

@@ -75,11 +75,13 @@ struct Pace {
 /// What the system says, and what to do.
 fn advised(error: &io::Error) -> String {
     let advice = match error.kind() {
-        ErrorKind::NotFound => "its directory does not exist; make it first",
-        ErrorKind::PermissionDenied => "this user may not; choose a directory of its own",
+        ErrorKind::NotFound => "the parent directory does not exist; create it first",
+        ErrorKind::PermissionDenied => "choose a directory that this user can write to",
         ErrorKind::StorageFull => "the disk is full",
-        ErrorKind::ResourceBusy => "give each a file of its own, or stop that one first",
-        _ => "choose a file in a directory that this user may write to",
+        ErrorKind::ResourceBusy => {
+            "give each process its own file, or stop the other process first"
+        }
+        _ => "choose a file in a directory that this user can write to",
     };
     format!("{error}; {advice}")
 }
@@ -101,7 +103,7 @@ impl From<io::Error> for Unread {
 }
 
 fn too_long() -> String {
-    format!("it has more than {MAX_RULE_STATE_BYTES} bytes")
+    format!("the file is larger than {MAX_RULE_STATE_BYTES} bytes")
 }
 
 /// A file's content.
@@ -165,7 +167,7 @@ impl StateFile {
             metadata => metadata?,
         };
         if !metadata.is_file() {
-            return Err(Unread::Foreign("is no file"));
+            return Err(Unread::Foreign("is not a regular file"));
         }
         let mut bytes = Vec::new();
         File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
@@ -173,11 +175,11 @@ impl StateFile {
         let bytes = utf8(&bytes);
         let is_cut = HEAD.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
         if !bytes.starts_with(HEAD) && !is_cut {
-            return Err(Unread::Foreign("has something that no rules wrote"));
+            return Err(Unread::Foreign("is not a rule state file"));
         }
         let version = serde_json::from_slice::<Version>(&bytes);
         if version.is_ok_and(|head| head.version != VERSION) {
-            return Err(Unread::Foreign("is of another version"));
+            return Err(Unread::Foreign("has an unsupported format version"));
         }
         let why =
             match (!is_too_long).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
@@ -187,7 +189,7 @@ impl StateFile {
             };
         let aside = beside(path, ".damaged");
         fs::rename(path, &aside)?;
-        Ok((None, Some(format!("{why}; the file is now {}", aside.display()))))
+        Ok((None, Some(format!("{why}; the file was renamed to {}", aside.display()))))
     }
 
     fn pace(&self) -> MutexGuard<'_, Pace> {

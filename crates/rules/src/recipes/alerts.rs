@@ -68,7 +68,7 @@ impl AlertConfig {
                 );
                 let time = match self.consensus {
                     ConsensusKind::Hotstuff2 => "The mean time between blocks",
-                    ConsensusKind::Raft => "The 99th percentile from proposal to commit",
+                    ConsensusKind::Raft => "The 99th percentile of commit latency",
                 };
                 Recipe::threshold("ConsensusBlockTimeHigh", expression, Above(most.as_secs_f64()))
                     .hold(seconds(10))
@@ -76,7 +76,7 @@ impl AlertConfig {
                     .component("consensus")
                     .summary("Blocks are committed too slowly")
                     .description(format!("{time} is {{{{ $value | humanizeDuration }}}}."))
-                    .action("Look for changes of view, slow peers and slow disks.")
+                    .action("Check for view changes, slow peers and slow disks.")
             }),
             self.view_change_rate.map(|most| {
                 let expression = either(
@@ -86,11 +86,11 @@ impl AlertConfig {
                 );
                 Recipe::threshold("ConsensusViewChangesFrequent", expression, Above(most))
                     .component("consensus")
-                    .summary("Views change often")
+                    .summary("Frequent view changes")
                     .description(
-                        "{{ $value | humanize }} changes of view or leader a second, over 5 minutes.",
+                        "{{ $value | humanize }} view or leader changes per second over the last 5 minutes.",
                     )
-                    .action("Look for leaders that do not answer, and for time limits that are too short.")
+                    .action("Check for unresponsive leaders and for timeouts that are too short.")
             }),
             self.min_throughput.map(|least| {
                 let expression = either(
@@ -101,8 +101,8 @@ impl AlertConfig {
                     .hold(seconds(30))
                     .component("consensus")
                     .summary("Throughput is low")
-                    .description("{{ $value | humanize }} commits a second, over a minute.")
-                    .action("Look whether clients still ask for anything, then at latencies and changes of view.")
+                    .description("{{ $value | humanize }} commits per second over the last minute.")
+                    .action("Check that clients are still sending requests, then check latencies and view changes.")
             }),
             self.peer_disconnect_rate.map(|most| {
                 let expression = either(
@@ -112,8 +112,8 @@ impl AlertConfig {
                 Recipe::threshold("NetworkPeerDisconnects", expression, Above(most))
                     .component("network")
                     .summary("Peers disconnect often")
-                    .description("{{ $value | humanize }} lost connections a second, over 5 minutes.")
-                    .action("Look at the network between the nodes, and whether peers restart.")
+                    .description("{{ $value | humanize }} connections per second were lost over the last 5 minutes.")
+                    .action("Check the network between the nodes, and whether peers are restarting.")
             }),
             self.message_loss_rate.map(|most| {
                 let expression = either(
@@ -124,9 +124,9 @@ impl AlertConfig {
                 Recipe::threshold("NetworkMessageLoss", expression, Above(most))
                     .hold(seconds(15))
                     .component("network")
-                    .summary("Messages are lost")
-                    .description("{{ $value | humanizePercentage }} of the messages do not arrive.")
-                    .action("Look at the network between the nodes, and at the length of message queues.")
+                    .summary("Messages are being lost")
+                    .description("{{ $value | humanizePercentage }} of messages are not delivered.")
+                    .action("Check the network between the nodes and the length of the message queues.")
             }),
             self.network_latency.map(|Span(most)| {
                 let expression = either(
@@ -136,9 +136,9 @@ impl AlertConfig {
                 Recipe::threshold("NetworkLatencyHigh", expression, Above(most.as_secs_f64()))
                     .hold(seconds(30))
                     .component("network")
-                    .summary("Peers answer slowly")
-                    .description("The 99th percentile of latencies is {{ $value | humanizeDuration }}.")
-                    .action("Look at the network between the nodes, and at the load of the peers.")
+                    .summary("Peers respond slowly")
+                    .description("The 99th percentile of peer latency is {{ $value | humanizeDuration }}.")
+                    .action("Check the network between the nodes and the load of the peers.")
             }),
             self.cpu.map(|most| host("NodeCpuHigh", "node_cpu_usage", most, "CPU")),
             self.memory.map(|most| host("NodeMemoryHigh", "node_memory_usage", most, "memory")),
@@ -150,9 +150,9 @@ impl AlertConfig {
                     .keep_firing(seconds(300))
                     .severity(Severity::Critical)
                     .component("consensus")
-                    .summary("Validator {{ $labels.validator }} misbehaves")
-                    .description("{{ $value | humanize }} byzantine behaviours a second, over 5 minutes.")
-                    .action("Look at the validator's votes and proposals; it may have to be removed.")
+                    .summary("Validator {{ $labels.validator }} is misbehaving")
+                    .description("{{ $value | humanize }} Byzantine behaviours per second over the last 5 minutes.")
+                    .action("Inspect the validator's votes and proposals; it may have to be removed.")
             }),
             self.safety_violations.map(|most| {
                 let events = new_events("$safety_violations_total");
@@ -162,8 +162,8 @@ impl AlertConfig {
                     .severity(Severity::Page)
                     .component("consensus")
                     .summary("Safety was violated: {{ $labels.kind }}")
-                    .description("{{ $value }} violations of safety within 5 minutes.")
-                    .action("Stop the node and keep its log: more may be committed than agreed on.")
+                    .description("{{ $value }} safety violations in the last 5 minutes.")
+                    .action("Stop the node and preserve its log: it may have committed blocks without agreement.")
             }),
             self.liveness_timeouts.map(|most| {
                 let events = either(
@@ -174,15 +174,15 @@ impl AlertConfig {
                 Recipe::threshold("ConsensusLivenessTimeouts", expression, Above(most as f64))
                     .severity(Severity::Critical)
                     .component("consensus")
-                    .summary("Consensus makes no progress again and again")
-                    .description("{{ $value }} timeouts within 5 minutes.")
-                    .action("Look whether enough validators are there and reach each other.")
+                    .summary("Repeated liveness timeouts")
+                    .description("{{ $value }} timeouts in the last 5 minutes.")
+                    .action("Check that enough validators are running and can reach each other.")
             }),
             self.stale_data.map(|Span(age)| {
                 let series = either("$committed_height", "$commit_index");
                 Recipe::stale_data("MetricsStale", series, age)
                     .component("metrics")
-                    .action("Look whether the process still runs, and at tachometer_callback_panics_total.")
+                    .action("Check that the process is running, and check tachometer_callback_panics_total.")
             }),
         ];
         Ok(recipes.into_iter().flatten().collect())
@@ -209,9 +209,9 @@ fn host(name: &str, series: &str, most: f64, what: &str) -> Recipe {
     Recipe::threshold(name, series, Bound::Above(most))
         .hold(MINUTE)
         .component(component)
-        .summary(format!("The host's {what} is nearly used up"))
+        .summary(format!("High {what} usage on the host"))
         .description(format!(
             "{{{{ $value | humanizePercentage }}}} of the host's {what} is in use."
         ))
-        .action("Look which process takes it.")
+        .action("Find the process that uses the most.")
 }

@@ -98,7 +98,7 @@ impl Anomaly {
         if !(self.z > 0.0 && self.z.is_finite()) {
             return wrong(
                 "z",
-                format!("{}: more than 0 standard deviations were expected", self.z),
+                format!("{}: the number of standard deviations must be greater than 0", self.z),
             );
         }
         let began = self.window.checked_add(self.offset).unwrap_or(Duration::MAX);
@@ -118,7 +118,7 @@ impl Anomaly {
                 format!("clamp_min({deviation}, {floor})")
             }
             Some(floor) => {
-                return wrong("floor", format!("{floor}: a deviation of more than 0 was expected"));
+                return wrong("floor", format!("{floor}: the deviation must be greater than 0"));
             }
         };
         Ok(Draft::alert(
@@ -126,7 +126,8 @@ impl Anomaly {
             format!("{distance} / {deviation} > {} and {before}", self.z),
             format!("{} is unusual", subject.quoted()),
             format!(
-                "It is {{{{ $value | printf \"%.1f\" }}}} standard deviations {side} the mean of {window} before."
+                "The value is {{{{ $value | printf \"%.1f\" }}}} standard deviations {side} the \
+                 mean of the previous {window}."
             ),
         ))
     }

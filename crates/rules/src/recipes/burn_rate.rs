@@ -133,14 +133,14 @@ impl BurnRate {
         let total = Subject::selector("total", &self.total)?;
         if !(0.0..1.0).contains(&self.objective) || self.objective == 0.0 {
             let reason = format!(
-                "{}: a part of all events was expected, more than 0 and less than 1, as 0.999 for 99.9 %",
+                "{}: the objective must be greater than 0 and less than 1, such as 0.999 for 99.9 %",
                 self.objective
             );
             return wrong("objective", reason);
         }
         for label in &self.by {
             if !is_label_name(label) {
-                return wrong("by", format!("{label:?} is no label's name"));
+                return wrong("by", format!("{label:?} is not a valid label name"));
             }
         }
         let budget = 1.0 - self.objective;
@@ -169,9 +169,10 @@ impl BurnRate {
                 expr: format!("{long} > {most} and {short} > {most}"),
                 severity: pair.severity,
                 labels: vec![("burn_rate", pair.factor.to_string()), ("window", window.clone())],
-                summary: "The error budget burns too fast".to_owned(),
+                summary: "The error budget is burning too fast".to_owned(),
                 description: format!(
-                    "{{{{ $value | humanizePercentage }}}} of the last {window} were errors; the objective of {} % allows {}.",
+                    "{{{{ $value | humanizePercentage }}}} of events in the last {window} were \
+                     errors; the objective of {} % allows {}.",
                     rounded(self.objective * 100.0),
                     percent(budget)
                 ),
@@ -188,17 +189,18 @@ impl BurnRate {
         for pair in &self.pairs {
             let BurnWindows { factor, long, short, .. } = *pair;
             let reason = if !(factor > 0.0 && factor.is_finite()) {
-                format!("a burn rate of {factor}: more than 0 was expected")
+                format!("a burn rate of {factor} is invalid: it must be greater than 0")
             } else if factor * budget >= 1.0 {
                 let left = percent(budget);
                 format!(
-                    "a burn rate of {factor} is never met: {left} is all that the objective leaves"
+                    "a burn rate of {factor} can never be reached, because the error budget is {left}"
                 )
             } else if short >= long {
-                format!("the short one, {short:?}, is not shorter than {long:?}")
+                format!("the short window, {short:?}, must be shorter than {long:?}")
             } else if long > self.kept {
                 format!(
-                    "{long:?} reaches further back than what is kept, {:?}: take a shorter one, or say how much is kept",
+                    "{long:?} exceeds the retention of {:?}: use a shorter window, or specify the \
+                     actual retention",
                     self.kept
                 )
             } else {
@@ -214,7 +216,7 @@ impl BurnRate {
             true => wrong(
                 "windows",
                 format!(
-                    "there is none for the objective {objective} within the {kept:?} that are kept"
+                    "no window for the objective {objective} fits within the retention of {kept:?}"
                 ),
             ),
             false => Ok(fitting),

@@ -50,7 +50,10 @@ impl Recipe {
         if let Some(name) =
             ["alertname", METRIC_NAME].iter().find(|name| labels.contains_key(**name))
         {
-            return wrong("label", format!("{name:?} is the rules' own: give it another name"));
+            return wrong(
+                "label",
+                format!("{name:?} is reserved for the generated rules: choose another name"),
+            );
         }
         let texts = [("summary", draft.summary), ("description", draft.description)];
         let mut annotations: BTreeMap<String, String> =
@@ -69,7 +72,9 @@ impl Recipe {
 
 /// Why something cannot have this name, which is to be one in any version of Prometheus.
 fn no_name(name: &str, of: &str) -> String {
-    format!("{name:?} is no name of {of}: letters, digits and _ were expected, no digit first")
+    format!(
+        "{name:?} is not a valid name for {of}: use letters, digits and _, and do not start with a digit"
+    )
 }
 
 /// The expression as a whole: its parts were read before, but they may be too much together.

@@ -71,7 +71,7 @@ pub const ENGINE_SERIES: &str = "tachometer_generations_total";
 
 /// A builder for the rules of one kind of alert. See the [module documentation](self).
 #[derive(Clone, Debug, PartialEq)]
-#[must_use = "a recipe is no rule yet: see `Recipe::rules` and `RuleFile::of_recipes`"]
+#[must_use = "a recipe has no effect until it is turned into rules: see `Recipe::rules` and `RuleFile::of_recipes`"]
 pub struct Recipe {
     name: String,
     /// Its rules, or which of its settings cannot be.

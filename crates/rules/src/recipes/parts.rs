@@ -28,13 +28,14 @@ impl Subject<'_> {
         };
         if !query.is_vector() {
             let reason = format!(
-                "{text:?} results in no instant vector, which alerts need: a selector, or a function of one, was expected"
+                "{text:?} does not return an instant vector, which alerts need: use a selector, or \
+                 a function of one"
             );
             return wrong(setting, reason);
         }
         // The rest of the rule would become part of the comment.
         if Query::parse(&format!("({text})")).is_err() {
-            return wrong(setting, format!("{text:?} ends with a comment: leave it out"));
+            return wrong(setting, format!("{text:?} ends with a comment: remove it"));
         }
         let is_selector = query.matchers().is_some() && !text.starts_with('(');
         Ok(Subject { text, is_selector, is_operand: query.is_operand() })
@@ -52,7 +53,8 @@ impl Subject<'_> {
             false => wrong(
                 setting,
                 format!(
-                    "{:?} is no selector of one metric: a name was expected, and labels if need be, as requests_total{{code=\"500\"}}",
+                    "{:?} does not select a single metric: use a name with optional labels, such \
+                     as requests_total{{code=\"500\"}}",
                     subject.text
                 ),
             ),
@@ -109,7 +111,7 @@ fn shift(offset: Duration) -> Result<String, Wrong> {
 /// A window, of at least a millisecond.
 pub(super) fn window(setting: &str, window: Duration) -> Result<String, Wrong> {
     if window.is_zero() {
-        let reason = "a length of 0s, in which nothing can be seen: 1ms or more was expected";
+        let reason = "a length of 0s contains no samples: use 1ms or more";
         return wrong(setting, reason);
     }
     duration::format(window).map_err(|reason| (setting.to_owned(), reason))
@@ -118,7 +120,7 @@ pub(super) fn window(setting: &str, window: Duration) -> Result<String, Wrong> {
 /// A number that can stand in an expression.
 pub(super) fn number(setting: &str, value: f64) -> Result<String, Wrong> {
     if !value.is_finite() {
-        let reason = format!("{value} compares with nothing: a finite number was expected");
+        let reason = format!("{value} is not a finite number");
         return wrong(setting, reason);
     }
     Ok(value.to_string())

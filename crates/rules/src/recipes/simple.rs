@@ -103,7 +103,7 @@ impl Recipe {
                 Severity::Critical,
                 format!("absent_over_time({})", subject.range(window, Duration::ZERO)?),
                 format!("{} is absent", subject.quoted()),
-                format!("There was no sample of it for {window_text}."),
+                format!("The metric has had no sample for {window_text}."),
             ))
         })
     }
@@ -126,8 +126,8 @@ impl Recipe {
             Ok(Draft::alert(
                 Severity::Warning,
                 format!("present_over_time({range}) unless {}", subject.now()),
-                format!("A series of {} is gone", subject.quoted()),
-                format!("It had samples within the last {window_text}, and has none now."),
+                format!("A series of {} has disappeared", subject.quoted()),
+                format!("The series had samples within the last {window_text}, but has none now."),
             ))
         })
     }
@@ -136,7 +136,7 @@ impl Recipe {
     /// evaluation or notification delivery is broken.
     pub fn dead_mans_switch(name: impl Into<String>) -> Recipe {
         let summary = "Alerts are evaluated and sent".to_owned();
-        let description = "This alert always fires. Where it stops to arrive, no other would.";
+        let description = "This alert always fires. If it stops arriving, other alerts are not being delivered either.";
         let (none, always) = (Severity::None, "vector(1)".to_owned());
         Recipe::new(name, Ok(Draft::alert(none, always, summary, description.to_owned())))
     }
@@ -158,7 +158,7 @@ impl Recipe {
                 format!("absent_over_time({})", subject.range(age, Duration::ZERO)?),
                 "The metrics are stale".to_owned(),
                 format!(
-                    "{} has had no new sample for {age_text}; what other alerts say is about then.",
+                    "{} has had no new sample for {age_text}, so other alerts are based on old data.",
                     subject.quoted()
                 ),
             ))
@@ -184,7 +184,7 @@ fn change(
         expr,
         format!("{} changes too fast or too slowly", subject.quoted()),
         format!(
-            "It changed by {{{{ $value | humanize }}}} a second over {window_text}, which is {} {}.",
+            "The value changed by {{{{ $value | humanize }}}} per second over {window_text}, which is {} {}.",
             words(bound),
             bound.value()
         ),

@@ -60,7 +60,7 @@ fn another_prefix_is_used_and_a_wrong_one_refused() {
     let yaml = prefixed("chain_").rules().unwrap().to_yaml();
     assert!(yaml.contains("rate(chain_blocks_committed_total[1m])") && !yaml.contains("hotstuff_"));
     let error = prefixed("my chain").rules().unwrap_err();
-    assert!(error.to_string().contains("prefix: no metric's name begins with \"my chain\""));
+    assert!(error.to_string().contains("prefix: \"my chain\" is not a valid metric name prefix"));
     // The host's own series keep their names.
     assert!(yaml.contains("node_cpu_usage"));
 }
@@ -274,7 +274,7 @@ fn what_cannot_be_is_named() {
         (|config| config.max_block_time = Some(Span::default()), "max_block_time", "0s"),
         (|config| config.stale_data = Some(Span::from_secs(90_000)), "stale_data", "1d"),
         (|config| config.prefix = Some("my-".to_owned()), "prefix", "\"my-\""),
-        (|config| config.prefix = Some("1_".to_owned()), "prefix", "no digit first"),
+        (|config| config.prefix = Some("1_".to_owned()), "prefix", "do not start with a digit"),
         (|config| config.consensus = ConsensusKind::Raft, "byzantine_rate", "never fire"),
     ];
     for (change, key, reason) in wrong {

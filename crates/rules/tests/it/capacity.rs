@@ -76,7 +76,7 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
     host.run(3);
     assert_eq!(host.ask(&host.history, "count(z_down)"), None);
     let refused = 1_021 - host.history.series();
-    assert!(reports(&host.engine, &format!("no room for {refused} series")));
+    assert!(reports(&host.engine, &format!("cannot fit {refused} series")));
 
     // Rules that are loaded after the history is full.
     let manager = host.rules("{alert: Down, expr: z_down == 1}");
@@ -132,14 +132,13 @@ fn refusals_are_logged_when_they_start_and_end() {
         (0..300).for_each(|at| brief.at([&at.to_string()]).inc());
         let _kept = host.gauges("kept", 10);
         host.run(2);
-        assert!(reports(&host.engine, "no room"));
+        assert!(reports(&host.engine, "cannot fit"));
         host.run(20);
-        assert!(!reports(&host.engine, "no room"));
+        assert!(!reports(&host.engine, "cannot fit"));
         assert_eq!(host.ask(&host.history, "count(kept)"), Some(10.0));
     });
     let Some(said) = said else { return };
-    let lines =
-        ["has no room for", "stores all series again"].map(|line| said.matches(line).count());
+    let lines = ["cannot fit", "stores all series again"].map(|line| said.matches(line).count());
     assert_eq!(lines, [1, 1], "{said}");
 }
 

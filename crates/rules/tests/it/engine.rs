@@ -62,7 +62,7 @@ fn beyond_its_groups_limit_a_rule_fails_and_new_alerts_are_left_out() {
         errors,
         [
             Some("exceeded limit of 1 with 2 series"),
-            Some("exceeded limit of 1 with 2 alerts: those that were there stay, 1 are left out"),
+            Some("exceeded limit of 1 with 2 alerts: existing alerts are kept, and 1 are omitted"),
             None
         ]
     );

@@ -51,17 +51,17 @@ const NEWER: &[&str] = &[
 const BAD: &[(&str, &str)] = &[
     (
         "groups: [{name: g, rules: [{record: a, expr: up, keep_firing_for: 5m}]}]",
-        "keep_firing_for is for alerts",
+        "keep_firing_for is only valid in alerting rules",
     ),
-    ("groups: {", "no YAML"),
-    ("groups: 5", "rules.yml:1: groups is a scalar, a list was expected"),
+    ("groups: {", "invalid YAML"),
+    ("groups: 5", "rules.yml:1: groups is a scalar, but must be a list"),
     ("group: []", "unknown key \"group\" in the file"),
     ("groups: []\ngroups: []", "rules.yml:2: the key \"groups\" is already set in line 1"),
     ("groups: [{rules: []}]", "a group needs a name"),
-    ("groups: [{name: g}, {name: g}]", "group \"g\", there is a group of this name already"),
+    ("groups: [{name: g}, {name: g}]", "group \"g\", this file already has a group with this name"),
     ("groups: [{name: g, intervall: 5s}]", "unknown key \"intervall\" in a group"),
     ("groups: [{name: g, interval: 5}]", "interval: \"5\" is no duration"),
-    ("groups: [{name: g, limit: many}]", "limit: a whole number"),
+    ("groups: [{name: g, limit: many}]", "limit: expected a whole number"),
     (
         "groups:\n- name: g\n  rules:\n  - expr: up",
         "rules.yml:4: group \"g\", rule 1, \"\": one of record and alert",
@@ -77,12 +77,15 @@ const BAD: &[(&str, &str)] = &[
     ),
     (
         "groups: [{name: g, rules: [{record: 'a{b=\"c\"}', expr: up}]}]",
-        "is no metric name: one without braces was expected",
+        "is not a valid metric name; remove the braces",
     ),
-    ("groups: [{name: g, rules: [{record: a, expr: up, for: 5m}]}]", "for is for alerts"),
+    (
+        "groups: [{name: g, rules: [{record: a, expr: up, for: 5m}]}]",
+        "for is only valid in alerting rules",
+    ),
     (
         "groups: [{name: g, rules: [{record: a, expr: up, annotations: {a: b}}]}]",
-        "annotations is for alerts",
+        "annotations is only valid in alerting rules",
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, for: 5 minutes}]}]",
@@ -96,15 +99,15 @@ const BAD: &[(&str, &str)] = &[
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, labels: {'': c}}]}]",
-        "\"\" is no name of labels",
+        "\"\" is not a valid label name",
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, labels: {__name__: c}}]}]",
-        "\"__name__\" is no name of labels",
+        "\"__name__\" is not a valid label name",
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, labels: {<<: x}}]}]",
-        "<< is a scalar, a mapping or a list of mappings was expected",
+        "<< is a scalar, but must be a mapping or a list of mappings",
     ),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, labels: {<<: {a: b}, <<: {c: d}}}]}]",
@@ -114,10 +117,10 @@ const BAD: &[(&str, &str)] = &[
         "groups: [{name: g, rules: [{alert: A, expr: up, <<: {a: b}}]}]",
         "unknown key \"a\" in a rule",
     ),
-    ("groups:\n-\tname: g\n\trules:\n", "no YAML"),
+    ("groups:\n-\tname: g\n\trules:\n", "invalid YAML"),
     ("groups: [{name: g, query_offset: -5s}]", "query_offset: \"-5s\" is no duration"),
-    ("groups: [{name: g, labels: {__name__: a}}]", "\"__name__\" is no name of labels"),
-    ("groups: [{name: g}]\n---\ngroups: [{name: g}]\n---\n", "this name already"),
+    ("groups: [{name: g, labels: {__name__: a}}]", "\"__name__\" is not a valid label name"),
+    ("groups: [{name: g}]\n---\ngroups: [{name: g}]\n---\n", "already has a group with this name"),
     (
         "groups: [{name: g, rules: [{alert: A, expr: up, labels: {a: [b]}}]}]",
         "label \"a\" is a list",

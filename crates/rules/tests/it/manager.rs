@@ -346,14 +346,14 @@ fn a_damaged_state_is_set_aside_and_what_is_none_is_not_touched() {
     };
     for foreign in ["root:x:0:0:root:/root:/bin/sh\n", "{\"format\":\"other\"}"] {
         std::fs::write(&path, foreign).unwrap();
-        refused(builder(&path), "something that no rules wrote");
+        refused(builder(&path), "is not a rule state file");
         assert_eq!(std::fs::read_to_string(&path).unwrap(), foreign);
     }
     let later = "{\"format\":\"tachometer-rules\",\"version\":2,\"state\":[]}";
     std::fs::write(&path, later).unwrap();
-    refused(builder(&path), "of another version");
+    refused(builder(&path), "unsupported format version");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), later);
-    refused(builder(&PathBuf::from("/")), "is no file");
+    refused(builder(&PathBuf::from("/")), "is not a regular file");
 }
 
 /// All that is there, a file in place of the folder, and a disk that lets nothing grow.
@@ -376,7 +376,7 @@ fn without_its_disk_the_state_is_in_memory_until_it_is_back() {
     assert!(stats().contains(said), "{}", stats());
     std::fs::remove_file(&folder).unwrap();
     host.step(6.0);
-    assert!(manager.state_trouble().unwrap().contains("its directory does not exist"));
+    assert!(manager.state_trouble().unwrap().contains("the parent directory does not exist"));
     std::fs::create_dir(&folder).unwrap();
     host.step(6.0);
     assert_eq!(manager.state_trouble(), None);

@@ -159,59 +159,71 @@ fn wrong_settings_are_named() {
     let above = Bound::Above(1.0);
     let minute = minutes(1);
     let rate = |series: &str, window| Recipe::rate_of_change("R", series, window, above);
-    refused(Recipe::threshold("my alert", "up", above), "name", "no name of an alert");
-    refused(Recipe::threshold("", "up", above), "name", "no name of an alert");
+    refused(Recipe::threshold("my alert", "up", above), "name", "not a valid name for an alert");
+    refused(Recipe::threshold("", "up", above), "name", "not a valid name for an alert");
     refused(Recipe::threshold("T", "sum(", above), "expression", "invalid query");
-    refused(Recipe::threshold("T", "up[5m]", above), "expression", "no instant vector");
+    refused(
+        Recipe::threshold("T", "up[5m]", above),
+        "expression",
+        "does not return an instant vector",
+    );
     refused(Recipe::threshold("T", "up # comment", above), "expression", "ends with a comment");
     refused(Recipe::threshold("T", "up", Bound::Below(f64::NAN)), "bound", "finite number");
     refused(rate("requests_total", Duration::ZERO), "window", "0s");
     refused(rate("requests_total", Duration::from_nanos(1_500)), "window", "milliseconds");
     refused(rate("requests_total", Duration::MAX), "window", "too long");
     refused(rate("9requests", minute), "series", "invalid query");
-    refused(rate("sum(requests_total)", minute), "series", "no selector");
-    refused(rate(r#"{job="a"}"#, minute), "series", "a name was expected");
+    refused(rate("sum(requests_total)", minute), "series", "does not select a single metric");
+    refused(rate(r#"{job="a"}"#, minute), "series", "use a name with optional labels");
     for expression in ["requests_total offset 5m", "up @ 3", "(up)", "a + b"] {
-        refused(rate(expression, minute), "series", "no selector");
+        refused(rate(expression, minute), "series", "does not select a single metric");
     }
-    refused(Recipe::absence("A", "rate(x[5m])", minute), "series", "no selector");
+    refused(
+        Recipe::absence("A", "rate(x[5m])", minute),
+        "series",
+        "does not select a single metric",
+    );
     refused(Recipe::vanished("A", "x", Duration::ZERO), "window", "0s");
     refused(Recipe::stale_data("A", "x", Duration::ZERO), "age", "0s");
 
     let anomaly = |anomaly| Recipe::anomaly("A", anomaly);
     refused(anomaly(Anomaly::of("x", Duration::ZERO)), "window", "0s");
-    refused(anomaly(Anomaly::of("x", minute).beyond(0.0)), "z", "more than 0");
-    refused(anomaly(Anomaly::of("x", minute).above(f64::INFINITY)), "z", "more than 0");
-    refused(anomaly(Anomaly::of("x", minute).floor(-1.0)), "floor", "more than 0");
+    refused(anomaly(Anomaly::of("x", minute).beyond(0.0)), "z", "greater than 0");
+    refused(anomaly(Anomaly::of("x", minute).above(f64::INFINITY)), "z", "greater than 0");
+    refused(anomaly(Anomaly::of("x", minute).floor(-1.0)), "floor", "greater than 0");
     refused(anomaly(Anomaly::of("x", minute).offset(Duration::MAX)), "window", "too long");
 
     let burn = |burn_rate| Recipe::burn_rate("B", burn_rate);
     for objective in [1.2, 1.0, 0.0, -0.5, f64::NAN] {
         refused(burn(budget(objective)), "objective", "as 0.999 for 99.9 %");
     }
-    refused(burn(BurnRate::of("rate(x[5m])", "y", 0.9)), "errors", "no selector");
-    refused(burn(BurnRate::of("x", "1", 0.9)), "total", "no instant vector");
-    refused(burn(budget(0.99).by(["my-label"])), "by", "no label's name");
-    refused(burn(budget(0.99).kept(minute)), "windows", "there is none");
+    refused(
+        burn(BurnRate::of("rate(x[5m])", "y", 0.9)),
+        "errors",
+        "does not select a single metric",
+    );
+    refused(burn(BurnRate::of("x", "1", 0.9)), "total", "does not return an instant vector");
+    refused(burn(budget(0.99).by(["my-label"])), "by", "not a valid label name");
+    refused(burn(budget(0.99).kept(minute)), "windows", "no window for the objective");
     let pair = |factor, long, short| BurnWindows { factor, long, short, severity: Severity::Page };
     let own = |pair| burn(budget(0.99).windows([pair]));
-    refused(own(pair(0.0, minutes(60), minute)), "windows", "more than 0");
-    refused(own(pair(2.0, minute, minute)), "windows", "not shorter");
+    refused(own(pair(0.0, minutes(60), minute)), "windows", "greater than 0");
+    refused(own(pair(2.0, minute, minute)), "windows", "must be shorter than");
     refused(own(pair(2.0, minutes(60), Duration::ZERO)), "windows", "0s");
-    refused(own(pair(100.0, minutes(60), minute)), "windows", "never met");
-    refused(own(BURN_WINDOWS[3]), "windows", "further back than what is kept");
+    refused(own(pair(100.0, minutes(60), minute)), "windows", "can never be reached");
+    refused(own(BURN_WINDOWS[3]), "windows", "exceeds the retention");
 
     let switch = || Recipe::dead_mans_switch("D");
-    refused(switch().label("my-label", "x"), "label", "no name of labels");
-    refused(switch().label("alertname", "x"), "label", "the rules' own");
+    refused(switch().label("my-label", "x"), "label", "not a valid name for labels");
+    refused(switch().label("alertname", "x"), "label", "reserved for the generated rules");
     refused(switch().label("x", "{{ .Wrong"), "label", "\"x\": ");
     refused(switch().summary("{{ if }}"), "annotation", "\"summary\": ");
-    refused(switch().annotation("", "x"), "annotation", "no name of annotations");
+    refused(switch().annotation("", "x"), "annotation", "not a valid name for annotations");
     refused(switch().hold(Duration::from_nanos(1)), "hold", "milliseconds");
     refused(switch().interval(Duration::ZERO), "interval", "0s");
 
     let twice = RuleFile::of_recipes("f", "g", &[switch(), switch()]).unwrap_err();
-    assert!(twice.to_string().contains("of this name already"), "{twice}");
+    assert!(twice.to_string().contains("already has a group with this name"), "{twice}");
     let nameless = RuleFile::of_recipes("f", "", &[switch()]).unwrap_err();
     assert_eq!(nameless.setting, "group");
 }

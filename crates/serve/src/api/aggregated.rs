@@ -33,13 +33,15 @@ pub(super) fn page(
         None => DEFAULT_AGGREGATION_WINDOW.as_millis() as i64,
         Some(Ok(ns)) if ns >= 1_000_000 => ns / 1_000_000,
         Some(short) => {
-            let why = short.err().unwrap_or_else(|| "it must be at least a millisecond".to_owned());
+            let why = short
+                .err()
+                .unwrap_or_else(|| "the value must be at least a millisecond".to_owned());
             return Err(Failure::parameter("window", why));
         }
     };
     let by = form.first("by");
     if let Some(name) = by.filter(|name| !is_label_name(name)) {
-        return Err(Failure::parameter("by", format!("{} is no label's name", shown(name))));
+        return Err(Failure::parameter("by", format!("{} is not a valid label name", shown(name))));
     }
     let to = time(form, "time")?.unwrap_or(now);
     let from = to.saturating_sub(window).saturating_add(i64::from(request.settings().left_open));

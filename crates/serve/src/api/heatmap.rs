@@ -34,8 +34,9 @@ impl Api {
     pub(super) fn heatmap(&self, mut settings: Settings, form: &Form) -> Data {
         let (span, step_ms) = range_of(form)?;
         if (span.1 - span.0) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
-            let why =
-                format!("a heat map has {MAX_HEATMAP_COLUMNS} columns at most; take a longer step");
+            let why = format!(
+                "a heat map can have at most {MAX_HEATMAP_COLUMNS} columns; use a longer step"
+            );
             return Err(Failure::bad_data(why));
         }
         bounds(&mut settings, form)?;
@@ -47,8 +48,9 @@ impl Api {
 pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, Failure> {
     let one = |text: &str| text.parse().ok().filter(|quantile| (0.0..=1.0).contains(quantile));
     let all = form.all("quantile").map(|text| {
-        one(text)
-            .ok_or_else(|| Failure::parameter("quantile", "a quantile is a number from 0 to 1"))
+        one(text).ok_or_else(|| {
+            Failure::parameter("quantile", "a quantile must be a number from 0 to 1")
+        })
     });
     all.collect()
 }
@@ -92,7 +94,7 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
 
 fn no_buckets() -> QueryError {
     QueryError::invalid(
-        "a heat map is of histograms, as increase(wait_seconds[5s]) has them, or of series with a label le",
+        "a heat map needs histograms, such as increase(wait_seconds[5s]), or series with an le label",
     )
 }
 

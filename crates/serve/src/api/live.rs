@@ -131,7 +131,7 @@ impl Api {
         let heatmaps: Vec<&str> = form.all("heatmap").collect();
         if queries.len() + heatmaps.len() > MAX_HTTP_LIVE_QUERIES {
             let why =
-                format!("more than {MAX_HTTP_LIVE_QUERIES} queries and heat maps of one page");
+                format!("more than {MAX_HTTP_LIVE_QUERIES} queries and heat maps in one dashboard");
             return Err(Failure::bad_data(why));
         }
         let quantiles = quantiles(form)?;

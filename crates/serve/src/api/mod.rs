@@ -287,7 +287,7 @@ impl Answers for Api {
             _ => noted(evaluate),
         };
         if is_early {
-            let why = "what was recorded before the start is still being read from the disk";
+            let why = "the persisted history is still being loaded from disk";
             notes.warnings.push(why.to_owned());
         }
         let (body, bytes) = match found? {
@@ -343,13 +343,13 @@ impl Api {
             Endpoint::Heatmap => self.heatmap(settings, form),
             Endpoint::Live => self.tick(request, &settings, form),
             Endpoint::Status(of) => self.status(of, request, form),
-            other => Err(Failure::bad_data(format!("{other:?} is answered elsewhere"))),
+            other => Err(Failure::bad_data(format!("{other:?} is served by another handler"))),
         }
     }
 
     fn shown_rules(&self) -> Result<&dyn ShownRules, Failure> {
         // There are such calls only where there are rules.
-        self.rules.as_deref().ok_or_else(|| Failure::bad_data("there are no rules here"))
+        self.rules.as_deref().ok_or_else(|| Failure::bad_data("this listener has no rules"))
     }
 
     fn now(&self) -> i64 {

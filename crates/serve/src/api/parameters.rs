@@ -20,8 +20,9 @@ pub(super) fn query(form: &Form) -> Result<Query, Failure> {
 
 /// Beginning, end and step of a range, in milliseconds.
 pub(super) fn range_of(form: &Form) -> Result<((i64, i64), i64), Failure> {
-    let wanted =
-        |name| time(form, name)?.ok_or_else(|| Failure::parameter(name, "it is not given"));
+    let wanted = |name| {
+        time(form, name)?.ok_or_else(|| Failure::parameter(name, "the parameter is required"))
+    };
     let (start, end) = (wanted("start")?, wanted("end")?);
     if end < start {
         return Err(Failure::parameter("end", "end timestamp must not be before start time"));
@@ -79,7 +80,7 @@ pub(super) fn selection(form: &Form) -> Result<Selection, Failure> {
         let parentheses = text.trim_start().starts_with('(');
         let matchers = query.matchers().filter(|_| !parentheses);
         let matchers =
-            matchers.ok_or_else(|| refused(format!("{} is no selector", shown(text))))?;
+            matchers.ok_or_else(|| refused(format!("{} is not a series selector", shown(text))))?;
         if matchers.iter().all(|matcher| matcher.matches_value("")) {
             return Err(refused("match[] must contain at least one non-empty matcher".to_owned()));
         }
@@ -92,9 +93,7 @@ pub(super) fn limit(form: &Form) -> Result<usize, Failure> {
     match form.first("limit").map(str::parse::<usize>) {
         None | Some(Ok(0)) => Ok(usize::MAX),
         Some(Ok(limit)) => Ok(limit),
-        Some(Err(_)) => {
-            Err(Failure::parameter("limit", "limit must be a number that is not negative"))
-        }
+        Some(Err(_)) => Err(Failure::parameter("limit", "limit must be a non-negative number")),
     }
 }
 

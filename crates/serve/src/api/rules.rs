@@ -153,17 +153,22 @@ impl<'a> Wanted<'a> {
                 None | Some("false" | "f" | "0") => false,
                 Some("true" | "t" | "1") => true,
                 Some(other) => {
-                    let why = format!("{} is neither true nor false", shown(other));
+                    let why = format!("{} must be true or false", shown(other));
                     return Err(Failure::parameter("exclude_alerts", why));
                 }
             };
         let limit = form.first("group_limit").map(|text| {
             let limit = text.parse().ok().filter(|limit| *limit > 0);
-            limit.ok_or_else(|| Failure::parameter("group_limit", "it is a number above 0"))
+            limit.ok_or_else(|| {
+                Failure::parameter("group_limit", "the value must be a number greater than 0")
+            })
         });
         let (limit, first) = (limit.transpose()?, form.first("group_next_token"));
         if first.is_some() && limit.is_none() {
-            return Err(Failure::parameter("group_limit", "it is needed beside group_next_token"));
+            return Err(Failure::parameter(
+                "group_limit",
+                "the parameter is required with group_next_token",
+            ));
         }
         let labels = selection(form)?.0;
         Ok(Wanted { alerts, names, groups, files, labels, without_alerts, limit, first })
@@ -174,7 +179,7 @@ impl<'a> Wanted<'a> {
         let token = |group: &GroupState| format!("{};{}", group.file, group.group.name());
         if let Some(first) = self.first {
             let at = groups.iter().position(|group| token(group) == first);
-            let gone = || Failure::parameter("group_next_token", "there is no such group any more");
+            let gone = || Failure::parameter("group_next_token", "the group no longer exists");
             groups.drain(..at.ok_or_else(gone)?);
         }
         let next = self.limit.and_then(|limit| groups.get(limit)).map(|next| token(next));

@@ -19,9 +19,9 @@ pub(super) fn written(value: impl Value) -> Written {
 
 pub(super) fn too_long(limit: usize) -> QueryError {
     QueryError::TooMany {
-        what: "bytes of an answer",
+        what: "bytes in a response",
         limit: limit as u64,
-        advice: "ask for fewer series, a shorter time or a longer step, or aggregate",
+        advice: "query fewer series or a shorter range, use a longer step, or aggregate",
     }
 }
 

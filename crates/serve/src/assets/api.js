@@ -105,11 +105,11 @@ export class Live {
         await this.once(parameters, controller.signal);
         // It ended: the listener stops.
         this.failures += 1;
-        this.onGone("the connection ended");
+        this.onGone("the connection closed");
       } catch (error) {
         if (!controller.signal.aborted) {
           this.failures += 1;
-          this.onGone(error instanceof TypeError ? "nothing answers" : error.message);
+          this.onGone(error instanceof TypeError ? "the connection failed" : error.message);
         }
       }
       if (!controller.signal.aborted) await pause(Math.min(500 * this.failures, 3000));

@@ -191,22 +191,22 @@ function showState() {
   if (state.to === null && last !== null && (isPast() || offset < -OPENED)) text = `as of ${moment(last.time)}`;
   let banner = "";
   if (last === null) {
-    [name, text] = gone ? ["gone", "no answer"] : ["connecting", "connecting"];
-    if (gone) banner = `Nothing can be shown: ${gone.why}. Trying again.`;
+    [name, text] = gone ? ["gone", "no response"] : ["connecting", "connecting"];
+    if (gone) banner = `Cannot load data: ${gone.why}. Retrying.`;
   } else if (gone && silence > 1.5) {
-    [name, text] = ["gone", "no answer"];
-    banner = `The process has not answered since ${clock(gone.since)}: ${gone.why}. Trying again.`;
+    [name, text] = ["gone", "no response"];
+    banner = `The process has not responded since ${clock(gone.since)}: ${gone.why}. Retrying.`;
   } else if (age > limit && !isPast()) {
     [name, text] = ["stale", "stale"];
     isGap = true;
     const since = Date.now() / 1000 - age;
     banner = silence > (last.age ?? 0)
-      ? `Nothing was heard since ${clock(heardTime)}: what is shown stands still.`
-      : `The process answers, but its last snapshot is of ${clock(since)}.`;
+      ? `No data has arrived since ${clock(heardTime)}, so the dashboard is out of date.`
+      : `The process responds, but its last snapshot is from ${clock(since)}.`;
   }
   if (["live", "past"].includes(name) && trouble) {
     [name, text] = ["stale", "stale"];
-    banner = `Queries are not answered: ${trouble}. Trying again.`;
+    banner = `Queries are failing: ${trouble}. Retrying.`;
   }
   document.body.dataset.state = name;
   say(byId("state"), text);
@@ -336,7 +336,7 @@ byId("link").addEventListener("click", async () => {
   } catch {
     // Without a secure context there is no clipboard: the address bar has it.
     change({ from, to });
-    byId("link").textContent = "In the address bar";
+    byId("link").textContent = "Copy from the address bar";
   }
   setTimeout(() => { byId("link").textContent = "Link"; }, 2000);
 });

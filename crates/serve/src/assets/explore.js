@@ -70,7 +70,7 @@ export function explore(place, remove, onNew) {
         });
         parts.push(make("div", { class: "grid one" }, shown));
       }
-      if (isCells) heading.prepend("a histogram: ask for histogram_quantile(0.99, …) of it. ");
+      if (isCells) heading.prepend("The result is a histogram; use histogram_quantile(0.99, …) for a quantile. ");
       parts.push(table(data));
       answer.replaceChildren(...parts);
       onNew();

@@ -95,7 +95,7 @@ impl ListenerBuilder {
         self.check_settings()?;
         if !engine.is_running() {
             return Err(Error::NotRunning(
-                "a listener would have nothing to serve; start an engine, then bind the listener",
+                "the listener has nothing to serve; start an engine before binding the listener",
             ));
         }
         if self.health.as_ref().is_some_and(|health| !health.is_of(engine)) {

@@ -121,21 +121,21 @@ impl Endpoints {
         let is_path = path.starts_with('/') && path.len() > 1 && !path.contains("//");
         if !is_path || path.ends_with('/') || !path.bytes().all(fine) {
             return invalid(format!(
-                "{path:?} is not a path of letters, digits, '-', '.', '_' and '~', as /api/v1/nodes is"
+                "{path:?} is not a valid path; use letters, digits, '-', '.', '_' and '~', as in /api/v1/nodes"
             ));
         }
         let is_own = OWN.contains(&&*path) || path.starts_with("/page/");
         if is_own || Endpoint::of(&path).is_some() {
-            return invalid(format!("{path} is answered by the listener itself"));
+            return invalid(format!("{path} is a built-in route of the listener"));
         }
         if self.has(&path) {
-            return invalid(format!("{path} was given twice"));
+            return invalid(format!("{path} is already registered"));
         }
         if self.0.len() == MAX_HTTP_ENDPOINTS {
             return Err(Error::TooMany {
                 what: "endpoints".to_owned(),
                 limit: MAX_HTTP_ENDPOINTS,
-                advice: "let one tell by a parameter what is asked for",
+                advice: "combine several endpoints into one that takes a parameter",
             });
         }
         Arc::make_mut(&mut self.0).insert(path, answer);
@@ -156,12 +156,12 @@ impl Endpoints {
     }
 
     pub(super) fn answer(&self, path: &str, form: &Form) -> Result<Reply, Failure> {
-        let missing = || Failure::from(EndpointError::NotFound(format!("nothing is at {path}")));
+        let missing = || Failure::from(EndpointError::NotFound(format!("no endpoint at {path}")));
         let handler = self.0.get(path).ok_or_else(missing)?;
         let answer = handler(&EndpointRequest { path, form })?;
         if answer.body.len() > MAX_HTTP_ANSWER_BYTES {
             let why =
-                format!("the answer has more than {MAX_HTTP_ANSWER_BYTES} bytes; ask for less");
+                format!("the response exceeds {MAX_HTTP_ANSWER_BYTES} bytes; request less data");
             return Err(EndpointError::Unprocessable(why).into());
         }
         Ok(Reply::text(Code::Ok, answer.content_type, answer.body))

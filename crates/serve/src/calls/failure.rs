@@ -25,36 +25,32 @@ impl Failure {
 
 /// The answer when too many calls are waiting.
 pub(crate) fn too_many() -> Reply {
-    let why = format!(
-        "{MAX_HTTP_QUERIES} calls wait, are evaluated or are being sent already; try again later"
-    );
+    let why = format!("{MAX_HTTP_QUERIES} requests are already in progress; try again later");
     failed(&Failure { kind: "unavailable", why }).with("Retry-After", "1")
 }
 
 /// The answer to one viewer of the live page too many.
 pub(crate) fn too_many_viewers() -> Reply {
-    let why = format!(
-        "{MAX_HTTP_LIVE_STREAMS} viewers have the live page open already; close one of them"
-    );
+    let why = format!("{MAX_HTTP_LIVE_STREAMS} dashboards are already open; close one of them");
     failed(&Failure { kind: "unavailable", why }).with("Retry-After", "5")
 }
 
 /// The answer when a query does not return.
 pub(crate) fn too_late() -> Reply {
-    let why =
-        "the series were not read in time; ask for fewer of them or a shorter time".to_owned();
+    let why = "reading the series timed out; request fewer series or a shorter range".to_owned();
     failed(&Failure { kind: "timeout", why })
 }
 
 /// The answer to who says that he sends nothing more while his query takes its time: most have left.
 pub(crate) fn left() -> Reply {
-    let why = "the query was ended, as its client had closed the connection, or its half of it";
+    let why = "the query was cancelled because the client closed or half-closed the connection";
     failed(&Failure { kind: "canceled", why: why.to_owned() })
 }
 
 /// The answer when a query panicked.
 pub(super) fn panicked() -> Reply {
-    let why = "the evaluation panicked; the panic is in the process's error output".to_owned();
+    let why =
+        "the evaluation panicked; see the panic message on the server's standard error".to_owned();
     failed(&Failure { kind: "internal", why })
 }
 

@@ -10,7 +10,8 @@ pub(crate) struct Form(Vec<(String, String)>);
 impl Form {
     /// Fails with what is wrong, for the client to read.
     pub(crate) fn read(body: &[u8], query: &str) -> Result<Form, String> {
-        let body = std::str::from_utf8(body).map_err(|_| "the body is not UTF-8".to_owned())?;
+        let body = std::str::from_utf8(body)
+            .map_err(|_| "the request body is not valid UTF-8".to_owned())?;
         let mut all = Vec::new();
         let pairs = body.split('&').chain(query.split('&'));
         for pair in pairs.filter(|pair| !pair.is_empty()) {

@@ -111,7 +111,10 @@ impl Calls {
         let answer = form.and_then(|form| match (&call.endpoint, &self.api) {
             (Endpoint::Host(path), _) => self.hosts.answer(path, &form),
             (_, Some(api)) => api.answer(call, &form, asker, patience),
-            (_, None) => Err(EndpointError::NotFound("nothing is kept here".to_owned()).into()),
+            (_, None) => {
+                Err(EndpointError::NotFound("this listener does not serve queries".to_owned())
+                    .into())
+            }
         });
         answer.unwrap_or_else(|failure| failed(&failure))
     }

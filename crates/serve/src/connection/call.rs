@@ -28,7 +28,7 @@ impl<S: Stream> Connection<S> {
             let Asks::Api(call) = &mut request.asks else { return Progress::Ended };
             match self.stream.read(&mut self.buffer[..most]) {
                 Ok(0) => {
-                    let why = "the form ends before its Content-Length";
+                    let why = "the request body is shorter than its Content-Length";
                     return self.refuse(Code::BadRequest, why, now, site);
                 }
                 Ok(len) => {

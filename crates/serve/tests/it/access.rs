@@ -158,7 +158,7 @@ fn a_unix_socket_serves_and_goes_with_the_listener() {
     fetch();
     // It is taken while somebody listens, and nobody's other file is touched.
     let error = builder().bind_unix(&engine, &path).unwrap_err();
-    assert!(error.to_string().contains("somebody listens there"), "{error}");
+    assert!(error.to_string().contains("another process is already listening there"), "{error}");
     fetch();
     listener.stop();
     assert!(!path.exists());
@@ -174,7 +174,7 @@ fn a_unix_socket_serves_and_goes_with_the_listener() {
     drop(listener);
     assert_eq!(std::fs::read_to_string(&path).unwrap(), "mine");
     let error = builder().bind_unix(&engine, &path).unwrap_err();
-    assert!(error.to_string().contains("a file that is no socket"), "{error}");
+    assert!(error.to_string().contains("exists and is not a socket"), "{error}");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), "mine");
     let error = builder().bind_unix(&engine, path.join("no/where")).unwrap_err();
     assert!(matches!(error, Error::Io { .. }), "{error}");

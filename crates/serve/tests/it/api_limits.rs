@@ -432,10 +432,10 @@ fn endpoints_of_the_hosts_own_have_free_paths_and_bounded_answers() {
     }
     for path in ["/api/v1/bundles", "/api/v1/live", "/api/v1/rules", "/page/app.js"] {
         let error = with(&[path.to_owned()]).unwrap_err().to_string();
-        assert!(error.contains(path) && error.contains("by the listener itself"), "{error}");
+        assert!(error.contains(path) && error.contains("a built-in route"), "{error}");
     }
     let error = with(&["/api/v1/nodes", "/api/v1/nodes"].map(str::to_owned)).unwrap_err();
-    assert!(error.to_string().contains("twice"), "{error}");
+    assert!(error.to_string().contains("already registered"), "{error}");
     let mut all: Vec<_> = (0..MAX_HTTP_ENDPOINTS).map(|at| format!("/nodes/{at}")).collect();
     assert!(with(&all).is_ok());
     all.push("/one/more".to_owned());

@@ -90,7 +90,7 @@ fn the_engine_keeps_within_its_budgets_and_comes_back() {
         for _ in 0..20 {
             let answer = get(at, LARGE_QUERY);
             assert_eq!(answer.status, 503, "{} bytes", answer.body.len());
-            assert!(answer.body.contains("the budget's memory"), "{}", answer.body);
+            assert!(answer.body.contains("memory budget is exhausted"), "{}", answer.body);
             assert_eq!(get(at, "/metrics?refresh=0").status, 200, "a part is left for pages");
             assert_within(&stats(at), MEMORY);
         }

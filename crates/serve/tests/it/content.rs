@@ -88,7 +88,7 @@ fn a_page_is_packed_as_the_client_would_rather_have_it() {
     for refused in ["*;q=0", "identity;q=0"] {
         let (answer, why) = stand.get("/metrics", &format!("Accept-Encoding: {refused}\r\n"));
         assert_eq!(answer.status, 406);
-        assert!(String::from_utf8(why).unwrap().contains("Accept-Encoding refuses"));
+        assert!(String::from_utf8(why).unwrap().contains("Accept-Encoding rejects"));
     }
     // Two lines of one header are one list.
     let two = "Accept-Encoding: identity;q=0.5\r\nAccept-Encoding: gzip\r\n";
@@ -142,14 +142,14 @@ fn a_query_that_cannot_be_read_is_told_why() {
     let stand = stand();
     for (query, wanted) in [
         ("refresh=maybe", "refresh is \"maybe\""),
-        ("name=x", "\"name\" is no parameter here"),
+        ("name=x", "unknown parameter \"name\""),
         ("refresh", "refresh is \"\""),
         ("name[]=%4", "\"%4\" has a %"),
         (&"name[]=a&".repeat(MAX_HTTP_FILTERS + 1), "more than"),
-        ("name[]=", "name[] needs the name of a metric"),
+        ("name[]=", "name[] needs a metric name"),
         ("label[]=x", "label[] needs a name"),
         ("name[]=%zz", "has a % without two hexadecimal digits"),
-        ("name[]=%c3", "is not UTF-8"),
+        ("name[]=%c3", "is not valid UTF-8"),
     ] {
         let (answer, why) = stand.get(&format!("/metrics?{query}"), "");
         let why = String::from_utf8(why).unwrap();

@@ -100,6 +100,9 @@ fn a_scrape_that_does_not_fit_fails_in_any_coding_and_is_reported() {
         }
         let problem = &json(&responder, "/health")["degraded"][0];
         assert_eq!(problem["part"], "http");
-        assert!(problem["what"].as_str().unwrap().contains("the budget's memory"), "{problem}");
+        assert!(
+            problem["what"].as_str().unwrap().contains("memory budget is exhausted"),
+            "{problem}"
+        );
     });
 }

@@ -173,7 +173,7 @@ fn the_page_is_at_the_root_where_something_can_be_asked_for() {
     assert_eq!(client.bare_answer().status, 200);
     assert_eq!((client.get("/page/none.js").status, client.get("/page/").status), (404, 404));
     let lost = client.get("/nothing");
-    assert!(lost.status == 404 && lost.body.contains("/ (a page for people)"), "{lost:?}");
+    assert!(lost.status == 404 && lost.body.contains("/ (the dashboard)"), "{lost:?}");
     client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
     assert_eq!(client.answer().status, 405);
 
@@ -286,7 +286,7 @@ fn a_heat_map_has_the_values_of_each_step() {
     assert!(status == 400 && why.contains("histograms"), "{why}");
     let end = START + MAX_HEATMAP_COLUMNS as u64;
     let (status, why) = refused(&format!("query=wait_seconds&start={START}&end={end}&step=1"));
-    assert!(status == 400 && why.contains("columns at most"), "{why}");
+    assert!(status == 400 && why.contains("can have at most"), "{why}");
     let (status, why) = refused(&format!("query=wait_seconds&quantile=2&{span}"));
     assert!(status == 400 && why.contains("from 0 to 1"), "{why}");
     assert_eq!(refused(&format!("query=wait_seconds[&{span}")).0, 400);

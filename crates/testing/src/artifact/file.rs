@@ -12,11 +12,15 @@ use tachometer_log::StagedFile;
 pub(super) fn failed(attempt: &str, path: &Path, error: &io::Error) -> Error {
     let advice = match error.kind() {
         // Of a file that is read, its own name may be wrong.
-        ErrorKind::NotFound if attempt != "read" => "; its directory does not exist: make it first",
-        ErrorKind::PermissionDenied => "; this user may not: choose a directory of its own",
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "; make room, or choose another disk",
-        ErrorKind::FileTooLarge => "; this user's files may not be so large (ulimit -f)",
-        ErrorKind::ResourceBusy => "; let each run have a file of its own",
+        ErrorKind::NotFound if attempt != "read" => {
+            "; the parent directory does not exist: create it first"
+        }
+        ErrorKind::PermissionDenied => "; choose a directory that this user can write to",
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
+            "; free some space, or choose another disk"
+        }
+        ErrorKind::FileTooLarge => "; the file exceeds this user's file size limit (ulimit -f)",
+        ErrorKind::ResourceBusy => "; give each run its own file",
         _ => "",
     };
     Error::Io {
@@ -32,7 +36,7 @@ pub(super) fn check(path: &Path) -> Result<(), Error> {
     let wrong = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(failed("read", path, &error)),
-        Ok(data) if !data.is_file() => "is no file",
+        Ok(data) if !data.is_file() => "is not a regular file",
         Ok(_) => {
             // Enough for a byte order mark and UTF-16.
             let (mut head, length) = (Vec::new(), 2 + 2 * HEAD.len() as u64);
@@ -42,7 +46,7 @@ pub(super) fn check(path: &Path) -> Result<(), Error> {
             if head.is_empty() || head.starts_with(HEAD) {
                 return Ok(());
             }
-            "has something that no run wrote"
+            "is not a run artifact"
         }
     };
     let path = path.display();

@@ -14,7 +14,7 @@ pub use tachometer_export::inside::node;
 use tachometer_input::{read_at_most, text::utf8};
 use tachometer_limits::MAX_JSON_BYTES;
 
-const WHAT: &str = "artifact of a run";
+const WHAT: &str = "run artifact";
 
 /// The report of a run, read from an artifact file.
 #[derive(Clone, Debug, PartialEq)]
@@ -114,13 +114,13 @@ impl Run {
         let value = node::parse(bytes, WHAT)?;
         let root = Node::root(&value, WHAT);
         if root.field("format")?.text()? != FORMAT {
-            return Err(root.error(format!("it does not say format {FORMAT:?}")));
+            return Err(root.error(format!("the format is not {FORMAT:?}")));
         }
         let version = root.field("version")?;
         if version.unsigned()? != VERSION {
-            return Err(
-                version.error(format!("version {VERSION} was expected; a later program reads it"))
-            );
+            return Err(version.error(format!(
+                "expected version {VERSION}; upgrade this program to read the file"
+            )));
         }
         let count = |name: &str| root.field(name)?.unsigned();
         Ok(Run {
@@ -148,14 +148,14 @@ impl Run {
 fn status(node: &Node<'_>) -> Result<Status, Error> {
     let text = node.text()?;
     let found = Status::ALL.into_iter().find(|status| status.name() == text);
-    found.ok_or_else(|| node.error("running, passed, failed or stopped was expected"))
+    found.ok_or_else(|| node.error("expected running, passed, failed or stopped"))
 }
 
 fn fact(node: &Node<'_>) -> Result<Fact, Error> {
     let text = node.text().map(|text| Fact::Text(text.to_owned()));
     let flag = text.or_else(|_| node.truth().map(Fact::Flag));
     let number = flag.or_else(|_| node.float().map(Fact::Number));
-    number.map_err(|_| node.expected("a text, a number, true or false"))
+    number.map_err(|_| node.expected("a string, a number, true or false"))
 }
 
 fn reading(node: &Node<'_>) -> Result<Reading, Error> {

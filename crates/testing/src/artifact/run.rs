@@ -38,7 +38,7 @@ pub struct Artifact {
 
 /// A builder for an [`Artifact`].
 #[derive(Clone, Debug)]
-#[must_use = "there is no file until `create`"]
+#[must_use = "the file is not written until `create` is called"]
 pub struct ArtifactBuilder {
     name: String,
     run_id: Option<String>,
@@ -143,7 +143,7 @@ impl ArtifactBuilder {
         }
         panics::watch(&shared);
         let for_writer = shared.clone();
-        let attempt = "start the thread that writes an artifact";
+        let attempt = "start the artifact writer thread";
         let writer = OwnThread::spawn("tachometer-artifact", attempt, move || for_writer.run())?;
         Ok(Artifact { shared, writer })
     }
@@ -271,8 +271,8 @@ impl Drop for Artifact {
             let mut state = lock(&self.shared.state);
             if state.status == Status::Running {
                 let why = match std::thread::panicking() {
-                    true => "the thread that had it panicked",
-                    false => "it was dropped without a verdict",
+                    true => "the thread that owned the artifact panicked",
+                    false => "the artifact was dropped without a verdict",
                 };
                 state.fail(why.to_owned());
             }

@@ -95,7 +95,7 @@ fn each_end_has_its_status() {
     assert_eq!(end(&|run| run.pass().unwrap()), (Status::Passed, String::new()));
     let failed = end(&|run| run.fail("p99 of 30 ms is above 20 ms").unwrap());
     assert_eq!(failed, (Status::Failed, "p99 of 30 ms is above 20 ms".into()));
-    let dropped = (Status::Failed, "it was dropped without a verdict".into());
+    let dropped = (Status::Failed, "the artifact was dropped without a verdict".into());
     assert_eq!(end(&drop), dropped);
 }
 
@@ -163,12 +163,15 @@ fn what_cannot_be_written_is_said_at_once() {
     let folder = Folder::new();
     let said = |path: &Path| Artifact::builder("run").create(path).unwrap_err().to_string();
     let missing = said(&folder.0.join("nowhere/run.json"));
-    assert!(missing.contains("nowhere/run.json") && missing.contains("make it first"), "{missing}");
+    assert!(
+        missing.contains("nowhere/run.json") && missing.contains("create it first"),
+        "{missing}"
+    );
     let directory = said(&folder.0);
-    assert!(directory.contains("is no file; choose another"), "{directory}");
+    assert!(directory.contains("is not a regular file; choose another"), "{directory}");
     std::fs::write(folder.file(), "my thesis").unwrap();
     let foreign = said(&folder.file());
-    assert!(foreign.contains("something that no run wrote"), "{foreign}");
+    assert!(foreign.contains("is not a run artifact"), "{foreign}");
     assert_eq!(std::fs::read(folder.file()).unwrap(), b"my thesis", "it is as it was");
     std::fs::write(folder.file(), "").unwrap();
     Artifact::builder("run").create(folder.file()).unwrap().pass().unwrap();

@@ -63,20 +63,21 @@ fn a_missing_series_is_told_with_the_nearest_name() {
     test.registry().gauge("queue_length", "Queue.").unwrap().set(4.0);
     let recorded = test.cut();
     let said = panic_of(|| recorded.assert_counter("comits_total", &[], 5));
-    let first = "there is no comits_total: did you mean commits_total? There are:\n  \
-                 commits_total{node=\"n1\"} rose by 3 (counter)\n";
+    let first = "there is no comits_total: did you mean commits_total? Available series:\n  commits_total{node=\"n1\"} increased by 3 (counter)\n";
     assert!(said.starts_with(first), "{said}");
     assert!(said.ends_with("\n  queue_length is new, at 4 (gauge)"), "{said}");
     let said = panic_of(|| recorded.assert_counter("commits_total", &[("node", "n3")], 5));
-    let first = "there is no commits_total{node=\"n3\"}: the metric is there, but no series of it carries these \
-                 labels. There are:\n  commits_total{node=\"n1\"}";
+    let first = "there is no commits_total{node=\"n3\"}: the metric exists, but none of its series has these labels. Available series:\n  commits_total{node=\"n1\"}";
     assert!(said.starts_with(first), "{said}");
     let said = panic_of(|| recorded.assert_gauge("commits_total", &[], 5.0));
-    assert_eq!(said, "commits_total is asked for as a gauge, but it is a counter");
+    assert_eq!(said, "commits_total was requested as a gauge, but it is a counter");
     let said = panic_of(|| recorded.assert_only_changed(&[("zzz", &[])]));
-    assert!(said.starts_with("there is no zzz: no name is like it. There are:\n"), "{said}");
+    assert!(
+        said.starts_with("there is no zzz: no metric has a similar name. Available series:\n"),
+        "{said}"
+    );
     let said = panic_of(|| Collector::new().cut().assert_counter("a_total", &[], 1));
-    assert_eq!(said, "there is no a_total: nothing is registered here");
+    assert_eq!(said, "there is no a_total: no metrics are registered");
     let many = Collector::new();
     for number in 0..100 {
         many.registry().counter(&format!("a{number}_total"), "Many.").unwrap();
@@ -98,15 +99,14 @@ fn only_these_changed_tells_both_what_did_and_what_did_not() {
     level.add(-4);
     let recorded = test.cut();
     let said = panic_of(|| recorded.assert_only_changed(&[("retries_total", &[]), ("level", &[])]));
-    let expected = "what should not have changed did:\n  size recorded 2 values, 30 in all\nwhat should have \
-                    changed did not:\n  retries_total";
+    let expected = "these series changed unexpectedly:\n  size recorded 2 values with a sum of 30\nthese series were expected to change, but did not:\n  retries_total";
     assert_eq!(said, expected);
     recorded.assert_up_down_counter("level", &[], -4);
     let said = panic_of(|| recorded.assert_up_down_counter("level", &[], 4));
     assert_eq!(said, "level stands at -4, not at 4:\n  level went from 0 to -4");
     retries.inc();
     let said = panic_of(|| test.cut().assert_only_changed(&[]));
-    assert_eq!(said, "what should not have changed did:\n  retries_total rose by 1");
+    assert_eq!(said, "these series changed unexpectedly:\n  retries_total increased by 1");
 }
 
 #[test]
@@ -116,12 +116,15 @@ fn rates_and_ratios_go_by_the_clock_of_the_test() {
     let lost = test.registry().counter("lost_total", "Lost.").unwrap();
     let none = test.cut();
     let said = panic_of(|| none.assert_rate("sent_total", &[], 0.0..));
-    assert!(said.starts_with("no time passed between the cuts, so sent_total"), "{said}");
+    assert!(said.starts_with("no time passed between the snapshots, so sent_total"), "{said}");
     let ratio = |recorded: &Recorded, share: std::ops::RangeInclusive<f64>| {
         recorded.assert_ratio(("lost_total", &[]), ("sent_total", &[]), share);
     };
     let said = panic_of(|| ratio(&none, 0.0..=1.0));
-    assert_eq!(said, "sent_total did not rise, so lost_total (which rose by 0) is no share of it");
+    assert_eq!(
+        said,
+        "sent_total did not increase, so the share of lost_total (which increased by 0) is undefined"
+    );
     sent.add(80);
     lost.add(2);
     test.advance(Duration::from_secs(4));
@@ -196,7 +199,9 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
     [1_000, 2_500, 3_000].into_iter().for_each(|size| sizes.record(size));
     let said = panic_of(|| drop(test.cut().assert_histogram("size", &[]).workload(&known)));
     assert!(
-        said.starts_with("size: not what was recorded: 3 of 3 values, sum 6500 of 6000"),
+        said.starts_with(
+            "size: does not match the recorded values: 3 of 3 values, sum 6500 of 6000"
+        ),
         "{said}"
     );
     assert!(said.contains("\n  outside its bucket: quantile 0.5 is 25"), "{said}");

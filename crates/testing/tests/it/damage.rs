@@ -30,7 +30,7 @@ fn a_file_that_is_cut_anywhere_is_an_error_that_says_where() {
     for end in 0..sound.len() - 1 {
         let error = Run::parse(&sound[..end]).unwrap_err();
         let Error::Unreadable { what, at, .. } = &error else { panic!("{error:?}") };
-        assert_eq!(*what, "artifact of a run");
+        assert_eq!(*what, "run artifact");
         assert!(at.starts_with("line ") || at == "its beginning", "{error}");
     }
 }
@@ -46,10 +46,7 @@ fn a_file_with_any_byte_changed_is_read_or_refused() {
             bytes[at] = random.next() as u8;
         }
         if let Err(error) = Run::parse(&bytes) {
-            assert!(
-                error.to_string().starts_with("cannot read this artifact of a run at "),
-                "{error}"
-            );
+            assert!(error.to_string().starts_with("cannot read this run artifact at "), "{error}");
         }
     }
 }
@@ -64,12 +61,12 @@ fn each_error_says_what_was_expected_and_where() {
     let cases = [
         (
             said("\"tachometer-artifact\"", "\"other\""),
-            "at $: it does not say format \"tachometer-artifact\"",
+            "at $: the format is not \"tachometer-artifact\"",
         ),
-        (said("\"version\":1", "\"version\":2"), "at $.version: version 1 was expected"),
+        (said("\"version\":1", "\"version\":2"), "at $.version: expected version 1"),
         (
             said("\"failed\"", "\"fine\""),
-            "at $.status: running, passed, failed or stopped was expected",
+            "at $.status: expected running, passed, failed or stopped",
         ),
         (
             said("\"name\":\"one\"", "\"name\":1"),
@@ -77,7 +74,7 @@ fn each_error_says_what_was_expected_and_where() {
         ),
         (
             said("\"a\":1.0", "\"a\":[]"),
-            "at $.facts.a: a text, a number, true or false was expected",
+            "at $.facts.a: a string, a number, true or false was expected",
         ),
         (said("\"threads\":", "\"thread\":"), "at $.memory[0]: it has no \"threads\""),
         (

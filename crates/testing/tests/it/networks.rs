@@ -110,12 +110,12 @@ fn settings_that_make_no_sense_are_refused() {
         |builder: tachometer::testing::NetworkBuilder| builder.build().unwrap_err().to_string();
     let three = || Network::builder(1, 3);
     let cases = [
-        (said(Network::builder(1, 0)), "nodes: 0 is not from 1 to 1024"),
-        (said(three().loss(1.5)), "loss: 1.5 is no share"),
-        (said(three().duplication(f64::NAN)), "duplication: NaN is no share"),
-        (said(three().partition(side(&[]))), "[] is not some"),
-        (said(three().partition(side(&[0, 1, 2]))), "not all, of nodes 0 to 2"),
-        (said(three().partition(side(&[3]))), "[3] is not some"),
+        (said(Network::builder(1, 0)), "nodes: 0 is not between 1 and 1024"),
+        (said(three().loss(1.5)), "loss: 1.5 is not between 0 and 1"),
+        (said(three().duplication(f64::NAN)), "duplication: NaN is not between 0 and 1"),
+        (said(three().partition(side(&[]))), "[] must contain some"),
+        (said(three().partition(side(&[0, 1, 2]))), "not all, of the nodes 0 to 2"),
+        (said(three().partition(side(&[3]))), "[3] must contain some"),
         (said(three().random_partitions(ms(0), ms(1), ms(9))), "some time between them"),
         (
             said(three().random_partitions(Duration::from_nanos(1), Duration::ZERO, ms(9_000))),
@@ -123,7 +123,7 @@ fn settings_that_make_no_sense_are_refused() {
         ),
         (
             three().build().unwrap().link(0, 3).unwrap_err().to_string(),
-            "0 to 3, but nodes are 0 to 2",
+            "cannot link 0 to 3: the nodes are 0 to 2",
         ),
     ];
     for (said, part) in cases {

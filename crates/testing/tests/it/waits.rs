@@ -30,8 +30,8 @@ fn an_engine_of_its_own_thread_is_waited_for() {
     let values: Vec<&str> = waited.values.iter().map(|(_, value)| &**value).collect();
     assert_eq!(values, ["1000"], "it was the same all along");
     let text = waited.to_string();
-    assert!(text.starts_with("waited 50ms in vain until more is done, over "), "{text}");
-    assert!(text.ends_with(" s  1000\n  and so it stayed"), "{text}");
+    assert!(text.starts_with("timed out after 50ms and "), "{text}");
+    assert!(text.ends_with(" s  1000\n  (unchanged after that)"), "{text}");
 }
 
 #[test]
@@ -45,7 +45,9 @@ fn what_other_threads_record_is_waited_for_by_hand() {
         test.wait_until(Duration::ZERO, "more is done", total, |done| *done > 500);
     });
     assert!(
-        said.starts_with("waited 0ns in vain until more is done, over 1 snapshots. It was:\n"),
+        said.starts_with(
+            "timed out after 0ns and 1 snapshots waiting until more is done. Observed values:\n"
+        ),
         "{said}"
     );
 }
@@ -64,7 +66,10 @@ fn the_clock_is_moved_until_it_is_so() {
         });
     });
     let lines: Vec<&str> = said.lines().collect();
-    assert_eq!(lines[0], "waited 100s in vain until it stands still, over 101 snapshots. It was:");
+    assert_eq!(
+        lines[0],
+        "timed out after 100s and 101 snapshots waiting until it stands still. Observed values:"
+    );
     assert_eq!(lines[1], "      0.000 s  3602");
     let half = tachometer::limits::MAX_WAITED_VALUES / 2;
     assert_eq!(lines[1 + half], format!("  … {} other values …", 101 - 2 * half));

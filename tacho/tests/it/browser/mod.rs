@@ -313,12 +313,12 @@ fn the_page_shows_a_cluster_and_says_when_it_is_gone() {
     cluster.signal(libc::SIGSTOP);
     wait_for_state(&browser, "stale");
     let banner = browser.text("#stale").expect("a banner");
-    assert!(banner.contains("Nothing was heard since"), "{banner}");
+    assert!(banner.contains("No data has arrived since"), "{banner}");
     cluster.signal(libc::SIGCONT);
     wait_for_state(&browser, "live");
     drop(cluster);
     wait_for_state(&browser, "gone");
-    assert!(browser.text("#state").is_some_and(|text| text == "no answer"));
+    assert!(browser.text("#state").is_some_and(|text| text == "no response"));
     let _cluster = Cluster::start(&address, "9s", &rules(folder.path()));
     wait_for_state(&browser, "live");
     // It is another process, with a history of its own, and all of it is shown.

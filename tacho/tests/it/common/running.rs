@@ -42,7 +42,7 @@ impl Cluster {
         let address = lines.find_map(|line| {
             let line = line.expect("text");
             said.push(line.clone());
-            let address = line.strip_prefix("live page at http://")?.strip_suffix('/')?;
+            let address = line.strip_prefix("dashboard at http://")?.strip_suffix('/')?;
             Some(address.parse().expect("an address"))
         });
         std::thread::spawn(move || lines.for_each(drop));

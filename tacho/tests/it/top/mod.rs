@@ -62,7 +62,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     // Health, components, panels.
     terminal.wait_for_row(&[&url, "generation"]);
     terminal.wait_for_row(&["consensus ", "metrics healthy", "network "]);
-    for title in ["Role", "Term", "Entries committed a second"] {
+    for title in ["Role", "Term", "Entries committed per second"] {
         terminal.wait_for_row(&[&format!("╭ {title} ─")]);
     }
     let role = |screen: &Screen| {
@@ -76,7 +76,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     let first = terminal.wait("a generation", generation);
     terminal.wait("a later one", |screen| generation(screen).filter(|at| *at > first + 1));
     let shown = |screen: &Screen| {
-        line_of(screen, "Entries committed a second")
+        line_of(screen, "Entries committed per second")
             .filter(|line| line.contains("/s") && line.contains('▇'))
     };
     let before = terminal.wait("commits", shown);
@@ -119,13 +119,13 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
 
     // It stands still, goes on, is gone, and comes back as another process.
     cluster.signal(libc::SIGSTOP);
-    terminal.wait_for_row(&["NO ANSWER for "]);
+    terminal.wait_for_row(&["NO RESPONSE for "]);
     cluster.signal(libc::SIGCONT);
-    terminal.wait_without("NO ANSWER");
+    terminal.wait_without("NO RESPONSE");
     let before = terminal.wait("a generation", generation);
     drop(cluster);
     terminal.wait_for_row(&["GONE"]);
-    terminal.wait_for_row(&["What follows is what it said last."]);
+    terminal.wait_for_row(&["Showing the last data received."]);
     let _cluster = Cluster::start(&address, KILLS, &rules(folder.path()));
     terminal.wait("the new process", |screen| generation(screen).filter(|at| *at < before));
     terminal.wait_without("GONE");
@@ -142,6 +142,6 @@ fn nobody_at_the_address_is_told_in_words() {
     let url = format!("http://{}", free_address());
     let mut terminal = top(&url);
     assert_eq!(terminal.wait_for_end().code(), Some(1));
-    let text = terminal.wait_for_row(&["nobody answers at"]);
+    let text = terminal.wait_for_row(&["cannot connect to"]);
     assert!(text.contains(&url) && !terminal.screen().alternate_screen(), "{text}");
 }

@@ -328,7 +328,7 @@ impl<M: Metric, const N: usize> fmt::Debug for Family<M, N> {
 
 /// A series of a [`Family`], identified by its label values. The lookup happens when the series is updated.
 #[derive(Clone, Copy, Debug)]
-#[must_use = "looks nothing up until something is recorded through it"]
+#[must_use = "the series is not looked up until a value is recorded"]
 pub struct Lookup<'a, M: Metric, const N: usize> {
     family: &'a Family<M, N>,
     values: [&'a str; N],

@@ -42,7 +42,7 @@ impl FloatCounter {
 #[cold]
 fn refuse(value: f64) {
     static WARNED: Once = Once::new();
-    let advice = "use a gauge for a value that can fall";
+    let advice = "use a gauge for a value that can decrease";
     WARNED
         .call_once(|| tell(Level::Warn, format_args!("a float counter ignored {value}; {advice}")));
 }
@@ -190,8 +190,9 @@ impl<M: FloatMetric> FloatFamily<M> {
             count(Statistic::OverflowSeries);
             let overflow = overflow.get_or_init(|| {
                 let message = format!(
-                    "the family {name:?} records in its overflow series: it takes {limit} series of {width} label values, each of \
-                     at most {MAX_LABEL_VALUE_BYTES} bytes"
+                    "the family {name:?} records in its overflow series: it accepts at most \
+                     {limit} series with {width} label values, each of at most \
+                     {MAX_LABEL_VALUE_BYTES} bytes"
                 );
                 tell(Level::Warn, message);
                 M::create(bounds)

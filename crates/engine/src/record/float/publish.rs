@@ -22,7 +22,7 @@ impl Publisher {
         let (collected, logged) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for error in collected.update(families).into_iter().filter(|error| !is_expected(error)) {
             if logged.len() < MAX_REJECTED && logged.insert(error.to_string()) {
-                tell(Level::Warn, format_args!("a series is left out of snapshots: {error}"));
+                tell(Level::Warn, format_args!("a series is omitted from snapshots: {error}"));
             }
         }
     }

@@ -127,11 +127,11 @@ impl MetricBuilder<'_> {
         let ascend = bounds.iter().all(|it| it.is_finite()) && bounds.is_sorted_by(|a, b| a < b);
         let rules = [
             ("unit", options.unit.divisor() == 1, "takes values in the exported unit"),
-            ("precision", options.precision.is_none(), "has no precision"),
+            ("precision", options.precision.is_none(), "has no precision setting"),
             ("buckets", options.buckets == Buckets::Auto, "takes its bounds as an argument"),
             ("expire_after", options.expire_after.is_none(), "does not expire; use `remove`"),
-            ("limit", options.limit != Some(0), "needs room for a series"),
-            ("buckets", ascend, "needs finite bounds that ascend strictly"),
+            ("limit", options.limit != Some(0), "needs a limit of at least one series"),
+            ("buckets", ascend, "needs finite bounds in strictly ascending order"),
             ("buckets", bounds.len() <= MAX_BUCKETS, "has more bounds than `limits::MAX_BUCKETS`"),
         ];
         match rules.into_iter().find(|(_, holds, _)| !holds) {

@@ -52,8 +52,8 @@ impl Words {
             Some(range) => Words { slot: range.slot as u32, len: len as u32, locked: None },
             None => {
                 static WARNED: Once = Once::new();
-                let message = "no room for more counters and buckets in per-thread storage; further ones take a \
-                               lock for each update. Remove series that are no longer needed";
+                let message = "per-thread storage for counters and buckets is full, so further ones take a \
+                     lock for each update; remove series that are no longer needed";
                 WARNED.call_once(|| tell(Level::Warn, message));
                 Words { slot: NO_SLOT, len: 0, locked: Some(Box::new(Mutex::new(vec![0; len]))) }
             }

@@ -210,7 +210,7 @@ fn what_a_process_reads_is_reported_with_its_place_and_mended() {
     assert_eq!(damage.len(), 1);
     assert_eq!((&damage[0].file, damage[0].offset, damage[0].bytes), (path, ends[7] as u64, 3));
     let shown = damage[0].to_string();
-    assert!(shown.contains("ends within a record") && shown.contains("byte"), "{shown}");
+    assert!(shown.contains("ends in the middle of a record") && shown.contains("byte"), "{shown}");
     assert_eq!(std::fs::read(path).unwrap(), bytes[..ends[7]], "cut where it was whole");
     assert_eq!(open().1, []);
     // Flipped in the third.
@@ -228,12 +228,12 @@ fn what_a_process_reads_is_reported_with_its_place_and_mended() {
     }
     // Of other makes.
     std::fs::write(path, "#!/bin/sh\n").unwrap();
-    assert!(open().1[0].reason.contains("not a segment"));
+    assert!(open().1[0].reason.contains("not a history segment"));
     std::fs::write(path, &bytes[..20]).unwrap();
-    assert!(open().1[0].reason.contains("within its header"));
+    assert!(open().1[0].reason.contains("header is truncated"));
     assert!(!path.exists(), "there was nothing in it");
     assert_eq!(open().1, []);
     // Put back under the name of another.
     std::fs::write(path.with_file_name("000000000999-1000ms.history"), bytes).unwrap();
-    assert!(open().1[0].reason.contains("name of another"));
+    assert!(open().1[0].reason.contains("does not match the segment number"));
 }

@@ -66,7 +66,7 @@ fn a_row_that_has_no_room_is_said_to_have_none() {
     let history = history.start(&engine).unwrap();
     engine.refresh();
     let error = history.flush(PATIENCE).unwrap_err().to_string();
-    assert!(error.contains("disk_bytes") && error.contains("allow more"), "{error}");
+    assert!(error.contains("disk_bytes") && error.contains("raise disk_bytes"), "{error}");
     assert_eq!(history.persistence().unwrap().dropped_rows, 1);
     assert_eq!(history.series(), 3_000, "in memory it is there");
 }

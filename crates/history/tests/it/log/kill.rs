@@ -129,7 +129,7 @@ fn killed_at_any_moment_it_has_what_was_written() {
         // At most the row that was being written, of each tier.
         assert!(history.damage().len() <= 2, "{:?}", history.damage());
         for damage in history.damage() {
-            assert!(damage.reason.contains("ends within"), "{damage}");
+            assert!(damage.reason.contains("ends in the middle"), "{damage}");
         }
     }
 }

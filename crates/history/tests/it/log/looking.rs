@@ -63,7 +63,7 @@ fn a_directory_without_a_history_is_refused() {
         Err(error) => error.to_string(),
         Ok(_) => panic!("{} was opened", path.display()),
     };
-    assert!(refusal(&folder.0).contains("no history is there"));
+    assert!(refusal(&folder.0).contains("contains no history"));
     assert!(refusal(&folder.log()).contains("read the history in"), "{}", refusal(&folder.log()));
     assert!(!folder.log().exists());
     assert!(matches!(History::builder().open(), Err(Error::InvalidSetting { .. })));

@@ -134,7 +134,7 @@ fn a_copy_without_its_lock_opens_and_has_one_owner() {
 }
 
 /// What an operator is told, once.
-const SAID: &str = "the history goes on in memory, and on the disk as soon";
+const SAID: &str = "the history continues in memory, and is written to disk again";
 
 #[test]
 #[ignore = "needs permission to create user namespaces"]
@@ -149,7 +149,7 @@ fn a_full_disk_at_the_start_is_written_to_once_it_has_room() {
         life.steps(10);
         assert_eq!(points(&history, "work_total").len(), 10);
         let error = history.sync(PATIENCE).unwrap_err().to_string();
-        assert!(error.contains("make room"), "{error}");
+        assert!(error.contains("free some space"), "{error}");
         assert!(history.persistence().unwrap().dropped_rows >= 10);
         (0..fillers).for_each(|at| std::fs::remove_file(filler(at)).unwrap());
         history.sync(PATIENCE).unwrap();

@@ -18,7 +18,7 @@ fn a_directory_has_one_history() {
     life.step();
     let error = refusal(&folder.log());
     let holder = format!("process {}", std::process::id());
-    assert!(error.contains(&holder) && error.contains("directory of its own"), "{error}");
+    assert!(error.contains(&holder) && error.contains("its own directory"), "{error}");
     let clone = history.clone();
     drop(history);
     assert!(refusal(&folder.log()).contains("keeps its history there"));
@@ -38,7 +38,7 @@ fn what_is_no_history_is_left_alone() {
     let error = refusal(&file);
     assert!(error.contains("notes.txt"), "{error}");
     let error = refusal(&folder.0.join("no/such/folder"));
-    assert!(error.contains("make the folder that it is to be in first"), "{error}");
+    assert!(error.contains("create the parent directory first"), "{error}");
     assert_eq!(std::fs::read_dir(&folder.0).unwrap().count(), 1);
     let life = Life::begin(0);
     let error = History::builder().disk_bytes(1).start(&life.engine).unwrap_err().to_string();
@@ -60,7 +60,7 @@ fn a_later_version_is_refused_and_left_as_it_is() {
     bytes[12..16].copy_from_slice(&crc.sum().to_le_bytes());
     std::fs::write(&path, &bytes).unwrap();
     let error = refusal(&folder.log());
-    assert!(error.contains("version 2") && error.contains("as new"), "{error}");
+    assert!(error.contains("version 2") && error.contains("upgrade the program"), "{error}");
     assert_eq!(std::fs::read(&path).unwrap(), bytes);
 }
 
@@ -85,6 +85,6 @@ fn files_are_for_their_owner_and_those_of_others_are_an_error() {
         std::fs::remove_file(&path).unwrap();
         std::fs::create_dir(&path).unwrap();
         let error = refusal(&folder.log());
-        assert!(error.contains("cannot read the history's segment"), "{error}");
+        assert!(error.contains("cannot read the history segment"), "{error}");
     }
 }

@@ -43,11 +43,11 @@ fn settings_out_of_range_are_refused() {
     refused(builder().tier(seconds(1), Duration::MAX), "is not between");
     refused(
         builder().tier(seconds(1), seconds(60)).tier(seconds(1), seconds(120)),
-        "rise from tier to tier",
+        "increase from tier to tier",
     );
     refused(
         builder().tier(seconds(1), seconds(60)).tier(seconds(5), seconds(60)),
-        "rise from tier to tier",
+        "increase from tier to tier",
     );
     refused(builder().tier(seconds(1), seconds(60)).tier(seconds(31), seconds(600)), "too short");
     let five = (1..=5).fold(builder(), |builder, at| builder.tier(seconds(at), seconds(100 * at)));
@@ -65,8 +65,8 @@ fn what_is_not_there_is_an_error_that_says_so() {
     let message = |name: &str, labels: &[(&str, &str)]| {
         history.window(name, labels, seconds(60)).expect_err("there is none").to_string()
     };
-    assert!(message("other_total", &[]).contains("no metric of that name"));
-    assert!(message("work_total", &[("kind", "b")]).contains("none of its series carries"));
+    assert!(message("other_total", &[]).contains("no metric with that name"));
+    assert!(message("work_total", &[("kind", "b")]).contains("none of its series has"));
     let early = history.between("work_total", &[], seconds(1), seconds(2)).unwrap_err();
     assert!(early.to_string().contains("longer"), "{early}");
     let window = history.window("work_total", &[("kind", "a")], seconds(60)).unwrap();
