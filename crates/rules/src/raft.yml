@@ -1,7 +1,7 @@
-# Alerts for a Raft node that records `tachometer::catalogue::raft`, as its declaration has them: evaluated in the
-# process by `tachometer::rules`, or by a Prometheus that scrapes the nodes (`RaftDataStale` needs scrapes more often
-# than every 10 s, `RaftCommitsStalled` than every 15 s). Thresholds are for a cluster in one place, with elections
-# within a second; adapt them.
+# Alerts for a Raft node, generated from the declaration of `tachometer::catalogue::raft`. Evaluate them in the
+# process with `tachometer::rules`, or in a Prometheus that scrapes the nodes. `RaftDataStale` needs a scrape interval
+# below 10 s, and `RaftCommitsStalled` one below 15 s. The thresholds suit a cluster at one site whose elections take
+# less than a second; adapt them to yours.
 groups:
 - name: raft
   rules:
@@ -17,9 +17,9 @@ groups:
       component: metrics
       severity: critical
     annotations:
-      action: 'Look whether the process still runs, and whether it makes snapshots.'
+      action: 'Check that the process is running and its engine is taking snapshots.'
       description: 'The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.'
-      summary: 'The metrics of Raft are stale'
+      summary: 'Raft metrics are stale'
   - alert: RaftDataAbsent
     expr: 'absent(raft_commit_index)'
     for: 10s
@@ -27,9 +27,9 @@ groups:
       component: metrics
       severity: critical
     annotations:
-      action: 'Look whether the process runs, and whether it is reached.'
-      description: 'Neither this node''s commit index nor an old sample of it is there; no other alert can fire.'
-      summary: 'There are no metrics of Raft'
+      action: 'Check that the process is running and reachable.'
+      description: 'This node''s commit index has no current or recent sample, so no other alert can fire.'
+      summary: 'Raft metrics are missing'
   - alert: RaftCommitsStalled
     expr: 'raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0'
     for: 10s
@@ -38,7 +38,7 @@ groups:
       severity: critical
     annotations:
       action: 'Check that a quorum of nodes is running, and that they can reach each other.'
-      description: '{{ $value | humanize }} entries wait in the log, and the commit index does not move.'
+      description: '{{ $value | humanize }} entries are waiting in the log, and the commit index is not advancing.'
       summary: 'Raft commits have stalled'
   - alert: RaftNoLeader
     expr: 'raft_current_leader < 0 and raft_running == 1'
@@ -48,8 +48,8 @@ groups:
       severity: critical
     annotations:
       action: 'Check that this node can reach its peers, and that a quorum of them is running.'
-      description: 'This node has known no leader for 5 s. If the others know one, it is cut off; if not, nothing commits.'
-      summary: 'Knows no Raft leader'
+      description: 'This node has had no leader for 5 s. If the other nodes have one, this node is isolated; otherwise nothing can be committed.'
+      summary: 'The node has no Raft leader'
   - alert: RaftFollowerLagEntries
     expr: 'raft_follower_lag_entries > 10000'
     for: 10s
@@ -58,8 +58,8 @@ groups:
       severity: warning
     annotations:
       action: 'Check the follower''s disk and load, and the network path to it.'
-      description: 'Follower {{ $labels.follower }} has lacked {{ $value | humanize }} entries for 10 s.'
-      summary: 'Raft follower {{ $labels.follower }} lags'
+      description: 'Follower {{ $labels.follower }} has been {{ $value | humanize }} entries behind for 10 s.'
+      summary: 'Raft follower {{ $labels.follower }} is lagging'
   - alert: RaftFollowerLag
     expr: 'raft_follower_lag_seconds > 1'
     for: 10s
@@ -69,15 +69,15 @@ groups:
     annotations:
       action: 'Check the follower''s disk and load, and the network path to it.'
       description: 'Follower {{ $labels.follower }} has lagged for 10 s, by {{ $value | humanizeDuration }}.'
-      summary: 'Raft follower {{ $labels.follower }} lags'
+      summary: 'Raft follower {{ $labels.follower }} is lagging'
   - alert: RaftLeaderFlapping
     expr: 'round(raft:leader_changes:increase5m) > 3'
     labels:
       component: consensus
       severity: warning
     annotations:
-      action: 'Look for lost heartbeats, slow disks, and election timeouts that are too short.'
-      description: '{{ $value | printf "%.0f" }} changes of leader in 5 minutes.'
+      action: 'Check for lost heartbeats, slow disks, and election timeouts that are too short.'
+      description: '{{ $value | printf "%.0f" }} leader changes in the last 5 minutes.'
       summary: 'The Raft leader changes often'
   - alert: RaftCommitLatencyHigh
     expr: 'raft:commit_latency_seconds:p99 > 0.25'
@@ -86,7 +86,7 @@ groups:
       component: consensus
       severity: warning
     annotations:
-      action: 'Look at log appends and at calls to peers: what of the two is slow?'
+      action: 'Check whether log appends or RPCs to peers are slow.'
       description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.'
       summary: 'Raft commits are slow'
   - alert: RaftRpcErrors
@@ -96,6 +96,6 @@ groups:
       component: network
       severity: warning
     annotations:
-      action: 'Check that the peer is running, and the network path to it.'
-      description: '{{ $value | humanizePercentage }} of the calls to {{ $labels.peer }} failed in the last minute.'
-      summary: 'Calls to Raft peer {{ $labels.peer }} fail'
+      action: 'Check that the peer is running and reachable.'
+      description: '{{ $value | humanizePercentage }} of RPCs to {{ $labels.peer }} failed in the last minute.'
+      summary: 'RPCs to Raft peer {{ $labels.peer }} are failing'

@@ -289,5 +289,5 @@ fn in_words(panel: &Panel) -> String {
         PanelUnit::Ratio => ", a ratio",
         other => panic!("{other:?}"),
     };
-    format!("{kind}{unit}, of ")
+    format!("{kind}{unit}, from ")
 }

@@ -347,7 +347,7 @@ fn thresholds_of_alerts_are_read_and_checked() {
 #[test]
 fn a_history_is_configured() {
     let wrong = [
-        ("max_bytes = 1", "`history.max_bytes`: 1 is below 65536"),
+        ("max_bytes = 1", "`history.max_bytes`: 1 is below the minimum of 65536"),
         ("disk_bytes = 1", "`history.disk_bytes`: 1 is below"),
         (
             "tiers = [{ step = \"1s\", span = \"10s\" }, { step = \"6s\", span = \"1h\" }]",
@@ -355,7 +355,7 @@ fn a_history_is_configured() {
         ),
         (
             "tiers = [{ step = \"0s\", span = \"10s\" }]",
-            "`history.tiers`: a step of 0ns is below 1ms",
+            "`history.tiers`: a step of 0ns is below the minimum of 1ms",
         ),
     ];
     for (line, expected) in wrong {

@@ -175,7 +175,7 @@ fn what_breaks_the_rules_is_refused() {
         (info(metric("_info")), "must end in _info"),
         (info(metric("time_seconds_info").unit(Unit::Seconds)), "cannot have a unit"),
         (states(metric("up_seconds").unit(Unit::Seconds)), "cannot have a unit"),
-        (states(metric("a:role")), "a label name has"),
+        (states(metric("a:role")), "a label name may contain only"),
         (states(metric("__role")), "reserved by Prometheus"),
         (states(metric("role").label("role", "x")), "twice"),
     ] {

@@ -49,7 +49,7 @@ fn settings_out_of_range_are_refused() {
     let error = start(Engine::builder().interval(Duration::from_micros(999))).unwrap_err();
     let Error::InvalidSetting { setting, .. } = &error else { panic!("{error}") };
     assert_eq!(*setting, "interval");
-    assert!(error.to_string().contains("999µs is below 1ms"), "{error}");
+    assert!(error.to_string().contains("999µs is below the minimum of 1ms"), "{error}");
     assert!(start(Engine::builder().interval(Duration::ZERO)).is_err());
     assert!(start(Engine::builder().interval(Duration::from_millis(1))).is_ok());
     let error = start(Engine::builder().label("node-name", "a")).unwrap_err();
