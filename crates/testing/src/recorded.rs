@@ -25,7 +25,7 @@ pub type Labels<'a> = &'a [(&'a str, &'a str)];
 /// use tachometer::testing::Collector;
 /// let test = Collector::new();
 /// test.registry().metric("commits_total", "Commits.").label("node", "n1").counter()?.add(3);
-/// // commits_total{node="n1"} rose by 3, not by 5
+/// // commits_total{node="n1"} increased by 3, not by 5
 /// test.cut().assert_counter("commits_total", &[("node", "n1")], 5);
 /// # Ok::<(), tachometer::Error>(())
 /// ```

@@ -270,7 +270,7 @@ fn what_cannot_be_is_named() {
         (|config| config.cpu = Some(90.0), "cpu", "as 0.9 for 90 %"),
         (|config| config.disk = Some(f64::NAN), "disk", "NaN is no threshold"),
         (|config| config.byzantine_rate = Some(-1.0), "byzantine_rate", "-1"),
-        (|config| config.min_throughput = Some(0.0), "min_throughput", "below"),
+        (|config| config.min_throughput = Some(0.0), "min_throughput", "greater than 0"),
         (|config| config.max_block_time = Some(Span::default()), "max_block_time", "0s"),
         (|config| config.stale_data = Some(Span::from_secs(90_000)), "stale_data", "1d"),
         (|config| config.prefix = Some("my-".to_owned()), "prefix", "\"my-\""),

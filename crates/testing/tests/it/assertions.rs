@@ -52,8 +52,8 @@ fn many_collectors_work_side_by_side() {
 fn a_wrong_count_shows_what_all_series_did() {
     let recorded = cluster().cut();
     let said = panic_of(|| recorded.assert_counter("commits_total", &[("node", "n1")], 5));
-    let expected = "commits_total{node=\"n1\"} rose by 3, not by 5:\n  commits_total{node=\"n1\"} rose by 3\n  \
-                    commits_total{node=\"n2\"} rose by 9";
+    let expected = "commits_total{node=\"n1\"} increased by 3, not by 5:\n  commits_total{node=\"n1\"} increased by 3\n  \
+                    commits_total{node=\"n2\"} increased by 9";
     assert_eq!(said, expected);
 }
 
@@ -103,7 +103,7 @@ fn only_these_changed_tells_both_what_did_and_what_did_not() {
     assert_eq!(said, expected);
     recorded.assert_up_down_counter("level", &[], -4);
     let said = panic_of(|| recorded.assert_up_down_counter("level", &[], 4));
-    assert_eq!(said, "level stands at -4, not at 4:\n  level went from 0 to -4");
+    assert_eq!(said, "level is -4, not 4:\n  level went from 0 to -4");
     retries.inc();
     let said = panic_of(|| test.cut().assert_only_changed(&[]));
     assert_eq!(said, "these series changed unexpectedly:\n  retries_total increased by 1");
@@ -133,11 +133,14 @@ fn rates_and_ratios_go_by_the_clock_of_the_test() {
     ratio(&recorded, 0.02..=0.03);
     let said = panic_of(|| recorded.assert_rate("sent_total", &[], 30.0..));
     assert!(
-        said.starts_with("sent_total rose by 20 a second (80 in 4s), not by 30.0..:\n"),
+        said.starts_with("sent_total increased by 20 per second (80 in 4s), not by 30.0..:\n"),
         "{said}"
     );
     let said = panic_of(|| ratio(&recorded, 0.0..=0.01));
-    assert_eq!(said, "lost_total rose by 2, sent_total by 80: a share of 0.025, not of 0.0..=0.01");
+    assert_eq!(
+        said,
+        "lost_total increased by 2, sent_total by 80: a share of 0.025, not 0.0..=0.01"
+    );
 }
 
 #[test]

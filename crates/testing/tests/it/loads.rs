@@ -148,10 +148,10 @@ fn settings_that_make_no_sense_are_refused() {
         (said(Values::uniform(2, 1).err()), "2 to 1 must span"),
         (said(Values::known([]).err()), "at least one value"),
         (said(Arrivals::constant(0.0).err()), "0 per second is not between 0.000001"),
-        (said(Arrivals::poisson(f64::INFINITY).err()), "inf a second"),
+        (said(Arrivals::poisson(f64::INFINITY).err()), "inf per second"),
         (said(Arrivals::bursts(0, second(1)).err()), "at least one operation"),
         (said(Arrivals::bursts(1, Duration::ZERO).err()), "the time between bursts is 0ns"),
-        (said(Arrivals::ramp(0.0, 0.0, second(1)).err()), "0 a second"),
+        (said(Arrivals::ramp(0.0, 0.0, second(1)).err()), "0 per second"),
     ];
     for (said, part) in cases {
         assert!(said.contains(part), "{said}");
