@@ -253,10 +253,7 @@ pub fn run(plan: &Plan) {
         Ok(file) => round_trip(&file),
         Err(error) => {
             let group = error.setting == "group" && plan.group.is_empty();
-            assert!(
-                group || error.reason.contains("already has a group with this name"),
-                "{error}"
-            );
+            assert!(group || error.reason.contains("with this name"), "{error}");
         }
     }
 }

@@ -65,7 +65,7 @@ impl RuleFile {
             let mut names = HashSet::new();
             for alert in bundle.alerts() {
                 if !names.insert(alert.name) {
-                    let reason = "there is an alert of this name already".to_owned();
+                    let reason = "there is already an alert with this name".to_owned();
                     return Err(RecipeError::of(alert.name, ("name".to_owned(), reason)));
                 }
                 rules.extend(Recipe::from(alert).rules()?);

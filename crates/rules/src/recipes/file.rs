@@ -129,7 +129,7 @@ impl RuleFile {
         let mut names = HashSet::new();
         for recipe in recipes {
             if !names.insert(recipe.name.as_str()) {
-                let reason = "there is a recipe of this name already".to_owned();
+                let reason = "there is already a recipe with this name".to_owned();
                 return Err(RecipeError::of(&recipe.name, ("name".to_owned(), reason)));
             }
             let rules = recipe.rules()?;

@@ -413,7 +413,7 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
     let other =
         test_support::process::this_test().env("TACHOMETER_TEST_STATE", &path).output().unwrap();
     let said = String::from_utf8_lossy(&other.stdout);
-    let owner = format!("it says: process {} writes it", std::process::id());
+    let owner = format!("it says: process {} is writing to the file", std::process::id());
     assert!(other.status.success() && said.contains(&owner), "{other:?}");
     let errors = String::from_utf8_lossy(&other.stderr);
     assert_eq!(errors.matches("stays in memory").count(), 1, "{errors}");

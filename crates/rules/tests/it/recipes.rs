@@ -223,7 +223,7 @@ fn wrong_settings_are_named() {
     refused(switch().interval(Duration::ZERO), "interval", "0s");
 
     let twice = RuleFile::of_recipes("f", "g", &[switch(), switch()]).unwrap_err();
-    assert!(twice.to_string().contains("already has a group with this name"), "{twice}");
+    assert!(twice.to_string().contains("a recipe with this name"), "{twice}");
     let nameless = RuleFile::of_recipes("f", "", &[switch()]).unwrap_err();
     assert_eq!(nameless.setting, "group");
 }
