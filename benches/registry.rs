@@ -8,6 +8,7 @@ use bench_workloads::fresh::{self, resident_bytes};
 use std::collections::VecDeque;
 use std::error::Error;
 use std::time::Duration;
+use tachometer::Unregister as _;
 use tachometer::catalogue::raft::{PeerMetrics, RaftMetrics, Rpc};
 use tachometer::{Engine, ManualClock, Registry};
 use test_support::process::cpu_time;

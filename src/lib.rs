@@ -179,7 +179,7 @@ pub use tachometer_engine::{
     Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, Lookup, ManualClock, Metric,
     MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry, RegistrySettings, Rejected,
     SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet, Straggler, Summary,
-    SummarySettings, Timer, Unit, UpDownCounter, UpDownCounterRef, Value, WeakRegistry,
+    SummarySettings, Timer, Unit, Unregister, UpDownCounter, UpDownCounterRef, Value, WeakRegistry,
     barrier_mode, bundle, group, labels, prepare_thread,
 };
 #[doc(inline)]

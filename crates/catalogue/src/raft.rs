@@ -20,7 +20,7 @@
 //! raft.rpc_duration.at(Rpc::AppendEntries).record(311_000);
 //!
 //! // When the group leaves this process, remove its series so that its alerts resolve.
-//! raft.unregister();
+//! tachometer::Unregister::unregister(&raft);
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!

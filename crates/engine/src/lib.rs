@@ -32,7 +32,7 @@ pub use crate::budget::Budget;
 pub use crate::error::Error;
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;
-pub use crate::record::bundle::BundleField;
+pub use crate::record::bundle::{BundleField, Unregister};
 pub use crate::record::clock::Stamp;
 pub use crate::record::counter::{Counter, CounterRef};
 pub use crate::record::family::Metric;

@@ -41,6 +41,7 @@ pub use performance::PerformanceMetrics;
 pub use state::StateMetrics;
 pub use storage::StorageMetrics;
 
+use tachometer_engine::Unregister as _;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::{Counter, Error, Histogram, LabelEnum, MetricBuilder, Registry};
 

@@ -10,6 +10,17 @@ use crate::declare::{Bundle, Label};
 use crate::{Counter, Error, Gauge, Histogram, Kind, Registry, UpDownCounter};
 use std::any::Any;
 
+/// Removes a [`bundle!`](crate::bundle) from its registry.
+///
+/// This is a trait so that a bundle can also have a method of its own with the same name.
+pub trait Unregister {
+    /// Unregisters every metric of the bundle. Their final values appear in one more snapshot, and
+    /// the bundle can be registered again.
+    ///
+    /// This affects every handle to the same series, including clones of this value.
+    fn unregister(&self);
+}
+
 /// A type that can be a field of a [`bundle!`](crate::bundle): any handle or family.
 pub trait BundleField: Sized {
     /// The kind of its series.
@@ -170,8 +181,7 @@ impl Fields {
 /// - `NAMES` lists the names without the prefix, in declaration order.
 /// - `forget(label, value)` removes the series with that label value. See
 ///   [`Family::forget`](crate::Family::forget).
-/// - `unregister()` removes all series of the bundle. See
-///   [`Registry::unregister`](crate::Registry::unregister).
+/// - [`Unregister::unregister`](crate::Unregister::unregister) removes all series of the bundle.
 /// - `declaration()` and `declaration_as(prefix)` return the declaration as data. See
 ///   [`declare`](crate::declare), which also has an example with panels and alerts.
 ///
@@ -214,6 +224,13 @@ macro_rules! bundle {
         #[derive(Clone, Debug)]
         $vis struct $bundle {
             $($(#[doc = $help])+ $(#[cfg($($cfg)+)])* $field_vis $field: $type,)+
+        }
+
+        impl $crate::Unregister for $bundle {
+            #[inline]
+            fn unregister(&self) {
+                $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::unregister_field(&self.$field);)+
+            }
         }
 
         #[allow(dead_code)]
@@ -261,15 +278,6 @@ macro_rules! bundle {
             #[inline]
             pub fn forget(&self, label: &str, value: &str) {
                 $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::forget(&self.$field, label, value);)+
-            }
-
-            /// Unregisters every metric of the bundle. Their final values appear in one more
-            /// snapshot, and the bundle can be registered again.
-            ///
-            /// This affects every handle to the same series, including clones of this value.
-            #[inline]
-            pub fn unregister(&self) {
-                $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::unregister_field(&self.$field);)+
             }
 
             /// Returns the bundle's declaration as data.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tachometer::Unregister as _;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc};
 use tachometer::{Counter, Error, Family, Registry, Snapshot, Unit};
@@ -295,4 +296,25 @@ fn the_twenty_thousandth_group_fits_with_default_settings() {
         assert_eq!(now.gauge_with("raft_node_state", &[("node", "1")]).unwrap(), 2.0);
         assert_eq!(now.histogram("raft_rpc_duration_seconds").unwrap().sum(), 9);
     });
+}
+
+#[test]
+fn a_bundle_can_have_its_own_unregister_method() {
+    tachometer::bundle! {
+        /// Jobs.
+        struct Jobs("jobs_") {
+            /// Finished jobs.
+            done: tachometer::Counter = "done_total";
+        }
+    }
+    impl Jobs {
+        fn unregister(&self) {
+            self.done.inc();
+        }
+    }
+    let registry = Registry::new();
+    let (jobs, engine) = (Jobs::register(&registry).unwrap(), test_support::by_hand(&registry));
+    jobs.unregister();
+    engine.refresh();
+    assert_eq!(engine.refresh().counter("jobs_done_total"), Ok(1));
 }

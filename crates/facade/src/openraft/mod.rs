@@ -81,6 +81,7 @@ use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_engine::Unregister as _;
 use tachometer_engine::{Error, Registry, Sampler};
 
 /// The sampling interval for timing appends, state machine applies and append-entries RPCs.

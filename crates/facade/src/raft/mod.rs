@@ -58,6 +58,7 @@ use observer::{Kept, Observer};
 use raft::{RawNode, Storage};
 use std::sync::{Arc, Mutex};
 use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_engine::Unregister as _;
 use tachometer_engine::{Error, Registry};
 
 /// The metrics of one node. See the [module documentation](self).
