@@ -1,110 +1,9 @@
-//! What the pusher reads from outside: responses, URLs, and its spool's file.
+//! What the pusher reads from outside: URLs and its spool's file.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
-use tachometer::limits;
 use tachometer::push::Payload;
 use tachometer::push::outside;
-
-/// A response, and where it is cut into pieces.
-#[derive(Arbitrary, Debug)]
-pub struct Response {
-    bytes: Bytes,
-    cuts: Vec<u16>,
-}
-
-#[derive(Arbitrary, Debug)]
-enum Bytes {
-    /// Whatever.
-    Raw(Vec<u8>),
-    /// Whatever, behind a sound head.
-    Behind(bool, Vec<u8>),
-    Sound(Sound),
-}
-
-#[derive(Arbitrary, Debug)]
-struct Sound {
-    interim: u8,
-    status: u16,
-    retry_after: Option<u16>,
-    framing: Framing,
-    body: Vec<u8>,
-}
-
-#[derive(Arbitrary, Debug)]
-enum Framing {
-    Length,
-    /// The sizes of the chunks, over and over.
-    Chunked(Vec<u8>),
-    Close,
-}
-
-impl Sound {
-    fn status(&self) -> u16 {
-        200 + self.status % 400
-    }
-
-    /// What is sent, and the body that is to be read.
-    fn bytes(&self) -> (Vec<u8>, &[u8]) {
-        let mut bytes = b"HTTP/1.1 100 Continue\r\n\r\n".repeat(usize::from(self.interim % 4));
-        bytes.extend_from_slice(format!("HTTP/1.1 {} Reason\r\n", self.status()).as_bytes());
-        if let Some(seconds) = self.retry_after {
-            bytes.extend_from_slice(format!("retry-after: {seconds} \r\n").as_bytes());
-        }
-        match &self.framing {
-            Framing::Length => {
-                let length = format!("Content-Length: {}\r\n\r\n", self.body.len());
-                bytes.extend_from_slice(length.as_bytes());
-                bytes.extend_from_slice(&self.body);
-            }
-            Framing::Chunked(sizes) => {
-                bytes.extend_from_slice(b"Transfer-Encoding: chunked\r\n\r\n");
-                let mut rest = &self.body[..];
-                let mut sizes = sizes.iter().chain(&[64]).cycle();
-                while !rest.is_empty() {
-                    let size = usize::from(*sizes.next().expect("a cycle")).clamp(1, rest.len());
-                    bytes.extend_from_slice(format!("{size:x};ext=1\r\n").as_bytes());
-                    bytes.extend_from_slice(&rest[..size]);
-                    bytes.extend_from_slice(b"\r\n");
-                    rest = &rest[size..];
-                }
-                bytes.extend_from_slice(b"0\r\n\r\n");
-            }
-            Framing::Close => {
-                bytes.extend_from_slice(b"\r\n");
-                bytes.extend_from_slice(&self.body);
-            }
-        }
-        let body = if matches!(self.status(), 204 | 304) { &[] } else { &self.body[..] };
-        (bytes, &body[..body.len().min(limits::MAX_PUSH_RESPONSE_BYTES)])
-    }
-}
-
-/// Reads a response in one piece and in many.
-pub fn response(plan: &Response) {
-    let bytes = match &plan.bytes {
-        Bytes::Raw(bytes) => bytes.clone(),
-        Bytes::Behind(chunked, bytes) => {
-            let framing = if *chunked { "Transfer-Encoding: chunked\r\n\r\n" } else { "" };
-            [b"HTTP/1.1 200 OK\r\n", framing.as_bytes(), bytes].concat()
-        }
-        Bytes::Sound(sound) => sound.bytes().0,
-    };
-    let whole = outside::response(std::iter::once(&bytes[..]));
-    let mut cuts: Vec<usize> = plan.cuts.iter().map(|at| usize::from(*at)).collect();
-    cuts.extend([0, bytes.len()]);
-    cuts.retain(|at| *at <= bytes.len());
-    cuts.sort_unstable();
-    let pieces = outside::response(cuts.windows(2).map(|pair| &bytes[pair[0]..pair[1]]));
-    assert_eq!(whole, pieces);
-    if let Bytes::Sound(sound) = &plan.bytes {
-        let (response, _) = whole.expect("sound");
-        let (status, retry_after, body) = response.expect("a whole head");
-        assert_eq!(status, sound.status());
-        assert_eq!(retry_after, sound.retry_after.map(u64::from));
-        assert_eq!(body, sound.bytes().1);
-    }
-}
 
 /// A text, or the parts of a URL.
 #[derive(Arbitrary, Debug)]
@@ -263,7 +162,6 @@ mod tests {
 
     #[test]
     fn random_inputs_agree_with_their_oracles() {
-        many(response);
         many(url);
         many(spool);
     }

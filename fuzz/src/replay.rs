@@ -64,7 +64,6 @@ fn replay_all() {
         replay("protobuf", protobuf::run),
         replay("push_answer", push_answer::run),
         replay("push_grpc", push_grpc::run),
-        replay("push_response", push::response),
         replay("push_spool", push::spool),
         replay("push_url", push::url),
         replay("query", |text: &String| query::run(text)),

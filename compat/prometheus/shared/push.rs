@@ -6,8 +6,10 @@ use crate::{Encoder, Error, PROTOBUF_FORMAT, ProtobufEncoder, Registry, Result};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::time::Duration;
-use tachometer_net::url::percent_encode;
-use ureq::Agent;
+use tachometer_net::client::{Client, Method, Options};
+use tachometer_net::secret::Credential;
+use tachometer_net::settings::{Scheme, Settings};
+use tachometer_net::url::{Url, percent_encode};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -40,7 +42,7 @@ macro_rules! push_functions {
             mfs: Vec<MetricFamily>,
             basic_auth: Option<BasicAuthentication>,
         ) -> Result<()> {
-            send(Agent::$method, job, grouping.into_iter().collect(), url, &mfs, basic_auth)
+            send(Method::$method, job, grouping.into_iter().collect(), url, &mfs, basic_auth)
         }
 
         #[doc = concat!("Like [`", stringify!($metrics), "`], with the current metrics of `collectors`.")]
@@ -60,16 +62,16 @@ macro_rules! push_functions {
 
 push_functions! {
     /// Replaces all metrics of a group on a Pushgateway.
-    push_metrics, push_collector, put
+    push_metrics, push_collector, PUT
 }
 
 push_functions! {
     /// Replaces those metrics of a group on a Pushgateway that have the same names as `mfs`.
-    push_add_metrics, push_add_collector, post
+    push_add_metrics, push_add_collector, POST
 }
 
 fn send(
-    method: fn(&Agent, String) -> ureq::RequestBuilder<ureq::typestate::WithBody>,
+    method: Method,
     job: &str,
     grouping: BTreeMap<String, String>,
     gateway: &str,
@@ -93,18 +95,17 @@ fn send(
     }
 
     let failed = |reason: &dyn std::fmt::Display| Error::Msg(format!("the push failed: {reason}"));
-    let mut config = Agent::config_builder().timeout_global(Some(TIMEOUT));
-    if url.starts_with("https://") {
-        config = config.tls_config(tachometer_net::tls::of_client(None).map_err(|e| failed(&e))?);
-    }
-    let mut request = method(&config.build().into(), url).content_type(PROTOBUF_FORMAT);
+    let mut settings = Settings::default();
     if let Some(BasicAuthentication { username, password }) = credentials {
-        request =
-            request.header("authorization", tachometer_net::secret::basic(&username, &password));
+        settings.authorize(Scheme::Basic(username), Credential::text(password));
     }
-    match request.send(&body[..]).map_err(|error| failed(&error))?.status() {
-        status if status.is_success() => Ok(()),
-        status => Err(failed(&status)),
+    let url = Url::parse(&url).map_err(|error| failed(&error))?;
+    let client =
+        Client::new(&url, &settings, Options::default()).map_err(|error| failed(&error))?;
+    let response = client.send(method, "", &[("content-type", PROTOBUF_FORMAT)], &body, TIMEOUT);
+    match response.map_err(|error| failed(&error))?.status() {
+        200..=299 => Ok(()),
+        status => Err(failed(&format_args!("the server responded with {status}"))),
     }
 }
 

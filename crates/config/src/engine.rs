@@ -78,7 +78,7 @@ impl ProcessConfig {
         for (key, value, range) in settings {
             if let Some(value) = value.filter(|value| !range.contains(value)) {
                 let (least, most) = range.into_inner();
-                let reason = format!("{value} is not from {least} to {most}");
+                let reason = format!("{value} is outside the range {least} to {most}");
                 return Err(Problem::at(&["process", key], reason));
             }
         }

@@ -1,7 +1,9 @@
 //! The section `[history]`, with the backend that can answer queries in its place.
 
 use super::error::Problem;
+use super::http::Requests;
 use super::tables::{Table as _, settings};
+use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,6 +21,7 @@ use {
 
 settings! {
     /// The `[history]` section. See `HistoryBuilder` (feature `history`).
+    #[serde(try_from = "AllHistoryKeys", into = "AllHistoryKeys")]
     pub struct HistoryConfig {
         /// Whether the history is enabled.
         pub enabled: bool = true,
@@ -42,6 +45,30 @@ settings! {
         pub backend_headers: BTreeMap<String, Secret>,
         /// The timeout for a backend request.
         pub backend_time_limit: Option<Span>,
+    }
+    AllHistoryKeys adds {
+        backend_ca_file: Option<PathBuf>,
+        backend_client_certificate: Option<PathBuf>,
+        backend_client_key: Option<PathBuf>,
+        backend_proxy: Option<Secret>,
+    }
+}
+
+impl TryFrom<AllHistoryKeys> for HistoryConfig {
+    type Error = String;
+
+    fn try_from(all: AllHistoryKeys) -> Result<Self, String> {
+        let (mut table, (ca_file, client_certificate, client_key, proxy)) = all.split();
+        let connection = Connection { ca_file, client_certificate, client_key, proxy };
+        connection.attach("backend", &mut table.backend).map(|()| table)
+    }
+}
+
+impl From<HistoryConfig> for AllHistoryKeys {
+    fn from(table: HistoryConfig) -> Self {
+        let Connection { ca_file, client_certificate, client_key, proxy } =
+            Connection::of(&table.backend);
+        Self::join(table, (ca_file, client_certificate, client_key, proxy))
     }
 }
 
@@ -120,13 +147,8 @@ impl HistoryConfig {
     #[cfg(feature = "backend")]
     fn assemble_backend(&self, secrets: Secrets) -> Result<Option<Backend>, Problem> {
         let Some(url) = &self.backend else { return Ok(None) };
-        let mut builder = Backend::builder(url.reveal());
-        for (header, value) in &self.backend_headers {
-            builder = builder.header(header, secrets.get(value, &["history", "backend_headers"])?);
-        }
-        if let Some(token) = &self.backend_token {
-            builder = builder.bearer_token(&secrets.get(token, &["history", "backend_token"])?);
-        }
+        let mut builder =
+            self.requests().apply(Backend::builder(url.reveal()), secrets, &["history"])?;
         given!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
         let wrong = |reason: String| Problem::at(&["history", "backend"], reason);
         builder.build().map(Some).map_err(|error| match error {
@@ -135,13 +157,29 @@ impl HistoryConfig {
         })
     }
 
+    fn requests(&self) -> Requests<'_> {
+        let (headers, bearer_token) = (&self.backend_headers, &self.backend_token);
+        Requests {
+            headers,
+            user: &None,
+            password: &None,
+            bearer_token,
+            connection: Connection::of(&self.backend),
+        }
+    }
+
     pub(super) fn check(&self) -> Result<(), Problem> {
+        self.requests().check_certificate(&["history"], "backend_")?;
         let of_backend = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = of_backend.filter(|_| self.backend.is_none()) {
-            return Err(Problem::at(&["history", key], "there is no `backend` that it is for"));
+            return Err(Problem::at(&["history", key], "this key requires `backend`"));
         }
         #[cfg(feature = "backend")]
-        self.assemble_backend(Secrets::Assumed)?;
+        {
+            // Certificate files are read when the backend is created.
+            let backend = self.backend.as_ref().map(|url| TargetUrl::new(url.reveal()));
+            HistoryConfig { backend, ..self.clone() }.assemble_backend(Secrets::Assumed)?;
+        }
         if self.tiers.is_empty() {
             let reason = "expected at least one, as { step = \"1s\", span = \"15m\" }";
             return Err(Problem::at(&["history", "tiers"], reason));

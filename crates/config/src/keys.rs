@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use toml::{Table, Value};
 
 /// Keys that hold secrets, and the sections that they are in.
-pub(super) const SECRETS: [&str; 13] = [
+pub(super) const SECRETS: [&str; 15] = [
     "backend_headers",
+    "backend_proxy",
     "backend_token",
     "bearer_token",
     "bearer_tokens",
@@ -17,6 +18,7 @@ pub(super) const SECRETS: [&str; 13] = [
     "listener",
     "notify",
     "password",
+    "proxy",
     "sources",
     "targets",
     "token",
@@ -24,8 +26,9 @@ pub(super) const SECRETS: [&str; 13] = [
 ];
 
 /// Tables whose keys the operator chooses.
-const CHOSEN: [&str; 13] = [
+const CHOSEN: [&str; 14] = [
     "backend_headers",
+    "external_labels",
     "grouping",
     "headers",
     "label_paths",

@@ -45,11 +45,12 @@
 //! `interval` in `[engine]`.
 //!
 //! A [`Secret`] can be written inline or read from a file or an environment variable. It is
-//! resolved when the component that uses it, such as the listener or pusher, is created. Secrets do
+//! resolved when the component that uses it is created, and a file is read again when it changes. Secrets do
 //! not appear in errors, `Debug` output, serialized configurations, or the status that the listener
 //! and pusher report.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 mod budget;
 mod describe;
@@ -159,7 +160,7 @@ struct Written {
     formats: FormatsConfig,
     scrape: ScrapeConfig,
     listener: ListenerConfig,
-    rules: RulesConfig,
+    rules: rules::AllRulesKeys,
     alerts: AlertConfig,
     notify: BTreeMap<String, NotifyConfig>,
     health: HealthConfig,
@@ -178,13 +179,14 @@ impl Written {
     }
 
     fn split(self) -> (Config, SharedConfig) {
+        let (rules, (external_labels,)) = self.rules.split();
         let config = Config {
             process: self.process,
             engine: self.engine,
             recording: self.recording,
             history: self.history,
             listener: self.listener,
-            rules: self.rules,
+            rules,
             alerts: self.alerts,
             notify: self.notify,
             health: self.health,
@@ -199,6 +201,7 @@ impl Written {
                 budget: self.budget,
                 formats: self.formats,
                 scrape: self.scrape,
+                external_labels,
             },
         )
     }
@@ -331,7 +334,7 @@ impl Config {
 fn read(path: &Path) -> Result<String, ConfigError> {
     let file = std::fs::File::open(path).map_err(|error| {
         ConfigError::new(format!(
-            "it cannot be opened: {error}; `tacho config example` prints one to begin with"
+            "the file cannot be opened: {error}; `tacho config example` prints one to start from"
         ))
     })?;
     let text = read_at_most(file, MAX_CONFIG_BYTES)

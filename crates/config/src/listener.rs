@@ -13,6 +13,7 @@ use tachometer_limits::{
 use {
     super::secret::Secrets,
     tachometer_engine::{Engine, Error},
+    tachometer_net::secret::Credential,
     tachometer_serve::{InvalidNetwork, Network},
     tachometer_serve::{Listener, ListenerBuilder},
 };
@@ -94,14 +95,13 @@ impl ListenerConfig {
         };
         if !is_fine {
             let reason = format!(
-                "{:?} is none; expected an address and a port, as \"127.0.0.1:9464\" or \"[::1]:9464\", or the path of a \
-                 socket, as \"unix:/run/tachometer.sock\"",
+                "{:?} is invalid; expected an address and a port, such as \"127.0.0.1:9464\" or \"[::1]:9464\", or the path of a socket, such as \"unix:/run/tachometer.sock\"",
                 self.address
             );
             return wrong("address", &reason);
         }
         if self.socket_mode > 0o777 {
-            return wrong("socket_mode", "expected a file's mode, from 0o000 to 0o777, as 0o660");
+            return wrong("socket_mode", "expected a file mode from 0o000 to 0o777, such as 0o660");
         }
         if self.tls.certificate.is_some() != self.tls.key.is_some() {
             return wrong("tls", "expected both `certificate` and `key`, or neither");
@@ -117,8 +117,7 @@ impl ListenerConfig {
     }
 }
 
-const NO_TLS: &str = "this program was built without encryption: build it with the feature `tls` of tachometer, or leave \
-                      `certificate` and `key` out";
+const NO_TLS: &str = "this program was built without TLS; enable the feature `tls` of tachometer, or remove `certificate` and `key`";
 
 /// Requires the `http` feature.
 #[cfg(feature = "http")]
@@ -215,11 +214,16 @@ impl ListenerConfig {
             builder = builder.allow(network);
         }
         for (user, password) in &self.users {
-            let password = secrets.get(password, &["listener", "users", user])?;
-            builder = builder.basic_auth(user, &password);
+            builder = match secrets.credential(password, &["listener", "users", user])? {
+                Credential::Text(password) => builder.basic_auth(user, password.reveal()),
+                Credential::File(path) => builder.basic_auth_file(user, path),
+            };
         }
         for token in &self.bearer_tokens {
-            builder = builder.bearer_token(&secrets.get(token, &["listener", "bearer_tokens"])?);
+            builder = match secrets.credential(token, &["listener", "bearer_tokens"])? {
+                Credential::Text(token) => builder.bearer_token(token.reveal()),
+                Credential::File(path) => builder.bearer_token_file(path),
+            };
         }
         #[cfg(feature = "tls")]
         if let (Some(certificate), Some(key)) = (&self.tls.certificate, &self.tls.key) {

@@ -3,6 +3,7 @@
 use super::error::Problem;
 use super::http::Requests;
 use super::tables::{check_type, settings, types};
+use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,6 +17,7 @@ use {
 settings! {
     /// A `[notify.NAME]` section: an alert notification handler. See `notify::Notifier` (feature
     /// `notify`).
+    #[serde(try_from = "AllNotifyKeys", into = "AllNotifyKeys")]
     pub struct NotifyConfig {
         /// The type of the handler.
         #[serde(rename = "type")]
@@ -41,6 +43,29 @@ settings! {
         /// Whether a `log` handler also logs pending alerts.
         pub pending: Option<bool>,
     }
+    AllNotifyKeys adds {
+        client_certificate: Option<PathBuf>,
+        client_key: Option<PathBuf>,
+        proxy: Option<Secret>,
+    }
+}
+
+impl TryFrom<AllNotifyKeys> for NotifyConfig {
+    type Error = String;
+
+    fn try_from(all: AllNotifyKeys) -> Result<Self, String> {
+        let (mut table, (client_certificate, client_key, proxy)) = all.split();
+        let connection =
+            Connection { client_certificate, client_key, proxy, ..Connection::default() };
+        connection.attach("urls", &mut table.urls).map(|()| table)
+    }
+}
+
+impl From<NotifyConfig> for AllNotifyKeys {
+    fn from(table: NotifyConfig) -> Self {
+        let Connection { client_certificate, client_key, proxy, .. } = Connection::of(&table.urls);
+        Self::join(table, (client_certificate, client_key, proxy))
+    }
 }
 
 types! {
@@ -48,7 +73,7 @@ types! {
     pub enum NotifyType {
         /// One or more Alertmanagers, using API v2.
         Alertmanager = "alertmanager",
-        /// An endpoint that accepts Alertmanager's webhook format.
+        /// An endpoint that accepts Alertmanager's webhook format, or a Slack webhook.
         Webhook = "webhook",
         /// Log lines on standard error.
         Log = "log",
@@ -68,15 +93,16 @@ const KEYS: &[(&[NotifyType], &[&str])] = &[
 impl NotifyConfig {
     fn requests(&self) -> Requests<'_> {
         let NotifyConfig { headers, user, password, bearer_token, .. } = self;
-        Requests { headers, user, password, bearer_token }
+        let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.urls) };
+        Requests { headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
         let misplaced =
-            |kind: &str, _: &str| format!("a handler of type {kind:?} does not have it");
+            |kind: &str, _: &str| format!("a handler of type {kind:?} does not have this key");
         let kind = check_type(&["notify", name], (self, self.kind), KEYS, &["urls"], misplaced)?;
         if kind == Hook && self.urls.len() > 1 {
-            let reason = "a webhook has one; give each a handler of its own";
+            let reason = "a webhook has one URL; add a separate handler for each";
             return Err(Problem::at(&["notify", name, "urls"], reason));
         }
         self.requests().check(None, &["notify", name])?;
@@ -89,8 +115,8 @@ impl NotifyConfig {
         let kind = self.kind.map_or("none", NotifyType::name);
         let hosts: Vec<_> = self.urls.iter().map(TargetUrl::origin).collect();
         match hosts.is_empty() {
-            true => format!("alerts are told to {name}: {kind}"),
-            false => format!("alerts are told to {name}: {kind} at {}", hosts.join(", ")),
+            true => format!("alerts are sent to {name}: {kind}"),
+            false => format!("alerts are sent to {name}: {kind} at {}", hosts.join(", ")),
         }
     }
 }
@@ -105,19 +131,15 @@ fn blamed(name: &str, error: Error) -> Problem {
 impl NotifyConfig {
     pub(super) fn check_outside(&self, name: &str) -> Result<(), Problem> {
         let handler = self.assemble(name, Secrets::LookedUp)?;
-        handler.check().map_err(|error| blamed(name, error))
+        handler.check().and_then(|()| handler.check_files()).map_err(|error| blamed(name, error))
     }
 
     fn assemble(&self, name: &str, secrets: Secrets) -> Result<Handler, Problem> {
         // Handlers over HTTP have these settings in common, but no trait.
         macro_rules! over_http {
             ($handler:expr) => {{
-                let mut handler = $handler;
-                for (header, value) in self.requests().headers(secrets, &["notify", name])? {
-                    handler = handler.header(header, value);
-                }
+                let mut handler = self.requests().apply($handler, secrets, &["notify", name])?;
                 given!(handler:
-                    ca_file(&self.ca_file),
                     time_limit(self.time_limit.map(|span| span.0)),
                     queue(self.queue),
                 );

@@ -74,10 +74,20 @@ fn is_of_service(name: &str, value: &str) -> bool {
 }
 
 /// Keys whose values are files that are read.
-const FILES: [&str; 7] =
-    ["ca_file", "certificate", "client_certificate", "client_key", "file", "files", "key"];
+const FILES: [&str; 10] = [
+    "backend_ca_file",
+    "backend_client_certificate",
+    "backend_client_key",
+    "ca_file",
+    "certificate",
+    "client_certificate",
+    "client_key",
+    "file",
+    "files",
+    "key",
+];
 /// Tables whose keys and values are the operator's own words.
-const WORDS: [&str; 4] = ["grouping", "label_paths", "labels", "resource"];
+const WORDS: [&str; 5] = ["external_labels", "grouping", "label_paths", "labels", "resource"];
 
 /// Has files that stand in `folder` found there.
 fn find_files(folder: &Path, key: &str, value: &mut Value) {

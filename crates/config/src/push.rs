@@ -2,12 +2,14 @@
 
 use super::error::{Problem, given};
 use super::secret::Secrets;
-use super::{Config, TargetConfig, TargetFormat, TargetTemporality, TargetType};
+use super::{Config, Span, TargetConfig, TargetFormat, TargetTemporality, TargetType};
 use std::path::PathBuf;
 use tachometer_engine::{Engine, Error};
 use tachometer_export::{
     CsvEncoder, InfluxEncoder, OpenMetricsEncoder, ProtobufEncoder, Temporality, TextEncoder,
 };
+use tachometer_limits::{DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_TIME_LIMIT};
+use tachometer_net::settings::{HasSettings as _, Scheme};
 use tachometer_push::{Pusher, PusherBuilder, Target};
 #[cfg(feature = "remote-write")]
 use {super::TargetVersion, tachometer_export::RemoteWriteVersion};
@@ -73,24 +75,20 @@ impl TargetConfig {
     }
 
     fn assemble(&self, name: &str, secrets: Secrets) -> Result<Target, Problem> {
-        let mut target = self.bare(name)?;
-        target = target
-            .every(self.interval.0)
-            .time_limit(self.time_limit.0)
+        let mut target = (self.requests().apply(self.bare(name)?, secrets, &["targets", name])?)
             .retry(self.retry_first.0, self.retry_longest.0)
             .spool(self.spool_entries, self.spool_bytes);
-        for (header, value) in self.requests().headers(secrets, &["targets", name])? {
-            target = target.header(header, value);
-        }
         if let Some(token) = &self.token {
-            target = target.token(&secrets.get(token, &["targets", name, "token"])?);
+            let token = secrets.credential(token, &["targets", name, "token"])?;
+            target.http_mut().authorize(Scheme::Token("Token"), token);
         }
-        if let (Some(certificate), Some(key)) = (&self.client_certificate, &self.client_key) {
-            target = target.client_certificate(certificate, key);
-        }
+        // At their default values, these leave the defaults from `OTEL_*` variables in place.
+        let changed = |span: Span, default| (span.0 != default).then_some(span.0);
         given!(target:
             spool_file(&self.spool_file),
-            ca_file(&self.ca_file),
+            every(changed(self.interval, DEFAULT_PUSH_INTERVAL)),
+            time_limit(changed(self.time_limit, DEFAULT_PUSH_TIME_LIMIT)),
+            classic_histograms(self.classic_histograms),
             gzip(self.gzip),
             datagram_bytes(self.datagram_bytes),
             temporality(self.temporality.map(|temporality| match temporality {
@@ -104,7 +102,6 @@ impl TargetConfig {
                 TargetVersion::V1 => RemoteWriteVersion::V1,
                 TargetVersion::V2 => RemoteWriteVersion::V2,
             })),
-            classic_histograms(self.classic_histograms),
             end_series(self.end_series),
         );
         if self.plain == Some(true) {
@@ -128,6 +125,7 @@ impl TargetConfig {
             TargetType::Http => self.page(name, url)?,
             TargetType::Pushgateway => Target::pushgateway(url, text(&self.job)),
             TargetType::VictoriaMetrics => Target::victoria_metrics(url),
+            TargetType::Otlp if self.url.is_none() => Target::otlp_from_env(),
             TargetType::Otlp => Target::otlp(url),
             TargetType::OtlpJson => Target::otlp(url).json(true),
             #[cfg(feature = "grpc")]
@@ -166,7 +164,7 @@ impl TargetConfig {
 #[cfg(not(all(feature = "grpc", feature = "json", feature = "remote-write")))]
 fn not_built(name: &str, key: &str, feature: &str) -> Problem {
     let reason = format!(
-        "this program was built without it: build it with the feature `{feature}` of tachometer"
+        "this program was built without support for it; enable the feature `{feature}` of tachometer"
     );
     Problem::at(&["targets", name, key], reason)
 }

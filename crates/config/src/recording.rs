@@ -61,12 +61,13 @@ impl RecordingConfig {
         for name in self.precision.keys() {
             check_pattern(name).map_err(|_| {
                 let reason =
-                    "expected a metric's name, or the beginning of one and a *, as \"raft_*\"";
+                    "expected a metric name, or a prefix followed by *, such as \"raft_*\"";
                 Problem::at(&["recording", "precision", name], reason)
             })?;
         }
         if self.sample_every.get() > MAX_SAMPLE_EVERY {
-            let reason = format!("{} is not from 1 to {MAX_SAMPLE_EVERY}", self.sample_every);
+            let reason =
+                format!("{} is outside the range 1 to {MAX_SAMPLE_EVERY}", self.sample_every);
             return Err(Problem::at(&["recording", "sample_every"], reason));
         }
         let out_of_range = |error: Error| match error {

@@ -3,6 +3,7 @@
 use super::Span;
 use super::error::Problem;
 use super::tables::settings;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_limits::MAX_RULE_FILES;
@@ -32,6 +33,9 @@ settings! {
         /// The external URL of this process, used for `$externalURL` in templates and for links in
         /// notifications.
         pub external_url: String,
+    }
+    AllRulesKeys adds {
+        external_labels: BTreeMap<String, String>,
     }
 }
 
@@ -76,10 +80,10 @@ impl RulesConfig {
                 .and_then(|text| decoded(&text))
                 .map_err(|error| wrong(format!("{name} cannot be read: {error}")))?;
             RuleFile::parse(&name, &text).map_err(|errors| {
-                let odd =
-                    typographic(&text).filter(|_| errors.to_string().contains("invalid YAML"));
-                let hint =
-                    odd.map(|(line, odd)| format!("; line {line} has {odd:?}: use a plain one"));
+                let odd = typographic(&text).filter(|_| errors.to_string().contains("invalid YAML"));
+                let hint = odd.map(|(line, odd)| {
+                    format!("; line {line} has {odd:?}: replace it with the ASCII character")
+                });
                 wrong(format!("{errors}{}", hint.unwrap_or_default()))
             })
         };

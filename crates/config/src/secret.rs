@@ -5,8 +5,6 @@ use super::error::Problem;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::path::PathBuf;
-use tachometer_input::{read_file, text::decoded};
-use tachometer_limits::MAX_SECRET_BYTES;
 use tachometer_net::secret;
 
 /// A password or token, given inline as a string or by reference as `{ file = "…" }` or
@@ -31,7 +29,8 @@ impl Secret {
         Secret(Place::Text(secret::Secret::new(text)))
     }
 
-    /// Creates a secret that is read from a file. Trailing whitespace is removed.
+    /// Creates a secret that is read from a file, and again when the file changes. Trailing
+    /// whitespace is removed.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Secret(Place::File(path.into()))
     }
@@ -58,10 +57,7 @@ impl Secret {
     pub fn reveal(&self) -> Result<String, String> {
         let text = match &self.0 {
             Place::Text(text) => Ok(text.reveal().to_owned()),
-            Place::File(path) => read_file(path, MAX_SECRET_BYTES)
-                .map_err(|error| error.to_string())
-                .and_then(|bytes| decoded(&bytes))
-                .map(|text| text.trim_end().to_owned()),
+            Place::File(path) => secret::read_secret(path),
             // It may have been set from a file with a byte order mark.
             Place::Env(name) => std::env::var(name)
                 .map(|text| text.trim_start_matches('\u{feff}').to_owned())
@@ -89,16 +85,25 @@ pub(super) enum Secrets {
 
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
 impl Secrets {
-    /// The secret of the key at `path`.
-    pub(super) fn get(self, secret: &Secret, path: &[&str]) -> Result<String, Problem> {
-        match self {
-            Secrets::LookedUp => secret.reveal().map_err(|reason| Problem::at(path, reason)),
-            Secrets::Assumed => Ok("-".to_owned()),
+    /// The secret of the key at `path`. One in a file is checked now, and read again when it changes.
+    pub(super) fn credential(
+        self,
+        secret: &Secret,
+        path: &[&str],
+    ) -> Result<secret::Credential, Problem> {
+        if let Secrets::Assumed = self {
+            return Ok(secret::Credential::text("-"));
         }
+        let text = secret.reveal().map_err(|reason| Problem::at(path, reason))?;
+        Ok(match &secret.0 {
+            // A pipe can be read only once.
+            Place::File(file) if file.is_file() => secret::Credential::File(file.clone()),
+            _ => secret::Credential::text(text),
+        })
     }
 }
 
-const UNQUOTED: &str = "a number or truth value (not shown), expected a text in quotes, { file = \"…\" } or { env = \"…\" }";
+const UNQUOTED: &str = "a number or boolean (not shown), expected a string in quotes, { file = \"…\" } or { env = \"…\" }";
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -126,7 +131,7 @@ impl<'de> Deserialize<'de> for Secret {
             type Value = Secret;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a text, { file = \"…\" } or { env = \"…\" }")
+                f.write_str("a string, { file = \"…\" } or { env = \"…\" }")
             }
 
             fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Secret, E> {

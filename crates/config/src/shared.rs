@@ -2,6 +2,7 @@
 
 use super::tables::Table as _;
 use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, ScrapeConfig};
+use std::collections::BTreeMap;
 use std::path::Path;
 use tachometer_engine::Error;
 use tachometer_engine::inside::{Level, tell};
@@ -18,6 +19,9 @@ pub struct SharedConfig {
     pub formats: FormatsConfig,
     /// What `/metrics` returns.
     pub scrape: ScrapeConfig,
+    /// `[rules.external_labels]`: labels to add to the alerts that are sent. `tachometer::start`
+    /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
+    pub external_labels: BTreeMap<String, String>,
 }
 
 impl SharedConfig {
@@ -65,6 +69,7 @@ impl SharedConfig {
             ("queries", self.queries.set_keys()),
             ("formats", self.formats.set_keys()),
             ("scrape", self.scrape.set_keys()),
+            ("rules", self.external_labels.keys().take(1).map(|_| "external_labels").collect()),
         ];
         let keys = sections
             .iter()
@@ -81,7 +86,7 @@ impl SharedConfig {
 
     /// Describes the sections that differ from their defaults, one per line.
     pub(super) fn lines(&self) -> Vec<String> {
-        let SharedConfig { queries, budget, formats, scrape } = self;
+        let SharedConfig { queries, budget, formats, scrape, external_labels } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
@@ -96,6 +101,9 @@ impl SharedConfig {
         }
         if !formats.created {
             lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        }
+        for (name, value) in external_labels {
+            lines.push(format!("rules: alerts get the label {name}={value:?}"));
         }
         for (label, metrics) in &scrape.sum_over {
             lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));

@@ -8,29 +8,16 @@ use serde::{Deserialize, Deserializer};
 /// # Errors
 /// Returns an error if `text` is not a valid size, or if its unit is ambiguous, as in `256M`.
 pub fn parse_size(text: &str) -> Result<u64, String> {
-    // As the reader of TOML begins, so that what may be a secret is not shown.
-    let wrong =
-        || format!("invalid size {text:?}, expected a number of bytes, or a size as in \"256MiB\"");
-    let is_digit = |c: char| c.is_ascii_digit() || "._".contains(c);
     let text = text.trim();
-    let (number, unit) = text.split_at(text.find(|c| !is_digit(c)).unwrap_or(text.len()));
-    let unit = unit.trim_start().to_ascii_lowercase();
-    if unit.len() == 1 && "kmgt".contains(&unit) {
-        // 1,000 to some and 1,024 to others.
+    // Each message starts like those of the TOML parser, so that a possible secret is hidden.
+    if text.ends_with(|unit: char| "kmgtpe".contains(unit.to_ascii_lowercase()))
+        && ::parse_size::parse_size(text).is_ok()
+    {
         return Err(format!("invalid size {text:?}, expected {text}iB or {text}B"));
     }
-    let (prefix, base) = match unit.strip_suffix("ib") {
-        Some(prefix) => (prefix, 1_024_u64),
-        None => (unit.strip_suffix('b').unwrap_or(&unit), 1_000),
-    };
-    let power = ["", "k", "m", "g", "t"].iter().position(|known| *known == prefix);
-    let bytes = base.pow(power.ok_or_else(wrong)? as u32);
-    let number = number.replace('_', "");
-    let size = match number.parse::<u64>() {
-        Ok(whole) => whole.checked_mul(bytes),
-        Err(_) => number.parse::<f64>().ok().map(|part| (part * bytes as f64) as u64),
-    };
-    size.ok_or_else(wrong)
+    ::parse_size::parse_size(text).map_err(|_| {
+        format!("invalid size {text:?}, expected a number of bytes, or a size as in \"256MiB\"")
+    })
 }
 
 #[derive(Deserialize)]
@@ -50,7 +37,7 @@ where
         Size::Bytes(bytes) => return Ok(bytes),
         Size::Text(text) => parse_size(&text).map_err(D::Error::custom)?,
     };
-    N::try_from(size).map_err(|_| D::Error::custom("it is more than there can be"))
+    N::try_from(size).map_err(|_| D::Error::custom("the size is too large"))
 }
 
 /// As [`bytes`], for a key that may be missing.

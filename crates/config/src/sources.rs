@@ -3,6 +3,7 @@
 use super::error::Problem;
 use super::http::Requests;
 use super::tables::{check_type, settings, types};
+use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use {
 
 settings! {
     /// A `[sources.NAME]` section. See `source::Sources` (feature `source`).
+    #[serde(try_from = "AllSourceKeys", into = "AllSourceKeys")]
     pub struct SourceConfig {
         /// The type of the source.
         #[serde(rename = "type")]
@@ -61,6 +63,29 @@ settings! {
         pub ca_file: Option<PathBuf>,
         /// The mapping from JSON fields to metrics, by metric name.
         pub metrics: BTreeMap<String, SourceMetric>,
+    }
+    AllSourceKeys adds {
+        client_certificate: Option<PathBuf>,
+        client_key: Option<PathBuf>,
+        proxy: Option<Secret>,
+    }
+}
+
+impl TryFrom<AllSourceKeys> for SourceConfig {
+    type Error = String;
+
+    fn try_from(all: AllSourceKeys) -> Result<Self, String> {
+        let (mut table, (client_certificate, client_key, proxy)) = all.split();
+        let connection =
+            Connection { client_certificate, client_key, proxy, ..Connection::default() };
+        connection.attach("url", &mut table.url).map(|()| table)
+    }
+}
+
+impl From<SourceConfig> for AllSourceKeys {
+    fn from(table: SourceConfig) -> Self {
+        let Connection { client_certificate, client_key, proxy, .. } = Connection::of(&table.url);
+        Self::join(table, (client_certificate, client_key, proxy))
     }
 }
 
@@ -130,11 +155,13 @@ const KEYS: &[(&[SourceType], &[&str])] = &[
 impl SourceConfig {
     fn requests(&self) -> Requests<'_> {
         let SourceConfig { headers, user, password, bearer_token, .. } = self;
-        Requests { headers, user, password, bearer_token }
+        let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.url) };
+        Requests { headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
-        let misplaced = |kind: &str, _: &str| format!("a source of type {kind:?} does not have it");
+        let misplaced =
+            |kind: &str, _: &str| format!("a source of type {kind:?} does not have this key");
         let needed = &["url", "command"];
         let kind = check_type(&["sources", name], (self, self.kind), KEYS, needed, misplaced)?;
         if kind == Json && self.metrics.is_empty() {
@@ -144,8 +171,9 @@ impl SourceConfig {
         self.requests().check(None, &["sources", name])?;
         #[cfg(feature = "source")]
         {
-            // Files of authorities are looked at when the source is made.
-            let without = SourceConfig { ca_file: None, ..self.clone() };
+            // Certificate files are read when the source is created.
+            let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
+            let without = SourceConfig { ca_file: None, url, ..self.clone() };
             without.assemble(name, Secrets::Assumed)?;
             self.settings().check(name).map_err(|error| blamed(name, error))?;
         }
@@ -211,17 +239,7 @@ impl SourceConfig {
 
     fn assemble(&self, name: &str, secrets: Secrets) -> Result<Box<dyn Source>, Problem> {
         let blamed = |error| blamed(name, error);
-        // Sources over HTTP have these settings in common, but no trait.
-        macro_rules! over_http {
-            ($builder:expr) => {{
-                let mut builder = $builder;
-                for (header, value) in self.requests().headers(secrets, &["sources", name])? {
-                    builder = builder.header(header, value);
-                }
-                given!(builder: ca_file(&self.ca_file));
-                builder.build().map_err(blamed)?
-            }};
-        }
+        let (requests, path) = (self.requests(), ["sources", name]);
         let url = self.url.as_ref().map(|url| url.reveal()).unwrap_or_default();
         Ok(match (self.kind, self.command.split_first()) {
             (Some(Host), _) => {
@@ -229,10 +247,17 @@ impl SourceConfig {
                 given!(host: root(&self.root), disk(&self.disk), node_id(&self.node_id));
                 Box::new(host)
             }
-            (Some(Page), _) => Box::new(over_http!(PageSource::builder(name, url))),
+            (Some(Page), _) => Box::new(
+                requests
+                    .apply(PageSource::builder(name, url), secrets, &path)?
+                    .build()
+                    .map_err(blamed)?,
+            ),
             (Some(Json), _) => {
                 let mapping = self.mapping().map_err(blamed)?;
-                Box::new(over_http!(JsonSource::builder(name, url, mapping)))
+                let builder =
+                    requests.apply(JsonSource::builder(name, url, mapping), secrets, &path)?;
+                Box::new(builder.build().map_err(blamed)?)
             }
             (Some(Program), Some((program, arguments))) => {
                 let command = CommandSource::new(name, program, arguments).map_err(blamed)?;

@@ -4,6 +4,8 @@ use super::error::Problem;
 use super::tables::Table as _;
 use super::{Config, ConfigError, Loaded, SharedConfig};
 use std::path::Path;
+use tachometer_engine::Kind;
+use tachometer_engine::inside::checked_labels;
 
 impl Config {
     /// Loads and fully checks the configuration file at `path`, including overrides from the
@@ -56,6 +58,9 @@ impl Config {
     fn check_startup(&self, shared: &SharedConfig) -> Result<(), Problem> {
         shared.budget.check()?;
         shared.scrape.check()?;
+        let labels = shared.external_labels.clone().into_iter().collect();
+        checked_labels(labels, Kind::Gauge)
+            .map_err(|error| Problem::at(&["rules", "external_labels"], error.to_string()))?;
         self.check_history()?;
         #[cfg(feature = "http")]
         self.listener.check_outside()?;

@@ -7,8 +7,8 @@ macro_rules! settings {
     ($(#[$of:meta])* pub struct $name:ident {
         $($(#[$about:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
     }) => {
-        $(#[$of])*
         #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+        $(#[$of])*
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
         pub struct $name {
             $($(#[$about])* pub $key: $type,)+
@@ -25,6 +25,38 @@ macro_rules! settings {
                 let default = $name::default();
                 let keys = [$((self.$key != default.$key).then_some(stringify!($key))),+];
                 keys.into_iter().flatten().collect()
+            }
+        }
+    };
+    // A released table cannot get new fields, because programs may name all of them. Its newer keys are
+    // fields of `$all`, which is the form in which the table is read and written.
+    ($(#[$of:meta])* pub struct $name:ident {
+        $($(#[$about:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
+    } $all:ident adds { $($new:ident: $new_type:ty,)+ }) => {
+        $crate::tables::settings! {
+            $(#[$of])* pub struct $name { $($(#[$about])* pub $key: $type $(= $default)?,)+ }
+        }
+
+        #[derive(Debug, serde::Serialize, serde::Deserialize)]
+        #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
+        pub(crate) struct $all {
+            $($(#[$about])* $key: $type,)+
+            $($new: $new_type,)+
+        }
+
+        impl Default for $all {
+            fn default() -> Self {
+                $all::join($name::default(), Default::default())
+            }
+        }
+
+        impl $all {
+            fn join(table: $name, ($($new,)+): ($($new_type,)+)) -> Self {
+                $all { $($key: table.$key,)+ $($new,)+ }
+            }
+
+            pub(crate) fn split(self) -> ($name, ($($new_type,)+)) {
+                ($name { $($key: self.$key,)+ }, ($(self.$new,)+))
             }
         }
     };

@@ -3,6 +3,7 @@
 use super::error::Problem;
 use super::http::Requests;
 use super::tables::{check_type, settings, types};
+use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -25,11 +26,12 @@ settings! {
     /// A `[targets.NAME]` section. See `Target` (feature `push`).
     ///
     /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type.
+    #[serde(try_from = "AllTargetKeys", into = "AllTargetKeys")]
     pub struct TargetConfig {
         /// The type of the target. Required.
         #[serde(rename = "type")]
         pub kind: Option<TargetType>,
-        /// The URL, for targets that use HTTP.
+        /// The URL, for targets that use HTTP. For OTLP, the default comes from the environment.
         pub url: Option<TargetUrl>,
         /// The host and port, for targets that do not use HTTP.
         pub address: Option<String>,
@@ -80,7 +82,7 @@ settings! {
         pub resource: BTreeMap<String, String>,
         /// The remote write protocol version.
         pub version: Option<TargetVersion>,
-        /// Whether remote write sends classic histograms instead of native ones.
+        /// Whether remote write and OTLP send explicit buckets instead of native histograms.
         pub classic_histograms: Option<bool>,
         /// Whether remote write marks all series as stale when the application stops.
         pub end_series: Option<bool>,
@@ -95,6 +97,26 @@ settings! {
         /// The maximum size of a datagram, in bytes.
         #[serde(deserialize_with = "crate::size::some")]
         pub datagram_bytes: Option<usize>,
+    }
+    AllTargetKeys adds {
+        proxy: Option<Secret>,
+    }
+}
+
+impl TryFrom<AllTargetKeys> for TargetConfig {
+    type Error = String;
+
+    fn try_from(all: AllTargetKeys) -> Result<Self, String> {
+        let (mut table, (proxy,)) = all.split();
+        let connection = Connection { proxy, ..Connection::default() };
+        connection.attach("url", &mut table.url).map(|()| table)
+    }
+}
+
+impl From<TargetConfig> for AllTargetKeys {
+    fn from(table: TargetConfig) -> Self {
+        let Connection { proxy, .. } = Connection::of(&table.url);
+        Self::join(table, (proxy,))
     }
 }
 
@@ -187,7 +209,8 @@ const KEYS: &[(&[TargetType], &[&str])] = &[
     (&[Http], &["format"]),
     (&[Pushgateway], &["job"]),
     (&[Otlp, OtlpJson, OtlpGrpc], &["temporality", "resource"]),
-    (&[RemoteWrite], &["version", "classic_histograms", "end_series"]),
+    (&[RemoteWrite], &["version", "end_series"]),
+    (&[RemoteWrite, Otlp, OtlpJson, OtlpGrpc], &["classic_histograms"]),
     (&[Influx], &["database"]),
     (&[Influx2], &["org", "bucket", "token"]),
     (&[Statsd, Telegraf], &["plain", "datagram_bytes"]),
@@ -199,17 +222,23 @@ const NEEDED: &[&str] = &["url", "address", "format", "job", "database", "org", 
 impl TargetConfig {
     pub(super) fn requests(&self) -> Requests<'_> {
         let TargetConfig { headers, user, password, bearer_token, .. } = self;
-        Requests { headers, user, password, bearer_token }
+        let connection = Connection {
+            ca_file: self.ca_file.clone(),
+            client_certificate: self.client_certificate.clone(),
+            client_key: self.client_key.clone(),
+            ..Connection::of(&self.url)
+        };
+        Requests { headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
-        let misplaced =
-            |kind: &str, others: &str| format!("{kind} targets do not have it; it is for {others}");
-        check_type(&["targets", name], (self, self.kind), KEYS, NEEDED, misplaced)?;
-        if self.client_certificate.is_some() != self.client_key.is_some() {
-            let reason = "expected both `client_certificate` and `client_key`, or neither";
-            return Err(Problem::at(&["targets", name, "client_certificate"], reason));
-        }
+        let misplaced = |kind: &str, others: &str| {
+            format!("{kind} targets do not have this key; it is for {others}")
+        };
+        // The URL of an OTLP receiver can come from the environment.
+        let needed =
+            if matches!(self.kind, Some(Otlp | OtlpJson | OtlpGrpc)) { &[] } else { NEEDED };
+        check_type(&["targets", name], (self, self.kind), KEYS, needed, misplaced)?;
         self.requests().check(Some(self.token.is_some()), &["targets", name])?;
         #[cfg(feature = "push")]
         self.check_target(name)?;

@@ -1,16 +1,53 @@
 //! URLs that are shown without credentials and queries.
 
+use super::Secret;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
+use std::path::PathBuf;
 
 /// A URL that is displayed without its credentials and query string, which may contain secrets.
+///
+/// A URL that was read from a file also carries the proxy and certificate keys of its section for
+/// which the section's type has no field.
 #[derive(Clone, PartialEq, Eq)]
-pub struct TargetUrl(String);
+pub struct TargetUrl(String, Box<Connection>);
+
+/// The keys that belong to a section's URL but are not fields of the section.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Connection {
+    pub(super) ca_file: Option<PathBuf>,
+    pub(super) client_certificate: Option<PathBuf>,
+    pub(super) client_key: Option<PathBuf>,
+    pub(super) proxy: Option<Secret>,
+}
+
+impl Connection {
+    /// Returns the keys that the first of `urls` carries.
+    pub(super) fn of<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> Connection {
+        urls.into_iter().next().map(|url| (*url.1).clone()).unwrap_or_default()
+    }
+
+    /// Stores these keys in `urls`, which are the values of `key`.
+    pub(super) fn attach<'a>(
+        self,
+        key: &str,
+        urls: impl IntoIterator<Item = &'a mut TargetUrl>,
+    ) -> Result<(), String> {
+        let mut is_used = false;
+        for url in urls {
+            (*url.1, is_used) = (self.clone(), true);
+        }
+        match is_used || self == Connection::default() {
+            true => Ok(()),
+            false => Err(format!("a proxy or certificate is set, but there is no `{key}`")),
+        }
+    }
+}
 
 impl TargetUrl {
     /// Creates a URL from `text`, without validating it.
     pub fn new(text: impl Into<String>) -> Self {
-        TargetUrl(text.into())
+        TargetUrl(text.into(), Box::default())
     }
 
     /// Scheme, host and port alone: paths may hold secrets too, as those of webhooks and queries of tokens do.
@@ -55,7 +92,7 @@ impl fmt::Debug for TargetUrl {
 
 impl<'de> Deserialize<'de> for TargetUrl {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(TargetUrl)
+        String::deserialize(deserializer).map(TargetUrl::new)
     }
 }
 

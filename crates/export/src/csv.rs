@@ -96,7 +96,7 @@ impl Encoder for CsvEncoder {
                     out.extend_from_slice(b"\r\n");
                 };
                 write("count", histogram.count().into(), 1);
-                self.quantiles.each(histogram, write);
+                self.quantiles.each(histogram, None, write);
                 #[cfg(feature = "json")]
                 if let Some(hdr) = &mut self.hdr {
                     begin(out, "hdr");

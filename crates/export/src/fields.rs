@@ -15,15 +15,19 @@ pub struct Field<'a> {
     pub number: u64,
     pub value: Value<'a>,
     /// The whole field, tag included.
-    pub(crate) raw: &'a [u8],
+    pub raw: &'a [u8],
 }
 
 /// What a field holds, as far as its wire type says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value<'a> {
+    /// A variable-length integer.
     Varint(u64),
+    /// Eight bytes.
     Fixed64(u64),
+    /// Four bytes, which no supported message uses.
     Fixed32,
+    /// A string or a nested message.
     Bytes(&'a [u8]),
 }
 
@@ -40,6 +44,7 @@ impl<'a> Field<'a> {
 }
 
 impl<'a> Value<'a> {
+    /// Returns an unsigned integer.
     pub fn uint(self) -> Result<u64, String> {
         match self {
             Value::Varint(value) => Ok(value),
@@ -52,6 +57,7 @@ impl<'a> Value<'a> {
         self.uint().map(from_zigzag)
     }
 
+    /// Returns a floating-point number.
     pub fn double(self) -> Result<f64, String> {
         match self {
             Value::Fixed64(bits) => Ok(f64::from_bits(bits)),
@@ -59,6 +65,7 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Returns a string or a nested message.
     pub fn bytes(self) -> Result<&'a [u8], String> {
         match self {
             Value::Bytes(bytes) => Ok(bytes),
@@ -66,6 +73,7 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Returns a UTF-8 string.
     pub fn text(self) -> Result<String, String> {
         let text = std::str::from_utf8(self.bytes()?).map_err(|_| "a text is not UTF-8")?;
         Ok(text.to_owned())
@@ -107,6 +115,7 @@ impl<'a> Value<'a> {
 }
 
 impl<'a> Fields<'a> {
+    /// Iterates over the fields of `message`.
     pub fn of(message: &'a [u8]) -> Fields<'a> {
         Fields { rest: message, error: None }
     }
@@ -148,7 +157,7 @@ impl<'a> Iterator for Fields<'a> {
 }
 
 /// Takes a variable-length integer off the start of `bytes`.
-pub(crate) fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
+pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
     let mut value = 0u64;
     for (at, &byte) in bytes.iter().enumerate().take(10) {
         let part = u64::from(byte & 0x7F);

@@ -1,6 +1,6 @@
 //! Graphite's plaintext protocol with tags (<https://graphite.readthedocs.io/en/latest/tags.html#carbon>).
 
-use super::quantiles::{Quantiles, with_quantiles};
+use super::quantiles::{Previous, Quantiles, with_quantiles};
 use super::rows::{Named, Rows, rejected};
 use super::{Encoder, Sink, number};
 use std::io::{self, Write as _};
@@ -16,6 +16,9 @@ use tachometer_limits::MAX_GRAPHITE_PATH_BYTES;
 /// Values are in the exported unit, and timestamps are in whole seconds. A histogram becomes
 /// `name.count`, `.sum`, `.min`, `.max`, `.p50`, `.p90`, `.p99` and `.p999`. An empty histogram has
 /// only `.count` and `.sum`. Values that are not finite are omitted.
+///
+/// In a push target, the extremes and quantiles of a histogram cover the values since the previous
+/// push, and are omitted if there are none. Its count and sum are always totals.
 ///
 /// Metric names are unchanged. Label values are percent-encoded as UTF-8, as in a URL, so a space
 /// becomes `%20` and a percent sign `%25`. ASCII letters, digits, the characters `_.-:/@+=,#!$`,
@@ -45,6 +48,7 @@ use tachometer_limits::MAX_GRAPHITE_PATH_BYTES;
 pub struct GraphiteEncoder {
     rows: Rows,
     quantiles: Quantiles,
+    previous: Previous,
     /// The snapshot's time, as lines end with it.
     end: Vec<u8>,
 }
@@ -61,7 +65,16 @@ impl Encoder for GraphiteEncoder {
         Self::CONTENT_TYPE
     }
 
+    fn prepare_for_push(&mut self) {
+        self.previous.is_enabled = true;
+    }
+
+    fn has_independent_lines(&self) -> bool {
+        true
+    }
+
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        self.previous.fit(snapshot);
         self.rows.fit(&snapshot.columns().layout, MAX_GRAPHITE_PATH_BYTES, identity);
         self.end.clear();
         self.end.push(b' ');
@@ -85,7 +98,8 @@ impl Encoder for GraphiteEncoder {
                     out.extend_from_slice(&self.end);
                 };
                 write("count", histogram.count().into(), 1);
-                self.quantiles.each(histogram, write);
+                let earlier = self.previous.replace(row.at, histogram);
+                self.quantiles.each(histogram, earlier.as_deref(), write);
             } else {
                 let from = out.len();
                 begin(out, "");

@@ -1,12 +1,12 @@
 //! The InfluxDB line protocol (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), as
 //! InfluxDB 1.x takes it at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
-use super::quantiles::{Quantiles, with_quantiles};
+use super::quantiles::{Previous, Quantiles, with_quantiles};
 use super::rows::{Named, Row, Rows, rejected};
 use super::{Encoder, Sink, number};
 use std::io;
 use tachometer_engine::inside::FamilyLayout;
-use tachometer_engine::{Definition, Kind, Snapshot};
+use tachometer_engine::{Definition, HistogramSnapshot, Kind, Snapshot};
 use tachometer_limits::MAX_INFLUX_KEY_BYTES;
 
 /// Encodes snapshots in the InfluxDB line protocol.
@@ -23,6 +23,9 @@ use tachometer_limits::MAX_INFLUX_KEY_BYTES;
 /// | Counter, up-down counter | `value`, an integer; a float in seconds if the metric counts nanoseconds |
 /// | Gauge | `value`, a float |
 /// | Histogram | `count`, an integer; `sum`, `min`, `max`, `p50`, `p90`, `p99` and `p999`, floats in the exported unit; with [`InfluxEncoder::with_buckets`], also a cumulative integer count for each bound, such as `le_0.005` |
+///
+/// In a push target, the extremes and quantiles of a histogram cover the values since the previous
+/// push, and are omitted if there are none. Its count and sum are always totals.
 ///
 /// The protocol cannot represent everything, so the encoder makes these adjustments:
 ///
@@ -57,6 +60,7 @@ use tachometer_limits::MAX_INFLUX_KEY_BYTES;
 pub struct InfluxEncoder {
     rows: Rows,
     quantiles: Quantiles,
+    previous: Previous,
     buckets: bool,
     /// For each family the keys of its buckets' fields, `,le_0.005=`, if they are wanted.
     bucket_keys: Vec<Vec<String>>,
@@ -81,7 +85,13 @@ impl InfluxEncoder {
     }
 
     /// Writes the fields of a series; returns `false` if its value cannot be written.
-    fn fields(&self, out: &mut Vec<u8>, snapshot: &Snapshot, row: &Row) -> bool {
+    fn fields(
+        &self,
+        out: &mut Vec<u8>,
+        snapshot: &Snapshot,
+        row: &Row,
+        earlier: Option<&HistogramSnapshot>,
+    ) -> bool {
         if row.kind != Kind::Histogram {
             out.extend_from_slice(b"value=");
             return scalar(out, snapshot.columns().scalars[row.at], row);
@@ -89,7 +99,7 @@ impl InfluxEncoder {
         let histogram = &*snapshot.columns().histograms[row.at];
         out.extend_from_slice(b"count=");
         unsigned(out, histogram.count());
-        self.quantiles.each(histogram, |name, value, divisor| {
+        self.quantiles.each(histogram, earlier, |name, value, divisor| {
             out.push(b',');
             out.extend_from_slice(name.as_bytes());
             out.push(b'=');
@@ -113,7 +123,16 @@ impl Encoder for InfluxEncoder {
         Self::CONTENT_TYPE
     }
 
+    fn prepare_for_push(&mut self) {
+        self.previous.is_enabled = true;
+    }
+
+    fn has_independent_lines(&self) -> bool {
+        true
+    }
+
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        self.previous.fit(snapshot);
         if self.rows.fit(&snapshot.columns().layout, MAX_INFLUX_KEY_BYTES, identity) {
             let keys = |family: &FamilyLayout| {
                 let Definition { kind, buckets, unit, .. } = *family.definition;
@@ -131,7 +150,13 @@ impl Encoder for InfluxEncoder {
         for (identity, row) in self.rows.parts() {
             let from = sink.buffer.len();
             sink.buffer.extend_from_slice(identity);
-            match self.fields(sink.buffer, snapshot, &row) {
+            let earlier = match row.kind {
+                Kind::Histogram => {
+                    self.previous.replace(row.at, &snapshot.columns().histograms[row.at])
+                }
+                _ => None,
+            };
+            match self.fields(sink.buffer, snapshot, &row, earlier.as_deref()) {
                 true => sink.buffer.extend_from_slice(&self.end),
                 false => sink.buffer.truncate(from),
             }

@@ -6,6 +6,8 @@
 //! bucket bounds) are rendered once per [layout](tachometer_engine::inside::layout). Implement
 //! [`Encoder`] to add a custom format.
 
+#![warn(missing_docs)]
+
 mod cells;
 pub(crate) mod csv;
 mod escape;
@@ -36,7 +38,7 @@ pub(crate) mod wire;
 #[doc(hidden)]
 pub mod inside {
     pub use crate::escape::{hex, json_string};
-    pub use crate::fields::{Fields, Value, delimited};
+    pub use crate::fields::{Fields, Value, delimited, varint};
     #[cfg(feature = "json")]
     pub use crate::json::node::{self, Node};
     pub use crate::openmetrics::created_by_default;
@@ -163,6 +165,18 @@ pub trait Encoder: Send + fmt::Debug {
         let mut page = Vec::new();
         self.encode(snapshot, &mut page);
         page
+    }
+
+    /// Prepares the encoder for a push target, which calls it once per interval for one receiver.
+    ///
+    /// The Graphite and InfluxDB encoders then compute quantiles and extremes over the values
+    /// since the previous call. The default implementation does nothing.
+    fn prepare_for_push(&mut self) {}
+
+    /// Returns whether each line of the output is valid on its own, so that a push target may
+    /// split it into several requests. The default is `false`.
+    fn has_independent_lines(&self) -> bool {
+        false
     }
 }
 

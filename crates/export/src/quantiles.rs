@@ -1,6 +1,9 @@
 //! What formats without histograms show of one: its sum, extremes and chosen quantiles, by name.
 
-use tachometer_engine::{Error, HistogramSnapshot};
+use std::collections::HashMap;
+use std::sync::Arc;
+use tachometer_engine::inside::Identity;
+use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot};
 use tachometer_limits::MAX_QUANTILES;
 
 /// What encoders with quantiles have in common: `new`, and the choice of quantiles, whose names are like `$name`.
@@ -47,25 +50,32 @@ impl Quantiles {
         let mut all = Quantiles(Vec::with_capacity(list.len()));
         for &q in list {
             if !(0.0..=1.0).contains(&q) {
-                return invalid(format!("{q} is not from 0 to 1; the median is 0.5"));
+                return invalid(format!("{q} is outside the range 0 to 1; the median is 0.5"));
             }
             let name = name(q);
             if all.0.iter().any(|(_, other)| *other == name) {
-                return invalid(format!("{q} is there twice"));
+                return invalid(format!("{q} is listed twice"));
             }
             all.0.push((q, name));
         }
         Ok(all)
     }
 
-    /// Calls `write` with name, recorded value and divisor of sum, extremes and quantiles; of an empty histogram, of the sum.
+    /// Calls `write` with name, recorded value and divisor of sum, extremes and quantiles. Extremes and quantiles cover the values
+    /// since `earlier`, and are omitted if there are none.
     pub(crate) fn each(
         &self,
         histogram: &HistogramSnapshot,
+        earlier: Option<&HistogramSnapshot>,
         mut write: impl FnMut(&str, u128, u64),
     ) {
         let divisor = histogram.unit().divisor();
         write("sum", histogram.sum(), divisor);
+        if earlier.is_some_and(|earlier| std::ptr::eq(earlier, histogram)) {
+            return;
+        }
+        let recent = earlier.and_then(|earlier| histogram.since(earlier).ok());
+        let histogram = recent.as_ref().unwrap_or(histogram);
         let extremes = [("min", histogram.min()), ("max", histogram.max())];
         let quantiles = self.0.iter().map(|(q, name)| (&**name, histogram.quantile(*q)));
         for (name, value) in extremes.into_iter().chain(quantiles) {
@@ -73,6 +83,42 @@ impl Quantiles {
                 write(name, value.into(), divisor);
             }
         }
+    }
+}
+
+/// The histograms of the previous push. It stays empty unless the encoder is used for pushing.
+#[derive(Debug, Default)]
+pub(crate) struct Previous {
+    pub(crate) is_enabled: bool,
+    /// The ID of the layout whose indexes `histograms` follows.
+    layout: u64,
+    histograms: Vec<(Identity, Option<Arc<HistogramSnapshot>>)>,
+}
+
+impl Previous {
+    /// Reorders the histograms for the layout of `snapshot`.
+    pub(crate) fn fit(&mut self, snapshot: &Snapshot) {
+        let layout = &snapshot.columns().layout;
+        if !self.is_enabled || std::mem::replace(&mut self.layout, layout.id) == layout.id {
+            return;
+        }
+        let mut known: HashMap<_, _> = self.histograms.drain(..).collect();
+        self.histograms.resize(layout.histograms, (Identity::NOBODY, None));
+        for (_, series) in
+            layout.series().filter(|(definition, _)| definition.kind == Kind::Histogram)
+        {
+            let identity = series.identity();
+            self.histograms[series.value] = (identity, known.remove(&identity).flatten());
+        }
+    }
+
+    /// Stores the histogram at index `at`, and returns the previous one.
+    pub(crate) fn replace(
+        &mut self,
+        at: usize,
+        now: &Arc<HistogramSnapshot>,
+    ) -> Option<Arc<HistogramSnapshot>> {
+        self.histograms.get_mut(at)?.1.replace(now.clone())
     }
 }
 

@@ -9,6 +9,7 @@ const LEN: u32 = 2;
 
 /// Appends protobuf fields to a buffer.
 pub trait Wire {
+    /// Returns the output.
     fn buffer(&mut self) -> &mut Vec<u8>;
 
     /// Appends a variable-length integer.

@@ -1,6 +1,7 @@
 //! The history, the rules that read it, and the notifications that they send.
 
 use crate::error::{StartError, of};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_config::Config;
@@ -43,6 +44,7 @@ pub(crate) struct Alerting {
 impl Alerting {
     pub(crate) fn start(
         config: &Config,
+        external_labels: &BTreeMap<String, String>,
         additions: Additions,
         engine: &Engine,
         history: History,
@@ -52,7 +54,7 @@ impl Alerting {
         if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
-        let notifier = notifier(config, handlers, engine).map_err(of("notify"))?;
+        let notifier = notifier(config, external_labels, handlers, engine).map_err(of("notify"))?;
         observers.push(Arc::new(health.clone()));
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
@@ -63,7 +65,8 @@ impl Alerting {
         let follows_bundles = configured.is_none() && defaults.is_none();
         let builder = configured
             .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
-            .files(files.clone());
+            .files(files.clone())
+            .external_labels(external_labels);
         let builder = observers.into_iter().fold(builder, |builder, one| builder.observer(one));
         // The bundles' rules must be there from the start, or their alerts in the state file would not be restored.
         let registry = engine.registry();
@@ -88,12 +91,16 @@ impl Alerting {
 
 fn notifier(
     config: &Config,
+    labels: &BTreeMap<String, String>,
     handlers: Vec<(String, Handler)>,
     engine: &Engine,
 ) -> Result<Option<Arc<Notifier>>, Error> {
     let mut builder = config.notifier(engine)?;
     for (name, handler) in handlers {
         builder = Some(builder.unwrap_or_else(|| Notifier::builder(engine)).handler(name, handler));
+    }
+    for (name, value) in labels {
+        builder = builder.map(|builder| builder.external_label(name, value));
     }
     builder.map(|builder| builder.start().map(Arc::new)).transpose()
 }

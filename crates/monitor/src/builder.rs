@@ -204,7 +204,16 @@ impl MonitorBuilder {
             .map_err(of("sources"))?;
         let history = config.history.start(&engine).map_err(of("history"))?;
         let alerting = history
-            .map(|history| Alerting::start(&config, self.alerting, &engine, history, &health))
+            .map(|history| {
+                Alerting::start(
+                    &config,
+                    &shared.external_labels,
+                    self.alerting,
+                    &engine,
+                    history,
+                    &health,
+                )
+            })
             .transpose()?;
         #[cfg(feature = "push")]
         let pusher = (config.pusher(&engine))

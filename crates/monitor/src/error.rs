@@ -44,4 +44,11 @@ impl fmt::Display for StartError {
 
 tachometer_engine::debug! { StartError as text }
 
-impl std::error::Error for StartError {}
+impl std::error::Error for StartError {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        match self {
+            StartError::Config(error) => Some(error),
+            StartError::Component { error, .. } => Some(error),
+        }
+    }
+}

@@ -3,11 +3,16 @@
 //!
 //! This is an internal crate. Applications should use `tachometer` instead.
 
+#![warn(missing_docs)]
+
 pub mod caller;
 #[cfg(feature = "client")]
 pub mod client;
+pub mod identity;
+pub mod reload;
 pub mod retry;
 pub mod secret;
+pub mod settings;
 #[cfg(feature = "tls")]
 pub mod tls;
 pub mod url;

@@ -1,12 +1,12 @@
-//! Passwords and tokens, from the configuration to the wire, without a way into a log.
+//! Passwords and tokens: where they come from, and how they are kept out of messages.
 
+use crate::reload::Reloading;
 use base64::Engine as _;
 use std::fmt;
-
-/// The value of `Authorization` for a user and a password (RFC 7617).
-pub fn basic(user: &str, password: &str) -> String {
-    format!("Basic {}", basic_pair(user, password))
-}
+use std::path::{Path, PathBuf};
+use tachometer_engine::Error;
+use tachometer_input::{read_file, text::decoded};
+use tachometer_limits::MAX_SECRET_BYTES;
 
 /// User and password as `Authorization` has them, in base 64.
 pub fn basic_pair(user: &str, password: &str) -> String {
@@ -18,18 +18,16 @@ pub fn basic_pair(user: &str, password: &str) -> String {
 pub struct Secret(String);
 
 impl Secret {
-    #[doc(hidden)]
+    /// Wraps `text`.
     pub fn new(text: impl Into<String>) -> Secret {
         Secret(text.into())
     }
 
-    #[doc(hidden)]
     /// The text itself, to be sent.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    #[doc(hidden)]
     /// Whether `given` is the secret. The time depends on the length of `given` alone.
     pub fn is(&self, given: &[u8]) -> bool {
         let secret = self.0.as_bytes();
@@ -46,5 +44,123 @@ impl Secret {
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("<secret>")
+    }
+}
+
+/// Where a secret comes from.
+#[derive(Clone, Debug)]
+pub enum Credential {
+    /// A fixed value.
+    Text(Secret),
+    /// The contents of a file, which is read again when it changes.
+    File(PathBuf),
+}
+
+impl Credential {
+    /// Creates a credential with a fixed value.
+    pub fn text(text: impl Into<String>) -> Credential {
+        Credential::Text(Secret::new(text))
+    }
+
+    /// Returns the secret as converted by `convert`, which also validates it.
+    ///
+    /// # Errors
+    /// Returns an error for `setting` if the file cannot be read or is empty, or `convert` fails.
+    pub fn follow<T: Clone>(
+        &self,
+        setting: &'static str,
+        convert: impl Fn(&str) -> Result<T, String> + Send + Sync + 'static,
+    ) -> Result<Reloading<T>, Error> {
+        let invalid = move |reason| Error::InvalidSetting { setting, reason };
+        match self.clone() {
+            Credential::Text(text) => {
+                Reloading::new(Vec::new(), move || convert(text.reveal()).map_err(invalid))
+            }
+            Credential::File(path) => Reloading::new(vec![path.clone()], move || {
+                let value = read_secret(&path).and_then(|text| match text.is_empty() {
+                    true => Err("the file is empty".to_owned()),
+                    false => convert(&text),
+                });
+                value.map_err(|reason| invalid(format!("{}: {reason}", path.display())))
+            }),
+        }
+    }
+}
+
+/// Reads a file that contains a secret, without trailing whitespace.
+///
+/// # Errors
+/// Returns the reason why the file cannot be read.
+pub fn read_secret(path: &Path) -> Result<String, String> {
+    let bytes = read_file(path, MAX_SECRET_BYTES).map_err(|error| error.to_string())?;
+    Ok(decoded(&bytes)?.trim_end().to_owned())
+}
+
+/// The secrets of a request, to be removed from the server's response before it is shown.
+#[derive(Clone, Debug, Default)]
+pub struct Redactor(Vec<Secret>);
+
+impl Redactor {
+    /// Shorter secrets are only replaced as whole words, so that `a` does not match every letter.
+    const LONG: usize = 6;
+
+    /// Adds a secret.
+    pub fn add(&mut self, secret: &str) {
+        let secret = secret.trim();
+        if !secret.is_empty() {
+            // Longest first, because one secret may contain another.
+            let at = self.0.partition_point(|other| other.0.len() > secret.len());
+            self.0.insert(at, Secret::new(secret));
+        }
+    }
+
+    /// Adds the values of a query string, both as written and decoded.
+    pub fn add_query(&mut self, query: &str) {
+        for pair in query.split('&') {
+            let value = pair.split_once('=').map_or(pair, |(_, value)| value);
+            self.add(value);
+            self.add(&percent_encoding::percent_decode_str(value).decode_utf8_lossy());
+        }
+    }
+
+    /// Returns `text` with each secret replaced by `[redacted]`.
+    pub fn redact(&self, text: &str) -> String {
+        let (mut out, mut at) = (String::with_capacity(text.len()), 0);
+        while let Some(next) = text[at..].chars().next() {
+            let starts_here = |Secret(secret): &&Secret| {
+                text[at..].strip_prefix(secret.as_str()).is_some_and(|rest| {
+                    secret.len() >= Self::LONG
+                        || !text[..at].ends_with(char::is_alphanumeric)
+                            && !rest.starts_with(char::is_alphanumeric)
+                })
+            };
+            match self.0.iter().find(starts_here) {
+                Some(Secret(secret)) => {
+                    out.push_str("[redacted]");
+                    at += secret.len();
+                }
+                None => {
+                    out.push(next);
+                    at += next.len_utf8();
+                }
+            }
+        }
+        out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_secrets_are_redacted() {
+        let mut redactor = Redactor::default();
+        ["a", "hunter2", "hunter2-long", " "].into_iter().for_each(|secret| redactor.add(secret));
+        redactor.add_query("key=p%40ss");
+        assert_eq!(
+            redactor.redact("tenant=a has a bad xhunter2y, hunter2-long, p@ss, p%40ss: \u{e9}"),
+            "tenant=[redacted] has [redacted] bad x[redacted]y, [redacted], [redacted], [redacted]: \u{e9}"
+        );
     }
 }

@@ -3,6 +3,8 @@
 //! URLs are sent as they are given: nothing is normalized, decoded or guessed. Errors do not show parts that may be secret.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE};
+use http::{Uri, uri};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt;
 
 /// A host and a port.
@@ -10,6 +12,7 @@ use std::fmt;
 pub struct Authority {
     /// A name, an IPv4 address, or an IPv6 address without its brackets.
     pub host: String,
+    /// The port.
     pub port: u16,
 }
 
@@ -18,6 +21,7 @@ pub struct Authority {
 pub struct Url {
     /// Whether it is `https://`.
     pub encrypted: bool,
+    /// The host and port.
     pub authority: Authority,
     /// Begins with `/`; has no query.
     pub path: String,
@@ -25,54 +29,41 @@ pub struct Url {
     pub query: Option<String>,
 }
 
-const HTTP_PORT: u16 = 80;
-const HTTPS_PORT: u16 = 443;
 /// Of a name in the DNS.
 const MAX_HOST_BYTES: usize = 253;
 
 impl Url {
-    /// Fails with what is wrong, and what would be right.
+    /// Parses a URL.
+    ///
+    /// # Errors
+    /// Returns what is wrong and how to fix it, without repeating the URL.
     pub fn parse(text: &str) -> Result<Url, String> {
-        let example = "write it as http://host:port/path";
-        let Some((scheme, rest)) = text.split_once("://") else {
-            return Err(format!("it has no scheme; {example}"));
+        const HINT: &str = "write it as http://host:port/path";
+        let encrypted = match text.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase())
+        {
+            Some(scheme) if scheme == "http" || scheme == "https" => scheme == "https",
+            Some(_) => return Err(format!("its scheme is neither http nor https; {HINT}")),
+            None => return Err(format!("it has no scheme; {HINT}")),
         };
-        let encrypted = scheme.eq_ignore_ascii_case("https");
-        if !encrypted && !scheme.eq_ignore_ascii_case("http") {
-            return Err(format!("its scheme is neither http nor https; {example}"));
+        if text.contains('#') {
+            return Err("a fragment (#…) is never sent to a server; remove it".to_owned());
         }
-        let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        let (authority, rest) = rest.split_at(end);
-        if rest.contains('#') {
-            return Err("a fragment (#…) is never sent to a server; leave it out".to_owned());
-        }
-        if authority.contains('@') {
-            return Err("it has credentials before an @; leave them out, and give them with \
-                        `basic_auth` or `header`, which keeps them out of every message"
-                .to_owned());
-        }
-        let authority = Authority::with_default(
-            authority,
-            Some(if encrypted { HTTPS_PORT } else { HTTP_PORT }),
-        )?;
-        let (path, query) = match rest.split_once('?') {
-            Some((path, query)) => (path, Some(query)),
-            None => (rest, None),
-        };
-        let bad = |byte: u8| !byte.is_ascii_graphic() || br#""<>\^`{|}"#.contains(&byte);
-        if let Some(at) = rest.bytes().position(bad) {
+        // The parser tolerates some of these, but servers and proxies do not.
+        if let Some(at) = text.find(|c: char| !c.is_ascii_graphic() || r#""<>\^`{|}"#.contains(c)) {
+            let at = at + 1;
             return Err(format!(
-                "its path or query has a character, at byte {} behind the host, that a URL cannot \
-                 have; percent-encode it (a space is %20)",
-                at + 1
+                "byte {at} is not allowed in a URL; percent-encode it (a space is %20)"
             ));
         }
-        let path = if path.is_empty() { "/" } else { path }.to_owned();
-        Ok(Url { encrypted, authority, path, query: query.map(str::to_owned) })
+        let uri = Uri::try_from(text).map_err(|_| {
+            format!("its host or port is invalid; {HINT}, with an IPv6 address in brackets: [::1]")
+        })?;
+        let authority = uri.authority().ok_or(format!("it has no host; {HINT}"))?;
+        let authority = Authority::checked(authority, Some(if encrypted { 443 } else { 80 }))?;
+        let (path, query) = (uri.path().to_owned(), uri.query().map(str::to_owned));
+        Ok(Url { encrypted, authority, path, query })
     }
-}
 
-impl Url {
     /// Scheme, host and port.
     pub fn origin(&self) -> String {
         format!("http{}://{}", if self.encrypted { "s" } else { "" }, self.authority)
@@ -103,61 +94,46 @@ impl fmt::Debug for Url {
 }
 
 impl Authority {
-    /// `host:port`. Fails with what is wrong, and what would be right.
+    /// Parses `host:port`.
+    ///
+    /// # Errors
+    /// Returns what is wrong and how to fix it.
     pub fn parse(text: &str) -> Result<Authority, String> {
         if text.contains("://") {
             return Err("this kind of target takes host:port, without a scheme".to_owned());
         }
-        Self::with_default(text, None)
+        let hint = "write it as host:port, with an IPv6 address in brackets: [::1]:port";
+        Self::checked(&text.parse().map_err(|_| hint)?, None)
     }
 
-    fn with_default(text: &str, default: Option<u16>) -> Result<Authority, String> {
-        let (host, port) = match text.strip_prefix('[') {
-            Some(rest) => {
-                let Some((host, port)) = rest.split_once(']') else {
-                    return Err("the [ of its IPv6 address has no ]".to_owned());
-                };
-                if host.parse::<std::net::Ipv6Addr>().is_err() {
-                    return Err("what is in [] is not an IPv6 address".to_owned());
-                }
-                match port.strip_prefix(':') {
-                    Some(port) => (host, Some(port)),
-                    None if port.is_empty() => (host, None),
-                    None => return Err("between ] and the port there must be a colon".to_owned()),
-                }
-            }
-            None => match text.split_once(':') {
-                Some((_, port)) if port.contains(':') => {
-                    return Err("an IPv6 address is written in brackets: [::1]:port".to_owned());
-                }
-                Some((host, port)) => (host_checked(host)?, Some(port)),
-                None => (host_checked(text)?, None),
-            },
+    fn checked(parsed: &uri::Authority, default_port: Option<u16>) -> Result<Authority, String> {
+        if parsed.as_str().contains('@') {
+            return Err("it contains credentials; remove them and use `basic_auth` or `header`, \
+                        which keep them out of messages"
+                .to_owned());
+        }
+        let (host, port) = (parsed.host(), &parsed.as_str()[parsed.host().len()..]);
+        let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+        let is_valid = match address {
+            Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
+            None => (1..=MAX_HOST_BYTES).contains(&host.len()) && host.bytes().all(is_name),
         };
-        let port = match port {
-            Some(port) => {
-                let number = port.parse().ok().filter(|&number: &u16| number > 0);
-                let plain = port.bytes().all(|byte| byte.is_ascii_digit());
-                number.filter(|_| plain).ok_or("its port is not a number from 1 to 65535")?
-            }
-            None => default.ok_or("it has no port; write host:port")?,
+        if !is_valid {
+            return Err(
+                "its host is not a hostname, an IPv4 address or an IPv6 address in brackets"
+                    .to_owned(),
+            );
+        }
+        let port = match port.strip_prefix(':') {
+            None if port.is_empty() => default_port.ok_or("it has no port; write host:port")?,
+            digits => (digits.filter(|digits| !digits.starts_with('+')))
+                .and_then(|digits| digits.parse().ok())
+                .filter(|port| *port > 0)
+                .ok_or("its port is not a number from 1 to 65535")?,
         };
-        Ok(Authority { host: host.to_owned(), port })
+        Ok(Authority { host: address.unwrap_or(host).to_owned(), port })
     }
-}
-
-fn host_checked(host: &str) -> Result<&str, String> {
-    if host.is_empty() {
-        return Err("it has no host".to_owned());
-    }
-    let good = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    if host.len() > MAX_HOST_BYTES || !host.bytes().all(good) {
-        return Err(format!(
-            "its host is longer than {MAX_HOST_BYTES} bytes or has other characters than letters, \
-             digits, '-', '.', '_' and '~'"
-        ));
-    }
-    Ok(host)
 }
 
 impl fmt::Display for Authority {
@@ -172,16 +148,9 @@ impl fmt::Display for Authority {
 
 /// Appends `text`, percent-encoded where a segment of a path cannot have it as it stands.
 pub fn percent_encode(text: &str, out: &mut String) {
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            const HEX: &[u8; 16] = b"0123456789ABCDEF";
-            out.push('%');
-            out.push(char::from(HEX[usize::from(byte >> 4)]));
-            out.push(char::from(HEX[usize::from(byte & 15)]));
-        }
-    }
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    out.extend(utf8_percent_encode(text, RESERVED));
 }
 
 /// Names and values as a query or a form: `a=1&b=x%20y`.

@@ -9,7 +9,8 @@ use std::borrow::Borrow;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_limits::{DEFAULT_NOTIFY_RESEND_DELAY, MAX_NOTIFY_BATCH};
-use tachometer_net::client::{Client, Settings};
+use tachometer_net::client::Client;
+use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_query::inside::calendar::rfc3339_millis;
@@ -27,7 +28,8 @@ use tachometer_query::inside::calendar::rfc3339_millis;
 /// while a member is down, and a resent alert replaces its queued copy.
 ///
 /// `$externalLabels` and `$externalURL` come from [`RuleSettings`](tachometer_rules::RuleSettings).
-/// The labels are added to each alert that lacks them. The URL is the prefix of the alert's
+/// The labels are added to each alert that lacks them, as are those that
+/// [identify the process](super::NotifierBuilder::external_label). The URL is the prefix of the alert's
 /// `generatorURL`, which contains the rule's expression as written, whereas Prometheus reformats
 /// it.
 ///
@@ -75,13 +77,13 @@ impl Alertmanager {
     /// Where its API is, for each URL.
     pub(super) fn endpoints(&self) -> Result<Vec<Url>, Error> {
         if self.urls.is_empty() {
-            let reason = "there is none; give it one for each Alertmanager".to_owned();
+            let reason = "there is none; list one URL for each Alertmanager".to_owned();
             return Err(Error::InvalidSetting { setting: "urls", reason });
         }
         let endpoint = |text: &String| {
             let mut url = parse(text)?;
             if url.query.is_some() {
-                let reason = "the URL of an Alertmanager has no query; leave it out".to_owned();
+                let reason = "the URL of an Alertmanager must not have a query".to_owned();
                 return Err(Error::InvalidSetting { setting: "url", reason });
             }
             url.path = format!("{}/api/v2/alerts", url.path.trim_end_matches('/'));

@@ -13,10 +13,12 @@ use super::worker::{self, Deliver};
 use super::{Notifier, Route, Way};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::inside::{EngineHandle, checked_labels};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
-use tachometer_net::client::Client;
+use tachometer_net::client::{Client, Options};
+use tachometer_net::identity::add_instance;
+use tachometer_query::Labels;
 use tachometer_rules::inside::millis;
 
 /// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].
@@ -60,14 +62,26 @@ impl Handler {
         }
         self.pace.check()
     }
+
+    #[doc(hidden)]
+    /// Checks its connection settings, including their files.
+    pub fn check_files(&self) -> Result<(), Error> {
+        let (urls, http) = match &self.kind {
+            Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
+            Kind::Webhook(handler) => (vec![parse(&handler.url)?], &handler.http),
+            Kind::Log(_) | Kind::Callback(_) => return Ok(()),
+        };
+        urls.iter().try_for_each(|url| Client::new(url, http, Options::default()).map(drop))
+    }
 }
 
 /// A builder for a [`Notifier`].
-#[must_use = "nobody is told until `start`"]
+#[must_use = "no notifications are sent until `start`"]
 pub struct NotifierBuilder {
     engine: EngineHandle,
     registry: Registry,
     handlers: Vec<(String, Handler)>,
+    labels: Vec<(String, String)>,
     flush_limit: Duration,
 }
 
@@ -86,6 +100,7 @@ impl NotifierBuilder {
             engine: engine.handle(),
             registry: engine.registry().clone(),
             handlers: Vec::new(),
+            labels: Vec::new(),
             flush_limit: DEFAULT_NOTIFY_FLUSH_LIMIT,
         }
     }
@@ -94,6 +109,20 @@ impl NotifierBuilder {
     /// in log and error messages, and in a webhook's `receiver` field.
     pub fn handler(mut self, name: impl Into<String>, handler: impl Into<Handler>) -> Self {
         self.handlers.push((name.into(), handler.into()));
+        self
+    }
+
+    /// Adds a label to each alert that is sent to Alertmanager or a webhook and has no label of
+    /// that name. An empty value omits a label that would be added by default.
+    ///
+    /// By default, alerts get the engine's [labels](tachometer_engine::EngineBuilder::label) and an
+    /// `instance` label with the hostname and process ID. Without it, Alertmanager would merge the
+    /// alerts of different processes, and one process could resolve the alert of another. Omit
+    /// `instance` only if that is intended, as for two monitors of the same targets.
+    pub fn external_label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        let name = name.into();
+        self.labels.retain(|label| label.0 != name);
+        self.labels.push((name, value.into()));
         self
     }
 
@@ -121,11 +150,14 @@ impl NotifierBuilder {
         }
         for (at, (name, _)) in self.handlers.iter().enumerate() {
             if name.is_empty() || self.handlers[..at].iter().any(|(other, _)| other == name) {
-                let reason = format!("{name:?} is empty or given twice; give each its own");
+                let reason =
+                    format!("{name:?} is empty or used twice; give each handler a unique name");
                 return invalid("handler's name", reason);
             }
         }
-        let (mut routes, mut endpoints, mut wants) = (Vec::new(), Vec::new(), Wants::default());
+        let mut wants =
+            Wants { labels: external_labels(self.labels, &self.engine)?, ..Wants::default() };
+        let (mut routes, mut endpoints) = (Vec::new(), Vec::new());
         for (name, handler) in self.handlers {
             let (way, added) = prepare(&self.engine, &self.registry, &name, handler, &mut wants)
                 .map_err(|error| of_handler(error, &name))?;
@@ -137,7 +169,7 @@ impl NotifierBuilder {
             return Err(Error::TooMany {
                 what: "endpoints of one notifier".to_owned(),
                 limit: MAX_NOTIFY_ENDPOINTS,
-                advice: "let Alertmanager tell the others",
+                advice: "send the alerts to Alertmanager, and let it notify the other receivers",
             });
         }
         let NotifierBuilder { engine, flush_limit, .. } = self;
@@ -160,6 +192,19 @@ impl NotifierBuilder {
         }
         Ok(notifier)
     }
+}
+
+/// Completes the `given` labels with those that identify the process.
+fn external_labels(
+    mut given: Vec<(String, String)>,
+    engine: &EngineHandle,
+) -> Result<Labels, Error> {
+    checked_labels(given.clone(), tachometer_engine::Kind::Gauge)?;
+    let of_engine = engine.labels();
+    add_instance(&mut given, &of_engine);
+    let lacking = of_engine.iter().filter(|label| given.iter().all(|other| other.0 != label.0));
+    let all = lacking.chain(&given).filter(|(_, value)| !value.is_empty());
+    Ok(Labels::new(all.map(|(name, value)| (&**name, &**value))))
 }
 
 /// What a handler is told, and its endpoints.
@@ -185,9 +230,11 @@ fn prepare(
         Kind::Alertmanager(handler) => {
             let (mut endpoints, mut origins) = (Vec::new(), Vec::new());
             for url in handler.endpoints()? {
-                let (origin, client) = (url.origin(), Client::new(&url, &handler.http)?);
+                let (origin, client) =
+                    (url.origin(), Client::new(&url, &handler.http, Options::default())?);
                 if origins.contains(&origin) {
-                    let reason = format!("{origin} is there twice; give each a handler of its own");
+                    let reason =
+                        format!("{origin} is listed twice; add a separate handler for each path");
                     return Err(Error::InvalidSetting { setting: "urls", reason });
                 }
                 endpoints.push(endpoint(&origin, Box::new(alertmanager::Sender(client)))?);
@@ -199,7 +246,9 @@ fn prepare(
         Kind::Webhook(handler) => {
             wants.groups = true;
             let url = parse(&handler.url)?;
-            let client = Client::new(&url, &handler.http)?;
+            let mut options = Options::default();
+            options.secrets.add_query(url.query.as_deref().unwrap_or_default());
+            let client = Client::new(&url, &handler.http, options)?;
             let deliver = Box::new(webhook::Sender { client, receiver: name.to_owned() });
             Ok((Way::Groups, vec![endpoint(&url.origin(), deliver)?]))
         }

@@ -5,7 +5,7 @@ use super::worker::Outcome;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::inside::unix_now;
-use tachometer_net::client::{Client, Why};
+use tachometer_net::client::{Client, Method, Why};
 use tachometer_net::retry::retry_after;
 use tachometer_net::url::Url;
 
@@ -18,7 +18,7 @@ pub(super) fn parse(url: &str) -> Result<Url, Error> {
 pub(super) fn post(client: &Client, body: &[u8], limit: Duration) -> Outcome {
     let origin = client.origin();
     let headers = [("content-type", "application/json")];
-    let answer = match client.ask("", &headers, Some(body), limit) {
+    let mut answer = match client.send(Method::POST, "", &headers, body, limit) {
         Ok(answer) => answer,
         Err(error) => {
             let said = format!("{origin}: {}", error.said);
@@ -30,16 +30,16 @@ pub(super) fn post(client: &Client, body: &[u8], limit: Duration) -> Outcome {
         return Outcome::Arrived;
     }
     let asked = answer.header("retry-after").and_then(|value| retry_after(value, unix_now()));
-    let said = answer.beginning();
-    if matches!(status, 408 | 429 | 500..=599) {
+    let said = answer.message();
+    if matches!(status, 408 | 429 | 500..=599) || answer.awaits_credentials() {
         let said = format!("{origin} answers {status}: {said}");
         return Outcome::Failed { why: Failure::Status, said, asked };
     }
     let advice = match status {
-        300..=399 => "it wants another URL; give it that one",
-        401 | 403 => "give it other credentials",
-        404 | 405 => "the path of the URL is not the right one",
-        _ => "it does not take what it was sent",
+        300..=399 => "redirects are not followed; configure the final URL",
+        401 | 403 => "check the handler's credentials",
+        404 | 405 => "check the path of the URL",
+        _ => "the receiver rejected the message",
     };
     let said = format!("{origin} answers {status} ({advice}): {said}");
     Outcome::Refused { said, apart: matches!(status, 400 | 413 | 422) }

@@ -57,10 +57,11 @@
 //!
 //! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
 //! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.
-//! Other 3xx and 4xx responses are permanent, and the notification is dropped. If such a response
+//! Other 3xx and 4xx responses are permanent, and the notification is dropped, except that
+//! 401 and 403 are retried if credentials come from a file, which may be about to change. If such a response
 //! rejects a batch of alerts, each alert is first retried on its own. Redirects are not followed.
 //!
-//! `https://` URLs require the `tls` feature. Proxy environment variables are ignored.
+//! `https://` URLs require the `tls` feature.
 //!
 //! # Limits
 //!
@@ -68,6 +69,7 @@
 //! durations.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 mod alertmanager;
 mod builder;

@@ -34,14 +34,14 @@ impl Pace {
     pub(super) fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason| Err(Error::InvalidSetting { setting, reason });
         if !(1..=MAX_NOTIFY_QUEUE).contains(&self.queue) {
-            let reason = format!("{} is not from 1 to {MAX_NOTIFY_QUEUE}", self.queue);
+            let reason = format!("{} is outside the range 1 to {MAX_NOTIFY_QUEUE}", self.queue);
             return invalid("queue", reason);
         }
         at_least("time_limit", self.limit)?;
         at_least("retry", self.first)?;
         if self.longest < self.first {
             let reason = format!(
-                "the longest pause, {:?}, is shorter than the first, {:?}",
+                "the longest delay, {:?}, is shorter than the first, {:?}",
                 self.longest, self.first
             );
             return invalid("retry", reason);

@@ -23,6 +23,8 @@ pub(super) struct Wants {
     pub(super) groups: bool,
     /// Whether somebody wants to hear of pending alerts.
     pub(super) pending: bool,
+    /// The external labels that apply unless the rules' settings have others of the same name.
+    pub(super) labels: Labels,
 }
 
 /// What is to be told after one evaluation.
@@ -85,6 +87,7 @@ impl Tracker {
             due.notices.extend(pending(evaluation, rules));
         }
         let mut changed = Changed::new();
+        let external = with_external(&rules.settings.external_labels, &self.wants.labels);
         for running in &rules.groups {
             let of_group = running.group.rules().iter().zip(&running.rules).enumerate();
             for (number, (rule, state)) in
@@ -97,6 +100,7 @@ impl Tracker {
                     now_ms,
                     rules,
                     missed,
+                    external: &external,
                     interval_ms: millis(running.interval),
                     evaluations: self.evaluations,
                     place: &place,
@@ -118,7 +122,7 @@ impl Tracker {
                 let others = self.others(&file, &group, &changed, rules, now_ms);
                 let (file, group) = (file.into(), group.into());
                 let external_url = rules.settings.external_url.trim_end_matches('/').into();
-                let external_labels = rules.settings.external_labels.clone();
+                let external_labels = external.clone();
                 Change { file, group, changed, others, external_url, external_labels }
             });
             due.changes.extend(changes);
@@ -184,6 +188,7 @@ struct OfRule<'a> {
     now_ms: i64,
     rules: &'a Rules,
     missed: &'a HashSet<Labels>,
+    external: &'a Labels,
     interval_ms: i64,
     evaluations: u64,
     place: &'a Place,
@@ -260,7 +265,7 @@ impl OfRule<'_> {
         let until = 4_i64.saturating_mul(resend_ms.max(self.interval_ms));
         let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(until));
         Posting {
-            labels: with_external(&alert.labels, &self.rules.settings.external_labels),
+            labels: with_external(&alert.labels, self.external),
             annotations: alert.annotations.clone(),
             starts_ms: starts_ms(alert),
             ends_ms,

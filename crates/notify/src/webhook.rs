@@ -9,8 +9,9 @@ use super::worker::{Deliver, Outcome};
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_limits::MAX_WEBHOOK_ALERTS;
-use tachometer_net::client::{Client, Settings};
+use tachometer_limits::{MAX_WEBHOOK_ALERTS, cut};
+use tachometer_net::client::Client;
+use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
 use tachometer_query::inside::calendar::rfc3339_millis;
 use tachometer_rules::AlertState;
@@ -28,6 +29,8 @@ use tachometer_rules::AlertState;
 /// - `externalURL` comes from [`RuleSettings`](tachometer_rules::RuleSettings), as do the external
 ///   labels that are added to each alert.
 /// - `truncatedAlerts` is the number of unchanged firing alerts that did not fit in the message.
+/// - `text` is a summary for people. It is not part of Alertmanager's format, and lets you use the
+///   URL of a Slack or Mattermost incoming webhook.
 ///
 /// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
 ///
@@ -107,6 +110,7 @@ struct Body<'a> {
     version: &'static str,
     group_key: String,
     truncated_alerts: usize,
+    text: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -147,6 +151,7 @@ impl<'a> Body<'a> {
             group_key: format!("{{}}:{group_labels}"),
             group_labels,
             truncated_alerts: change.others.len() - others.len(),
+            text: summary(&alerts),
             alerts,
         }
     }
@@ -167,6 +172,31 @@ impl<'a> Item<'a> {
             generator_url: &told.generator_url,
         }
     }
+}
+
+/// One line for each of the first alerts, in Slack's message format.
+fn summary(alerts: &[Item<'_>]) -> String {
+    // Slack truncates messages at 40,000 characters.
+    const LINES: usize = 20;
+    const LINE_BYTES: usize = 380;
+    let line = |item: &Item<'_>| {
+        let name = item.labels.get("alertname").unwrap_or_default();
+        let about =
+            ["summary", "description"].into_iter().find_map(|key| item.annotations.get(key));
+        let others = item.labels.iter().filter(|(label, _)| *label != "alertname");
+        let labels: Vec<_> = others.map(|(label, value)| format!("{label}={value}")).collect();
+        let about = about.map_or(String::new(), |about| format!(": {about}"));
+        let line =
+            format!("[{}] {name}{about} ({})", item.status.to_uppercase(), labels.join(", "));
+        // Unescaped, a label could mention a whole channel or forge a link.
+        let line = cut(&line, LINE_BYTES).replace(char::is_control, " ");
+        line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    };
+    let mut lines: Vec<_> = alerts.iter().take(LINES).map(line).collect();
+    if alerts.len() > LINES {
+        lines.push(format!("and {} more", alerts.len() - LINES));
+    }
+    lines.join("\n")
 }
 
 /// What all of them have.

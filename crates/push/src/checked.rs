@@ -1,17 +1,19 @@
-//! A target whose settings were checked: all that its lane needs to know.
+//! A target whose settings have been validated.
 
-use super::http::Method;
 use super::protocol::Protocol;
-use super::secret::Secret;
-use super::stream::Tls;
-use super::target::Settings;
+use super::sender::Transport;
+use super::target::{Method, Settings};
 use std::sync::Arc;
+use tachometer_engine::Error;
 use tachometer_engine::inside::Labels;
+use tachometer_net::client::Lookup;
+use tachometer_net::identity::add_instance;
+use tachometer_net::settings;
 use tachometer_net::url::{Authority, Url};
 
 pub(super) struct CheckedTarget {
     pub(super) name: String,
-    pub(super) destination: Arc<Destination>,
+    pub(super) destination: Destination,
     pub(super) protocol: Box<dyn Protocol>,
     pub(super) settings: Settings,
 }
@@ -19,35 +21,42 @@ pub(super) struct CheckedTarget {
 impl CheckedTarget {
     /// The labels that every series gets, given those that the engine adds.
     pub(super) fn labels(&self, engine: &Labels) -> Labels {
-        let (mut labels, name) = (self.settings.labels.clone(), "instance");
-        let told = !engine.is_empty() || labels.iter().any(|label| label.0 == name);
-        if self.settings.says_instance && !told {
-            labels.push((name.to_owned(), instance()));
+        let mut labels = self.settings.labels.clone();
+        if self.settings.says_instance {
+            add_instance(&mut labels, engine);
         }
         labels.retain(|label| !label.1.is_empty());
         labels.sort_unstable();
         labels.into()
     }
+
+    /// Creates the target's client and reads its files.
+    pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
+        Transport::new(&self.destination, lookup).map_err(|error| of_target(error, &self.name))
+    }
 }
 
-/// What tells this process from others: its host's name and its number.
-pub(super) fn instance() -> String {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    format!("{}:{}", host.trim(), std::process::id())
+/// Adds the target's name to an error.
+pub(super) fn of_target(mut error: Error, name: &str) -> Error {
+    if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
+    {
+        text.insert_str(0, &format!("push target {name:?}: "));
+    }
+    error
 }
 
 pub(super) struct Destination {
-    pub(super) authority: Authority,
     pub(super) way: Way,
-    pub(super) tls: Option<Tls>,
-    pub(super) headers: Vec<(String, Secret)>,
+    pub(super) http: settings::Settings,
+    /// The query of the URL as it was given, whose values may be tokens.
+    pub(super) secret_query: String,
 }
 
 pub(super) enum Way {
     Http(Method, Url),
     #[cfg(feature = "grpc")]
-    Grpc(::http::Uri),
-    Lines,
-    /// Of at most so many bytes.
-    Datagrams(usize),
+    Grpc(Url),
+    Lines(Authority),
+    /// With the maximum size of a datagram.
+    Datagrams(Authority, usize),
 }

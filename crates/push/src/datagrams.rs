@@ -1,53 +1,68 @@
-//! Lines over UDP, in datagrams of whole lines.
+//! Sends lines over UDP, in datagrams of whole lines.
 
-use super::attempt::{Outcome, Woken, broken, until};
-use super::own::Failure;
-use mio::net::UdpSocket;
-use std::io::ErrorKind;
-use std::time::Instant;
+use super::outcome::Outcome;
+use super::own;
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use tachometer_export::inside::end_of_lines;
 use tachometer_limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
+use tachometer_net::client::{Deadline, Dialer, Failure, Why};
 
-/// Sends lines in datagrams of at most `most` bytes, a few at a time: nobody says when the receiver's buffer is full.
-pub(super) async fn send(
-    socket: &UdpSocket,
+/// Sends `lines` in datagrams of at most `most` bytes. They go in short bursts, because UDP does not
+/// report a full receive buffer.
+pub(super) fn send(
+    dialer: &Dialer,
     lines: &[u8],
     most: usize,
-    end: Option<Instant>,
-    woken: &Woken,
-) -> Outcome {
+    deadline: Deadline,
+) -> Result<Outcome, Failure> {
+    let socket = connect(&dialer.addresses(deadline)?)?;
     let mut sent = 0;
-    let error = loop {
-        let mut burst = 0;
-        let sending = until(end, || {
-            while sent < lines.len() && burst < PUSH_DATAGRAMS_AT_ONCE {
-                let len = datagram(&lines[sent..], most);
-                socket.send(&lines[sent..sent + len])?;
-                sent += len;
-                burst += 1;
+    let mut send_all = || {
+        loop {
+            socket.set_write_timeout(Some(deadline.left()?))?;
+            for _ in 0..PUSH_DATAGRAMS_AT_ONCE {
+                if dialer.is_aborted() {
+                    return Err(ErrorKind::ConnectionAborted.into());
+                }
+                if sent < lines.len() {
+                    sent += socket.send(&lines[sent..][..whole_lines(&lines[sent..], most)])?;
+                }
             }
-            Ok(())
-        });
-        match sending.await {
-            Err(error) => break error,
-            Ok(()) if sent == lines.len() => return Outcome::Taken,
-            Ok(()) if end.is_some_and(|end| Instant::now() >= end) => {
-                break ErrorKind::TimedOut.into();
+            if sent == lines.len() {
+                return io::Result::Ok(());
             }
-            Ok(()) => woken.sleep(PUSH_DATAGRAMS_PAUSE).await,
+            std::thread::sleep(PUSH_DATAGRAMS_PAUSE);
         }
     };
-    match broken(&error, "while sending datagrams") {
-        failed if sent == 0 => failed,
-        Outcome::Failed(Failure::Closed, why) => {
-            Outcome::CutOff(sent, Box::new(Outcome::Failed(Failure::Partial, why)))
-        }
-        failed => Outcome::CutOff(sent, Box::new(failed)),
-    }
+    let Err(error) = send_all() else { return Ok(Outcome::delivered()) };
+    let failure = Failure::of_io(&error, "while sending datagrams");
+    let outcome = match failure.why {
+        _ if sent == 0 => return Err(failure),
+        Why::Closed => Outcome::Failed(own::Failure::Partial, failure.said),
+        _ => failure.into(),
+    };
+    Ok(Outcome::CutOff(sent, Box::new(outcome)))
 }
 
-/// Bytes of the next datagram: as many whole lines as fit; a line that does not fit, alone.
-fn datagram(lines: &[u8], most: usize) -> usize {
+/// Returns a socket for the first address that has a route.
+fn connect(addresses: &[SocketAddr]) -> Result<UdpSocket, Failure> {
+    let mut last = String::new();
+    for address in addresses {
+        let any = match address {
+            SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
+            SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
+        };
+        match UdpSocket::bind(any).and_then(|socket| socket.connect(address).map(|()| socket)) {
+            Ok(socket) => return Ok(socket),
+            Err(error) => last = format!("{address}: {error}"),
+        }
+    }
+    Err(Failure::new(Why::Connect, format!("cannot connect to {last}")))
+}
+
+/// Returns the length of the whole lines that fit in `most` bytes, or of the first if none does.
+pub(super) fn whole_lines(lines: &[u8], most: usize) -> usize {
     if lines.len() <= most {
         return lines.len();
     }
@@ -61,12 +76,12 @@ mod tests {
 
     #[test]
     fn datagrams_end_where_lines_do() {
-        assert_eq!(datagram(b"a:1\nb:2\nc:3\n", 100), 12);
-        assert_eq!(datagram(b"a:1\nb:2\nc:3\n", 11), 8);
-        assert_eq!(datagram(b"a:1\nb:2\nc:3\n", 4), 4);
-        assert_eq!(datagram(b"a:1\nb:2\nc:3\n", 3), 4);
-        assert_eq!(datagram(b"abcdef", 3), 6);
+        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 100), 12);
+        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 11), 8);
+        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 4), 4);
+        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 3), 4);
+        assert_eq!(whole_lines(b"abcdef", 3), 6);
         // A negative gauge of StatsD stays with the zero before it.
-        assert_eq!(datagram(b"a:1|c\nb:0|g\nb:-5|g\n", 13), 6);
+        assert_eq!(whole_lines(b"a:1|c\nb:0|g\nb:-5|g\n", 13), 6);
     }
 }

@@ -1,19 +1,19 @@
 //! Targets by format: what each needs beside an address, and the options that it alone has.
 
-use super::checked::instance;
-#[cfg(feature = "remote-write")]
-use super::http::Method;
 use super::otlp::OtlpProtocol;
 use super::protocol::{Page, Protocol};
 #[cfg(feature = "remote-write")]
 use super::remote_write::RemoteWrite;
 use super::statsd::Statsd;
-use super::target::{Address, Place, Target};
+use super::target::{Address, Method, Place, Target};
 use tachometer_engine::Error;
 use tachometer_export::{GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality};
 #[cfg(feature = "remote-write")]
 use tachometer_export::{RemoteWriteEncoder, RemoteWriteVersion};
 use tachometer_limits::DEFAULT_PUSH_DATAGRAM_BYTES;
+use tachometer_net::identity::instance;
+use tachometer_net::secret::Credential;
+use tachometer_net::settings::Scheme;
 use tachometer_net::url::{Url, form};
 
 /// What makes the payloads, until the target's settings are all known.
@@ -33,6 +33,7 @@ pub(super) struct Otlp {
     json: bool,
     temporality: Temporality,
     resource: Vec<(String, String)>,
+    explicit_buckets: bool,
 }
 
 /// Settings of a [`StatsdEncoder`].
@@ -72,7 +73,7 @@ impl Format {
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(_) if gzip => {
-                return Err(("gzip", "remote write has a compression of its own".to_owned()));
+                return Err(("gzip", "remote write is always compressed with Snappy".to_owned()));
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(Remote { version, classic, ends }) => {
@@ -81,9 +82,16 @@ impl Format {
             }
             #[cfg(feature = "grpc")]
             Format::Otlp(Otlp { json: true, .. }) if matches!(at, Address::Web(_, Place::Grpc)) => {
-                return Err(("json", "OTLP over gRPC is protobuf".to_owned()));
+                return Err(("json", "OTLP over gRPC supports only protobuf".to_owned()));
             }
-            Format::Otlp(settings) => Box::new(OtlpProtocol::new(settings.encoder()?)),
+            Format::Otlp(settings) => {
+                let explicit = settings.explicit_buckets;
+                let mut protocol = OtlpProtocol::new(settings.encoder()?);
+                if explicit {
+                    protocol.use_explicit_buckets();
+                }
+                Box::new(protocol)
+            }
         })
     }
 }
@@ -106,11 +114,12 @@ impl Otlp {
 pub(super) struct Endpoint {
     path: &'static str,
     query: String,
+    pub(super) method: Method,
 }
 
 impl Endpoint {
-    fn new(path: &'static str, parameters: &[(&str, &str)]) -> Endpoint {
-        Endpoint { path, query: form(parameters.iter().copied()) }
+    pub(super) fn new(path: &'static str, parameters: &[(&str, &str)]) -> Endpoint {
+        Endpoint { path, query: form(parameters.iter().copied()), method: Method::Post }
     }
 
     /// The URL of the endpoint at the server at `base`, which may have a path in front of it.
@@ -120,7 +129,10 @@ impl Endpoint {
     pub(super) fn at(&self, mut base: Url) -> Result<Url, String> {
         base.path.truncate(base.path.trim_end_matches('/').len());
         if base.path.ends_with(self.path) {
-            return Err(format!("give the server's URL without {}: it is added to it", self.path));
+            return Err(format!(
+                "give the server's URL without {}, which is appended automatically",
+                self.path
+            ));
         }
         base.path.push_str(self.path);
         if !self.query.is_empty() {
@@ -140,6 +152,13 @@ impl Target {
     /// [`resource`](Target::resource). The `service.instance.id` attribute defaults to the hostname
     /// and process ID.
     ///
+    /// The standard [`OTEL_*` variables](Target::otlp_from_env) change these defaults.
+    ///
+    /// Histograms are sent as exponential histograms. If the receiver responds that it does not
+    /// accept them, as Prometheus up to 3.7 does without `--enable-feature=native-histograms`, the
+    /// target switches to [explicit buckets](Target::classic_histograms) and converts the queued
+    /// payloads.
+    ///
     /// If the receiver accepts a request but rejects some of its points, they are counted in
     /// `tachometer_push_rejected_points_total`, and [`TargetStatus`](super::TargetStatus) holds the
     /// receiver's message.
@@ -158,7 +177,11 @@ impl Target {
     /// ```
     pub fn otlp(url: impl Into<String>) -> Target {
         let place = Place::Endpoint(Endpoint::new("/v1/metrics", &[]));
-        Self::web(url, place, Format::Otlp(Otlp::default()))
+        Self::otlp_at(url, place)
+    }
+
+    pub(super) fn otlp_at(url: impl Into<String>, place: Place) -> Target {
+        Self::web(url, place, Format::Otlp(Otlp::default())).with_otel_defaults()
     }
 
     /// Creates a target that pushes to `url` with Prometheus remote write. Requires the
@@ -226,7 +249,7 @@ impl Target {
     /// ```
     #[cfg(feature = "grpc")]
     pub fn otlp_grpc(url: impl Into<String>) -> Target {
-        Self::web(url, Place::Grpc, Format::Otlp(Otlp::default()))
+        Self::otlp_at(url, Place::Grpc)
     }
 
     /// Creates a target that pushes the InfluxDB line protocol to `database` on an InfluxDB 1.x or
@@ -299,7 +322,7 @@ macro_rules! options {
 }
 
 impl Target {
-    options! { Otlp, "only OTLP has it":
+    options! { Otlp, "only OTLP targets have this setting":
         /// Sets whether [OTLP](Target::otlp) is encoded as JSON instead of protobuf.
         json(json: bool) => |otlp| otlp.json = json;
         /// Sets whether [OTLP](Target::otlp) counters and histograms are cumulative or deltas.
@@ -310,15 +333,12 @@ impl Target {
     }
 
     #[cfg(feature = "remote-write")]
-    options! { RemoteWrite, "only remote write has it":
+    options! { RemoteWrite, "only remote write targets have this setting":
         /// Sets the [remote write](Target::remote_write) version to try first.
         ///
         /// If the receiver does not support 2.0 (it responds with 400 or 415, or does not report
         /// how much it wrote), the target resends the data as 1.0 and uses 1.0 from then on.
         version(version: RemoteWriteVersion) => |remote| remote.version = version;
-        /// Sets whether [remote write](Target::remote_write) sends classic histograms, for
-        /// receivers that do not support native histograms.
-        classic_histograms(classic: bool) => |remote| remote.classic = classic;
         /// Sets whether [remote write](Target::remote_write) marks all series as stale when the
         /// pusher stops. The default is `true`, as the specification requires.
         ///
@@ -328,7 +348,25 @@ impl Target {
         end_series(end: bool) => |remote| remote.ends = end;
     }
 
-    options! { Statsd, "only StatsD has it":
+    /// Sets whether remote write and [OTLP](Target::otlp) send histograms with the explicit bounds
+    /// of their [`Buckets`](tachometer_engine::Buckets), for receivers that do not support native
+    /// or exponential histograms.
+    pub fn classic_histograms(mut self, classic: bool) -> Target {
+        match &mut self.format {
+            Format::Otlp(otlp) => otlp.explicit_buckets = classic,
+            #[cfg(feature = "remote-write")]
+            Format::RemoteWrite(remote) => remote.classic = classic,
+            _ => {
+                self.misused = Some((
+                    "classic_histograms",
+                    "only remote write and OTLP targets have this setting",
+                ))
+            }
+        }
+        self
+    }
+
+    options! { Statsd, "only StatsD targets have this setting":
         /// Sends plain [StatsD](Target::statsd), which has no tags. Labels are appended to the
         /// metric name.
         plain() => |dialect| dialect.plain = true;
@@ -339,10 +377,14 @@ impl Target {
     pub fn token(mut self, token: &str) -> Target {
         match &self.at {
             Address::Web(_, Place::Endpoint(endpoint)) if endpoint.path == "/api/v2/write" => {
-                self.header("Authorization", format!("Token {token}"))
+                self.http.authorize(Scheme::Token("Token"), Credential::text(token));
+                self
             }
             _ => {
-                self.misused = Some(("token", "only InfluxDB 2 has it; give others with `header`"));
+                self.misused = Some((
+                    "token",
+                    "only InfluxDB 2 targets have this setting; use `bearer_token` or `header`",
+                ));
                 self
             }
         }
@@ -355,7 +397,7 @@ impl Target {
     /// and in the spool.
     pub fn gzip(mut self, gzip: bool) -> Target {
         if !matches!(self.at, Address::Web(..)) {
-            self.misused = Some(("gzip", "only HTTP has packed bodies"));
+            self.misused = Some(("gzip", "only HTTP targets have this setting"));
         }
         self.settings.gzip = gzip;
         self

@@ -5,36 +5,26 @@
 mod answers;
 mod conditions;
 
-use super::attempt::{Attempt, Delivery, Outcome};
 use super::checked::CheckedTarget;
 use super::gzip;
-use super::http::response::Response;
+use super::outcome::Outcome;
 use super::own::{self, Failure, Loss};
 use super::protocol::{Part, Payload, Protocol};
-use super::resolve::{Found, Resolver};
+use super::sender::Sender;
 use super::spool::Spool;
 use super::status::TargetStatus;
 use conditions::Conditions;
-use mio::{Registry, Token};
 use std::collections::VecDeque;
-use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::inside::{EngineHandle, Gone, Outgoing, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
-use tachometer_net::retry::Backoff;
-
-/// What all lanes use in one turn of the worker.
-pub(super) struct Surroundings<'a> {
-    pub(super) events: &'a Arc<Registry>,
-    pub(super) resolver: &'a Resolver,
-    pub(super) now: Instant,
-}
+use tachometer_net::retry::{Backoff, retry_after};
 
 pub(super) struct Lane {
-    number: usize,
+    sender: Sender,
     plan: CheckedTarget,
     spool: Spool,
     /// `None` if the engine does not record its own metrics.
@@ -57,15 +47,12 @@ pub(super) struct Lane {
     prepared: u64,
     /// Payloads that were made of it.
     parts: usize,
-    attempt: Option<Attempt>,
+    /// When the attempt in progress began.
+    attempt: Option<Instant>,
     /// No attempt before then.
     retry_at: Option<Instant>,
     /// Whether it was the server that asked for the pause.
     asked_to_wait: bool,
-    addresses: Vec<SocketAddr>,
-    looking_up: bool,
-    /// Which address is tried first: another one after each attempt that took too long.
-    preferred: usize,
     /// Whether it was logged that the target needs payloads in another form.
     logged_fallback: bool,
     conditions: Conditions,
@@ -74,7 +61,7 @@ pub(super) struct Lane {
 
 impl Lane {
     pub(super) fn new(
-        number: usize,
+        sender: Sender,
         plan: CheckedTarget,
         (spool, own): (Spool, Option<own::Target>),
         (outgoing, prepared): (Outgoing, u64),
@@ -83,10 +70,9 @@ impl Lane {
     ) -> Lane {
         let backoff = Backoff::new(plan.settings.retry.0, plan.settings.retry.1);
         let due = now.checked_add(plan.settings.every);
-        let addresses = Resolver::literal(&plan.destination.authority).into_iter().collect();
         let status = TargetStatus { name: plan.name.clone(), ..TargetStatus::default() };
         let mut lane = Lane {
-            number,
+            sender,
             conditions: Conditions::new(engine, &plan.name),
             plan,
             spool,
@@ -104,9 +90,6 @@ impl Lane {
             attempt: None,
             retry_at: None,
             asked_to_wait: false,
-            addresses,
-            looking_up: false,
-            preferred: 0,
             logged_fallback: false,
             status,
         };
@@ -117,26 +100,14 @@ impl Lane {
 
     /// When it is to be stepped although nothing happened.
     pub(super) fn next_moment(&self) -> Option<Instant> {
-        let work = match &self.attempt {
-            Some(attempt) => {
-                let over = attempt.began.checked_add(self.plan.settings.time_limit);
-                over.into_iter().chain(attempt.next_moment()).min()
-            }
-            None if self.spool.first().is_some() => self.retry_at,
-            None => None,
-        };
+        let work = self.retry_at.filter(|_| self.spool.first().is_some());
         [work, self.due].into_iter().flatten().min()
     }
 
-    pub(super) fn is_ready(&self, now: Instant) -> bool {
+    fn is_ready(&self, now: Instant) -> bool {
         self.attempt.is_none()
             && self.spool.first().is_some()
             && self.retry_at.is_none_or(|at| at <= now)
-    }
-
-    /// Whether its attempt goes on without waiting for an event.
-    pub(super) fn goes_on(&self) -> bool {
-        self.attempt.as_ref().is_some_and(Attempt::goes_on)
     }
 
     /// Whether everything was delivered.
@@ -237,124 +208,49 @@ impl Lane {
         self.observe();
     }
 
-    /// The addresses that a look-up found.
-    pub(super) fn resolved(&mut self, found: Found, around: &Surroundings<'_>) {
-        self.looking_up = false;
-        let found = match found {
-            Ok(found) if found.is_empty() => Err("its name has no address".to_owned()),
-            Ok(found) => Ok(found),
-            Err(error) => Err(format!("its name was not resolved: {error}")),
-        };
-        match found {
-            Ok(found) => {
-                let preferred = self.preferred % found.len();
-                self.addresses = found;
-                self.addresses.rotate_left(preferred);
-                self.deliver(around);
-            }
-            Err(why) if self.attempt.is_some() => {
-                self.settle(Outcome::Failed(Failure::Resolve, why), around);
-            }
-            // The attempt had ended, and said so.
-            Err(_) => {}
+    /// Starts an attempt if one is due.
+    pub(super) fn step(&mut self, now: Instant) {
+        if let Some(entry) = self.spool.first().filter(|_| self.is_ready(now)) {
+            self.sender.send(entry.payload.clone());
+            (self.attempt, self.retry_at) = (Some(now), None);
+            (self.spool.sending, self.asked_to_wait) = (true, false);
         }
     }
 
-    /// Does what can be done now; returns after one payload, so that a long spool does not hold others up.
-    pub(super) fn step(&mut self, around: &Surroundings<'_>) {
-        if self.is_ready(around.now) {
-            self.begin(around);
-        } else if let Some(attempt) = &mut self.attempt {
-            let over = around.now.saturating_duration_since(attempt.began)
-                >= self.plan.settings.time_limit;
-            match attempt.step() {
-                Some(outcome) => self.settle(outcome, around),
-                None if over => {
-                    let why = "its name was not resolved in time".to_owned();
-                    self.settle(Outcome::Failed(Failure::Resolve, why), around);
-                }
-                None => {}
-            }
-        }
-    }
-
-    fn begin(&mut self, around: &Surroundings<'_>) {
-        self.attempt = Some(Attempt::new(around.now));
-        self.spool.sending = true;
-        self.retry_at = None;
-        self.asked_to_wait = false;
-        if !self.addresses.is_empty() {
-            self.deliver(around);
-        } else if !self.looking_up {
-            match around.resolver.begin(self.number, &self.plan.destination.authority) {
-                Ok(()) => self.looking_up = true,
-                Err(error) => {
-                    let why = format!("no thread to resolve its name: {error}");
-                    self.settle(Outcome::Failed(Failure::Resolve, why), around);
-                }
-            }
-        }
-    }
-
-    /// Goes on with the attempt, now that there are addresses.
-    fn deliver(&mut self, around: &Surroundings<'_>) {
-        let (Some(attempt), Some(entry)) = (&mut self.attempt, self.spool.first()) else { return };
-        attempt.begin(Delivery {
-            destination: self.plan.destination.clone(),
-            payload: entry.payload.clone(),
-            addresses: self.addresses.clone(),
-            events: around.events.clone(),
-            // Zero wakes the worker.
-            token: Token(self.number + 1),
-            end: attempt.began.checked_add(self.plan.settings.time_limit),
-        });
-        self.step(around);
-    }
-
-    fn settle(&mut self, outcome: Outcome, around: &Surroundings<'_>) {
-        if let (Some(attempt), Some(own)) = (self.attempt.take(), &self.own) {
-            own.duration.record_duration(attempt.began.elapsed());
+    /// Ends the attempt in progress.
+    pub(super) fn settle(&mut self, outcome: Outcome, now: Instant) {
+        if let (Some(began), Some(own)) = (self.attempt.take(), &self.own) {
+            own.duration.record_duration(began.elapsed());
         }
         self.spool.sending = false;
         match outcome {
-            Outcome::Taken => {
-                self.answered(&Response { status: 200, ..Response::default() });
-            }
             Outcome::Answered(response) => {
                 if !self.answered(&response) {
-                    let asks = matches!(response.status, 429 | 503);
-                    let asked = asks.then(|| response.retry_after(unix_now())).flatten();
-                    self.pause(asked, around.now);
+                    let asked = response.answer().header("retry-after");
+                    let asked = asked.filter(|_| matches!(response.status, 429 | 503));
+                    self.pause(asked.and_then(|asked| retry_after(asked, unix_now())), now);
                 }
             }
-            #[cfg(feature = "grpc")]
             Outcome::Later(why, asked) => {
-                self.will_retry(Failure::Status, self.without_secrets(why));
-                self.pause(asked, around.now);
+                self.will_retry(Failure::Status, why);
+                self.pause(asked, now);
             }
             #[cfg(feature = "grpc")]
             Outcome::Refused(why) => {
-                self.refused(self.without_secrets(why));
-                // It is there, and answers.
+                self.refused(why);
+                // The server is reachable.
                 self.backoff.reset();
                 self.pop_lost(Loss::Refused);
             }
             Outcome::CutOff(sent, failure) => {
-                // What the system took is gone, and must not be sent twice.
+                // What the system accepted must not be sent twice.
                 self.spool.cut(sent);
                 self.backoff.reset();
-                return self.settle(*failure, around);
+                return self.settle(*failure, now);
             }
             Outcome::Failed(failure, why) => {
-                // One that is there and silent must not keep the others from being tried.
-                self.preferred += usize::from(failure == Failure::Timeout);
-                if matches!(failure, Failure::Connect | Failure::Timeout) && !self.looking_up {
-                    // The host may have moved.
-                    let literal = Resolver::literal(&self.plan.destination.authority);
-                    self.addresses = literal.into_iter().collect();
-                }
                 self.will_retry(failure, why);
-                self.pause(None, around.now);
+                self.pause(None, now);
             }
         }
         self.proceed();
@@ -424,7 +320,7 @@ impl Lane {
         let failures = std::mem::take(&mut self.spool.file_failures);
         if failures > 0 {
             self.own.iter().for_each(|own| own.failures.at(Failure::Spool).add(failures));
-            self.status.last_error = Some("its spool's file could not be written".to_owned());
+            self.status.last_error = Some("its spool file could not be written".to_owned());
         }
         let (waiting, bytes) = (self.spool.len(), self.spool.bytes());
         if let Some(own) = &self.own {
@@ -435,9 +331,8 @@ impl Lane {
     }
 
     /// Ends what is under way and closes the spool.
-    pub(super) fn close(&mut self) -> TargetStatus {
+    pub(super) fn close(mut self) -> TargetStatus {
         let waiting = (self.spool.len() + usize::from(self.owed.is_some()), self.spool.bytes());
-        self.attempt = None;
         self.spool.sending = false;
         for entry in self.spool.close() {
             self.give_up(entry.part, Loss::Shutdown);
@@ -447,6 +342,6 @@ impl Lane {
         }
         self.observe();
         (self.status.waiting, self.status.waiting_bytes) = waiting;
-        self.status.clone()
+        self.status
     }
 }

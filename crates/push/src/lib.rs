@@ -1,4 +1,4 @@
-//! Pushes snapshots to multiple targets from a single background thread.
+//! Pushes snapshots to multiple targets in the background.
 //!
 //! Available as `tachometer::Pusher` and `tachometer::push` with the `push` feature.
 //!
@@ -13,38 +13,34 @@
 //! dedicated protocols, because what they send depends on what the target has already received.
 //! `Target` has a constructor for each built-in format.
 //!
-//! Sockets are non-blocking and hostnames are resolved on separate threads, so a target that is
-//! down, slow, unresponsive or misbehaving does not delay the others. Pushing does not affect
+//! One thread encodes the snapshots, and each target has its own thread to send them. A target that
+//! is down, slow, unresponsive or misbehaving does not delay the others. Pushing does not affect
 //! recording threads or the aggregator: the pusher reads snapshots that the engine has already
 //! published.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
-mod attempt;
 mod checked;
 mod datagrams;
-mod exchange;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod gzip;
-mod http;
-mod https;
 mod kinds;
 mod lane;
+mod lines;
 mod otlp;
+mod outcome;
 mod own;
 mod protocol;
 mod pushgateway;
 #[cfg(feature = "remote-write")]
 mod remote_write;
-mod resolve;
+mod sender;
 mod spool;
 mod statsd;
 mod status;
-mod stream;
 mod target;
-#[cfg(feature = "tls")]
-mod tls;
 mod worker;
 
 /// What others take of this crate's inside.
@@ -53,28 +49,25 @@ pub mod inside {
     pub use crate::own::declarations as own_declarations;
 }
 
-pub use http::Method;
 pub use otlp::OtlpProtocol;
 pub use protocol::{Answer, Page, Part, Payload, Protocol, Verdict};
 pub use status::{Flush, TargetStatus};
-pub use target::Target;
+pub use target::{Method, Target};
 
 use lane::Lane;
-use mio::{Poll, Token, Waker};
-use resolve::{Find, Resolver};
+use sender::Sender;
 use spool::Spool;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 use tachometer_engine::inside::{EngineHandle, Outgoing, OwnThread, Subscriber};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
-use tachometer_net::secret;
-use worker::{Handover, Seen, Worker};
+use tachometer_net::client::Lookup;
+use worker::{Event, Handover, Seen, Worker};
 
-/// Pushes an engine's snapshots to targets from a dedicated thread. Requires the `push` feature.
+/// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
 /// Each [`Target`] has its own interval, timeout, retry backoff and bounded spool. A target cannot
 /// delay another target, the aggregator or a recording thread. The pusher sends the engine's latest
@@ -105,8 +98,8 @@ use worker::{Handover, Seen, Worker};
 ///
 /// # Performance
 ///
-/// Pushing adds no cost to recording threads. The pusher's thread encodes the snapshots and opens
-/// one connection per payload.
+/// Pushing adds no cost to recording threads. The pusher's thread encodes the snapshots. Each
+/// target's thread opens one connection per payload.
 ///
 /// # Examples
 ///
@@ -149,7 +142,7 @@ pub struct Pusher(Arc<Running>);
 #[derive(Debug)]
 struct Running {
     engine: EngineHandle,
-    waker: Arc<Waker>,
+    events: mpsc::Sender<Event>,
     shared: Arc<Handover>,
     thread: OwnThread<Flush>,
     /// Set by whoever stops first.
@@ -164,7 +157,7 @@ pub struct PusherBuilder {
     running: bool,
     targets: Vec<(String, Target)>,
     flush_limit: Duration,
-    find: Arc<Find>,
+    lookup: Option<Arc<Lookup>>,
 }
 
 impl Pusher {
@@ -176,7 +169,7 @@ impl Pusher {
             running: engine.is_running(),
             targets: Vec::new(),
             flush_limit: DEFAULT_PUSH_FLUSH_LIMIT,
-            find: Arc::new(resolve::system),
+            lookup: None,
         }
     }
 
@@ -207,9 +200,8 @@ impl Running {
         let ask = || {
             // Made here, so that a slow snapshot delays the caller and not the targets.
             self.shared.see(self.engine.refresh());
-            self.shared.ending.store(true, Ordering::Release);
             // Fails only if the other end, and so the thread, is gone.
-            let _ = self.waker.wake();
+            let _ = self.events.send(Event::Stop);
         };
         self.flush.get_or_init(|| self.thread.stop(ask).unwrap_or_default()).clone()
     }
@@ -249,12 +241,13 @@ impl PusherBuilder {
     /// application's service discovery.
     ///
     /// `find` may block. It runs on a separate thread, with at most one call in progress per
-    /// target.
+    /// target. It is called again after any failure, and every 30 s. Proxy environment variables
+    /// are ignored if a resolver is set.
     pub fn resolver(
         mut self,
         find: impl Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
     ) -> Self {
-        self.find = Arc::new(find);
+        self.lookup = Some(Arc::new(find));
         self
     }
 
@@ -288,20 +281,22 @@ impl PusherBuilder {
             return Err(Error::TooMany {
                 what: "targets of one pusher".to_owned(),
                 limit: MAX_PUSH_TARGETS,
-                advice: "push to an agent on this machine that sends on, or start a second pusher",
+                advice: "push to a local agent that forwards the metrics, or start a second pusher",
             });
         }
         for (at, (name, _)) in self.targets.iter().enumerate() {
             if name.is_empty() || self.targets[..at].iter().any(|(other, _)| other == name) {
-                let reason = format!("{name:?} is empty or given twice; give each its own");
+                let reason =
+                    format!("{name:?} is empty or used twice; give each target a unique name");
                 return invalid("target's name", reason);
             }
         }
         let now = Instant::now();
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
-        let mut lanes = Vec::new();
+        let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
         for (number, (name, target)) in self.targets.into_iter().enumerate() {
             let plan = target.plan(&name)?;
+            let transport = plan.transport(self.lookup.clone())?;
             let spool = match &plan.settings.file {
                 None => Spool::in_memory(plan.settings.spool),
                 Some(path) => {
@@ -316,7 +311,7 @@ impl PusherBuilder {
                 .own_metrics(|own| own::Target::register(&own.scope([("target", &*name)])?))?;
             let outgoing = Outgoing::new(plan.labels(&labels));
             lanes.push(Lane::new(
-                number,
+                Sender::start(transport, plan.settings.time_limit, number, events.clone())?,
                 plan,
                 (spool, own),
                 (outgoing, latest.generation()),
@@ -324,28 +319,18 @@ impl PusherBuilder {
                 now,
             ));
         }
-        let failed = |error: io::Error| Error::Io {
-            attempt: "start the pusher".to_owned(),
-            kind: error.kind(),
-            reason: format!("{error}; raise the limit on descriptors (ulimit -n) or threads (-u)"),
-        };
         let status = lanes.iter().map(|lane| lane.status.clone()).collect();
         let (status, seen) = (Mutex::new(status), Mutex::new(Seen::of(lanes.len(), latest)));
-        let shared = Arc::new(Handover { ending: AtomicBool::new(false), status, seen });
-        let poll = Poll::new().map_err(failed)?;
-        let events = Arc::new(poll.registry().try_clone().map_err(failed)?);
-        let waker = Arc::new(Waker::new(poll.registry(), Token(0)).map_err(failed)?);
+        let shared = Arc::new(Handover { status, seen });
         let worker = Worker {
-            poll,
-            events,
+            events: received,
             lanes,
-            resolver: Resolver::new(self.find, waker.clone()),
             shared: shared.clone(),
             flush_limit: self.flush_limit,
         };
         let thread = OwnThread::spawn("tachometer-push", "start the pusher", move || worker.run())?;
         let (engine, flush) = (self.engine, OnceLock::new());
-        let running = Arc::new(Running { engine, waker, shared, thread, flush });
+        let running = Arc::new(Running { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&running);
         running.engine.finish_with(subscriber);
         // One that was made in the meantime.
@@ -363,34 +348,12 @@ pub mod outside {
     pub use super::grpc::details::{
         message as grpc_message, retry_delay as grpc_retry_delay, text as grpc_text,
     };
-    use super::http::response::Reader;
     pub use super::otlp::partial_success as otlp_answer;
     use super::protocol::Payload;
     use super::spool::record;
-    use std::time::Duration;
     #[cfg(feature = "remote-write")]
     pub use tachometer_export::inside::older::body as older_request;
     use tachometer_net::url::Url;
-
-    /// Status, `Retry-After` in seconds, body.
-    pub type Response = (u16, Option<u64>, Vec<u8>);
-
-    /// The response in `pieces`, and whether it was whole; the error if it is none.
-    pub fn response<'a>(
-        pieces: impl Iterator<Item = &'a [u8]>,
-    ) -> Result<(Option<Response>, bool), &'static str> {
-        let mut reader = Reader::default();
-        let mut whole = false;
-        for piece in pieces {
-            whole = reader.feed(piece)?;
-        }
-        let now = Duration::from_secs(1_700_000_000);
-        let response = reader.finish().map(|response| {
-            let asked = response.retry_after(now);
-            (response.status, asked.map(|asked| asked.as_secs()), response.body)
-        });
-        Ok((response, whole))
-    }
 
     /// The URL in `text`, as it is sent.
     pub fn url(text: &str) -> Result<String, String> {

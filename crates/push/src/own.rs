@@ -18,7 +18,7 @@ tachometer_engine::labels! {
         Closed = "closed",
         /// The answer is not one.
         Malformed = "malformed",
-        /// 429 or 5xx.
+        /// 429 or 5xx, or rejected credentials that come from a file.
         Status = "status",
         /// 3xx or another 4xx: the same again would get the same answer.
         Refused = "refused",

@@ -1,9 +1,11 @@
 //! What goes to a target: the payloads that a protocol makes of a snapshot, and what becomes of them.
 
+use super::datagrams::whole_lines;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::Encoder;
+use tachometer_limits::MAX_PUSH_LINES_BYTES;
 
 /// A single message to a target: a request body or a batch of lines.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -47,6 +49,12 @@ impl<'a> Answer<'a> {
     /// Returns `true` if the status is 2xx, meaning that the target accepted the payload.
     pub fn is_success(&self) -> bool {
         matches!(self.status, 200..=299)
+    }
+
+    /// Whether this is the response of Prometheus 2.40 to 3.7 to a native or exponential histogram,
+    /// unless it was started with `--enable-feature=native-histograms`. It then stores nothing.
+    pub(super) fn rejects_native_histograms(&self) -> bool {
+        String::from_utf8_lossy(self.body).contains("native histograms are disabled")
     }
 
     /// Returns the value of a header. The name is case-insensitive.
@@ -208,7 +216,11 @@ impl fmt::Debug for Payload {
     }
 }
 
-/// A protocol that sends the entire output of an [`Encoder`] as one payload.
+/// A protocol that sends the output of an [`Encoder`].
+///
+/// The output is one payload, unless it consists of
+/// [independent lines](Encoder::has_independent_lines). These are split into payloads of at most
+/// [`MAX_PUSH_LINES_BYTES`].
 ///
 /// ```
 /// use tachometer::TextEncoder;
@@ -230,12 +242,19 @@ pub struct Page<E> {
     time: Option<&'static str>,
     /// Bytes of the last page.
     last: usize,
+    splits: bool,
 }
 
 impl<E: Encoder> Page<E> {
     /// Creates a protocol that encodes each snapshot with `encoder`.
-    pub fn new(encoder: E) -> Page<E> {
-        Page { encoder, time: None, last: 0 }
+    pub fn new(mut encoder: E) -> Page<E> {
+        encoder.prepare_for_push();
+        Page { splits: encoder.has_independent_lines(), encoder, time: None, last: 0 }
+    }
+
+    /// Splits the output for a receiver that reads each line on its own.
+    pub(super) fn split_at_lines(self) -> Page<E> {
+        Page { splits: true, ..self }
     }
 
     /// Sends the snapshot's timestamp, in Unix milliseconds, in the given query parameter.
@@ -253,14 +272,23 @@ impl<E: Encoder> Protocol for Page<E> {
         let mut body = Vec::with_capacity(self.last + self.last / 8);
         self.encoder.encode(snapshot, &mut body);
         self.last = body.len();
-        // A page without a line says nothing.
-        if body.is_empty() {
-            return;
+        let time = snapshot.unix_time().as_millis();
+        let query = self.time.map_or(String::new(), |parameter| format!("{parameter}={time}"));
+        let mut push = |body| {
+            payloads.push(Payload {
+                query: query.clone(),
+                ..Payload::new(body, self.encoder.content_type())
+            });
+        };
+        if self.splits && body.len() > MAX_PUSH_LINES_BYTES {
+            let mut rest = &body[..];
+            while !rest.is_empty() {
+                let (lines, later) = rest.split_at(whole_lines(rest, MAX_PUSH_LINES_BYTES));
+                push(lines.to_vec());
+                rest = later;
+            }
+        } else if !body.is_empty() {
+            push(body);
         }
-        let mut payload = Payload::new(body, self.encoder.content_type());
-        if let Some(parameter) = self.time {
-            payload.query = format!("{parameter}={}", snapshot.unix_time().as_millis());
-        }
-        payloads.push(payload);
     }
 }

@@ -24,18 +24,18 @@ impl Group {
     /// Which label cannot be one, and why.
     pub(super) fn at(&self, mut base: Url) -> Result<Url, String> {
         if base.query.is_some() {
-            return Err("a Pushgateway's URL has no query; leave it out".to_owned());
+            return Err("a Pushgateway's URL must not have a query".to_owned());
         }
         base.path.truncate(base.path.trim_end_matches('/').len());
         if base.path.contains("/metrics/job") {
             return Err(
-                "give the gateway's URL as far as its port: the group is added to it".into()
+                "give the gateway's URL without /metrics/job, because the group is appended automatically".into()
             );
         }
         base.path.push_str("/metrics");
         for (at, (name, value)) in self.0.iter().enumerate() {
             if check_label_name(name, Kind::Gauge).is_err() {
-                return Err(format!("{name:?} is not a label's name"));
+                return Err(format!("{name:?} is not a valid label name"));
             }
             if self.0[..at].iter().any(|(other, _)| other == name) {
                 return Err(format!("the label {name:?} is given twice"));

@@ -8,10 +8,6 @@ use tachometer_engine::Snapshot;
 pub use tachometer_export::remote_write::{SaidOnce, older};
 use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersion};
 
-/// What Prometheus from 2.40 to 3.7 answers with a status of 500, and stores nothing of the request, unless it was started with
-/// `--enable-feature=native-histograms` (`ErrNativeHistogramsDisabled` in its `storage/interface.go`).
-const NO_NATIVE_HISTOGRAMS: &[u8] = b"native histograms are disabled";
-
 /// Each snapshot at its time, as it was encoded then; a retry sends the very same bytes.
 ///
 /// What a request says and later ones do not, the ends of series, exemplars and (1.0) what families are, is remembered until
@@ -126,8 +122,7 @@ impl Protocol for RemoteWrite {
         payload: &Payload,
         answer: &Answer<'_>,
     ) -> Option<Verdict> {
-        let said = answer.body.windows(NO_NATIVE_HISTOGRAMS.len());
-        if !said.into_iter().any(|words| words == NO_NATIVE_HISTOGRAMS) {
+        if !answer.rejects_native_histograms() {
             return None;
         }
         let older = version_of(payload) == RemoteWriteVersion::V2;

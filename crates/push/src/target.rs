@@ -1,17 +1,13 @@
 //! What a target is: where, how often, and how patiently. Formats and their options are in `kinds`.
 
-use super::checked::{CheckedTarget, Destination, Way};
+use super::checked::{CheckedTarget, Destination, Way, of_target};
 #[cfg(feature = "grpc")]
 use super::grpc;
-use super::http::{Method, is_header};
-use super::https::Trust;
 use super::kinds::{Endpoint, Format};
 use super::protocol::{Page, Protocol};
 use super::pushgateway::Group;
-use super::secret::Secret;
 use super::spool::Bounds;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::inside::checked_labels;
 use tachometer_engine::{Error, Kind};
@@ -21,7 +17,19 @@ use tachometer_limits::{
     DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
     DEFAULT_PUSH_TIME_LIMIT, MAX_PUSH_SPOOL_BYTES, MIN_PUSH_INTERVAL,
 };
+use tachometer_net::client::{Dialer, Headers};
+use tachometer_net::secret::{Credential, Redactor, Secret};
+use tachometer_net::settings::{self, Header};
 use tachometer_net::url::{Authority, Url};
+
+/// The request method of an HTTP target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Method {
+    /// `POST`, which most servers expect.
+    Post,
+    /// `PUT`. On a Pushgateway, this replaces all metrics in the group.
+    Put,
+}
 
 /// A push destination, with its format, interval, timeout and retry settings.
 ///
@@ -44,7 +52,8 @@ use tachometer_net::url::{Authority, Url};
 /// accepts only some, the rest are sent later.
 ///
 /// A 3xx response, or a 4xx response other than 429, is permanent: the payload is dropped and
-/// counted. OTLP also treats 5xx responses other than 502, 503 and 504 as permanent. Other failures
+/// counted. However, 401 and 403 are retried if credentials come from a file, so that no data is
+/// lost while they are rotated. OTLP also treats 5xx responses other than 502, 503 and 504 as permanent. Other failures
 /// are retried with exponential backoff, or after the delay in the `Retry-After` header of a 429 or
 /// 503 response.
 ///
@@ -91,12 +100,13 @@ use tachometer_net::url::{Authority, Url};
 pub struct Target {
     pub(super) at: Address,
     pub(super) format: Format,
-    headers: Vec<(String, Secret)>,
-    pub(super) trust: Trust,
+    pub(super) http: settings::Settings,
     pub(super) settings: Settings,
     /// A setting that this kind of target does not have, and which kind has it.
     pub(super) misused: Option<(&'static str, &'static str)>,
 }
+
+tachometer_net::http_settings!(Target);
 
 /// What all kinds of targets have.
 #[derive(Debug)]
@@ -148,8 +158,7 @@ impl Target {
             says_instance: false,
             gzip: false,
         };
-        let (headers, trust) = (Vec::new(), Trust::default());
-        Target { at, format, headers, trust, settings, misused: None }
+        Target { at, format, http: settings::Settings::default(), settings, misused: None }
     }
 
     pub(super) fn web(url: impl Into<String>, place: Place, format: Format) -> Target {
@@ -172,11 +181,9 @@ impl Target {
     ///
     /// Samples are stored with the snapshot's timestamp, even if delivery is delayed.
     pub fn victoria_metrics(url: impl Into<String>) -> Target {
-        let mut url = url.into();
-        url.truncate(url.trim_end_matches('/').len());
-        url.push_str("/api/v1/import/prometheus");
-        Self::http_with(url, Page::new(TextEncoder::new()).time_in_query("timestamp"))
-            .with_instance()
+        let place = Place::Endpoint(Endpoint::new("/api/v1/import/prometheus", &[]));
+        let page = Page::new(TextEncoder::new()).time_in_query("timestamp").split_at_lines();
+        Self::web(url, place, Format::Given(Box::new(page))).with_instance()
     }
 
     /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
@@ -217,28 +224,14 @@ impl Target {
         Self::of(at, Format::Given(Box::new(protocol)))
     }
 
-    /// Adds a header, such as a token or tenant ID, to every request. It overrides a payload header
-    /// of the same name.
-    ///
-    /// The value never appears in log or error messages, metrics or `Debug` output.
-    pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
-        self.headers.push((name.into(), Secret::new(value)));
-        self
-    }
-
-    /// Adds an `Authorization` header for HTTP basic authentication.
-    pub fn basic_auth(self, user: &str, password: &str) -> Target {
-        self.header("Authorization", tachometer_net::secret::basic(user, password))
-    }
-
     /// Adds a label to the grouping key of a [Pushgateway](Target::pushgateway) target. For other
     /// targets, adds the label to every series that does not already have a label of that name.
     ///
     /// If several processes push series with identical labels, the store merges them, and functions
     /// such as `increase` return meaningless results. Remote write, VictoriaMetrics and InfluxDB
     /// targets therefore add an `instance` label with the hostname and process ID, such as
-    /// `db-1:4711`, unless the engine has its own
-    /// [labels](tachometer_engine::EngineBuilder::label). Use this method to set a different
+    /// `db-1:4711`, unless the engine has a
+    /// [label](tachometer_engine::EngineBuilder::label) of that name. Use this method to set a different
     /// `instance`, or an empty value to omit the label.
     ///
     /// Graphite and StatsD targets add no label by default: Graphite creates a file per series, and
@@ -261,7 +254,8 @@ impl Target {
     pub fn method(mut self, wanted: Method) -> Target {
         match &mut self.at {
             Address::Web(_, Place::Page(method) | Place::Group(_, method)) => *method = wanted,
-            _ => self.misused = Some(("method", "only HTTP has methods")),
+            Address::Web(_, Place::Endpoint(endpoint)) => endpoint.method = wanted,
+            _ => self.misused = Some(("method", "only HTTP targets have this setting")),
         }
         self
     }
@@ -334,9 +328,9 @@ impl Target {
     #[doc(hidden)]
     /// Whether the target called `name` can be pushed to, as far as that shows without asking it; with or without a look
     /// at files of certificates.
-    pub fn check(mut self, name: &str, read_files: bool) -> Result<(), Error> {
-        self.trust.unread = !read_files;
-        self.plan(name).map(drop)
+    pub fn check(self, name: &str, read_files: bool) -> Result<(), Error> {
+        let target = self.plan(name)?;
+        if read_files { target.transport(None).map(drop) } else { Ok(()) }
     }
 
     pub(super) fn plan(self, name: &str) -> Result<CheckedTarget, Error> {
@@ -356,7 +350,7 @@ impl Target {
         let (first, longest) = settings.retry;
         if first.is_zero() || first > longest {
             let reason = format!(
-                "the first pause ({first:?}) must not be zero, nor longer than the longest ({longest:?})"
+                "the first delay ({first:?}) must not be zero or longer than the longest ({longest:?})"
             );
             return Err(invalid("retry", reason));
         }
@@ -373,74 +367,82 @@ impl Target {
         }
         checked_labels(settings.labels.clone(), Kind::Histogram)
             .map_err(|error| invalid("grouping", error.to_string()))?;
-        for (header, value) in &self.headers {
-            if let Some(reason) = refuses(&self.at, header, value.reveal()) {
-                return Err(invalid("header", format!("{header:?}: {reason}")));
-            }
-        }
-        let address = |address: &str| {
-            let refused = |reason| invalid("address", format!("bad address {address:?}: {reason}"));
-            Authority::parse(address).map_err(refused)
-        };
-        if !matches!(self.at, Address::Web(..))
-            && let Some(setting) = self.trust.misused()
-        {
-            return Err(invalid(setting, "only HTTP has TLS here".to_owned()));
-        }
-        let (authority, way, tls) = match &self.at {
-            Address::Lines(text) => (address(text)?, Way::Lines, None),
-            Address::Datagrams(_, 0) => {
-                return Err(invalid("datagram_bytes", "a datagram of no bytes".to_owned()));
-            }
-            Address::Datagrams(text, most) => (address(text)?, Way::Datagrams(*most), None),
-            Address::Web(url, place) => {
-                let bad = |reason| invalid("url", format!("bad URL: {reason}"));
-                let url = Url::parse(url.reveal()).map_err(bad)?;
-                let way = match place {
-                    Place::Page(method) => Way::Http(*method, url.clone()),
-                    Place::Endpoint(endpoint) => {
-                        let at = endpoint.at(url.clone());
-                        Way::Http(Method::Post, at.map_err(|reason| invalid("url", reason))?)
-                    }
-                    Place::Group(group, method) => {
-                        let at = group.at(url.clone());
-                        Way::Http(*method, at.map_err(|reason| invalid("grouping", reason))?)
-                    }
-                    #[cfg(feature = "grpc")]
-                    Place::Grpc => Way::Grpc(grpc::uri(&url).map_err(bad)?),
-                };
-                let protocol = if matches!(way, Way::Http(..)) { "http/1.1" } else { "h2" };
-                let tls = self.trust.plan(&url, protocol).map_err(|mut error| {
-                    if let Error::InvalidSetting { reason: text, .. }
-                    | Error::Io { attempt: text, .. } = &mut error
-                    {
-                        text.insert_str(0, &format!("push target {name:?}: "));
-                    }
-                    error
-                })?;
-                (url.authority, way, tls)
-            }
-        };
+        let (way, secret_query) =
+            self.at.way(&self.http).map_err(|error| of_target(error, name))?;
         let protocol = self.format.protocol(settings.gzip, &self.at);
         let protocol = protocol.map_err(|(setting, reason)| invalid(setting, reason))?;
-        let destination = Arc::new(Destination { authority, way, tls, headers: self.headers });
+        let destination = Destination { way, http: self.http, secret_query };
         Ok(CheckedTarget { name: name.to_owned(), destination, protocol, settings })
     }
 }
 
-/// Why a header cannot be sent to such a target, if it cannot.
-fn refuses(at: &Address, name: &str, value: &str) -> Option<&'static str> {
-    let fixed = ["content-length", "transfer-encoding", "connection", "host"];
-    match at {
-        Address::Lines(_) | Address::Datagrams(..) => Some("only HTTP has headers"),
-        _ if !is_header(name, value) => {
-            Some("its name must be letters, digits and '-', its value one line")
-        }
-        _ if fixed.iter().any(|fixed| name.eq_ignore_ascii_case(fixed)) => {
-            Some("the pusher sets this one itself")
-        }
-        #[cfg(feature = "grpc")]
-        Address::Web(_, Place::Grpc) => grpc::refuses(name, value),
-        Address::Web(..) => None,
+impl Address {
+    /// Validates the address and its connection settings. Also returns the query of a URL.
+    fn way(&self, http: &settings::Settings) -> Result<(Way, String), Error> {
+        let invalid = |setting| move |reason| Error::InvalidSetting { setting, reason };
+        let address = |text: &str| {
+            let header = http.headers.first().map(|_| "header");
+            if let Some(setting) =
+                header.or(http.tls_setting()).or(http.proxy.as_ref().map(|_| "proxy"))
+            {
+                return Err(invalid(setting)("only HTTP targets have this setting".to_owned()));
+            }
+            Authority::parse(text)
+                .map_err(|why| invalid("address")(format!("bad address {text:?}: {why}")))
+        };
+        let (url, place) = match self {
+            Address::Lines(text) => return Ok((Way::Lines(address(text)?), String::new())),
+            Address::Datagrams(_, 0) => {
+                return Err(invalid("datagram_bytes")("it must be more than 0".to_owned()));
+            }
+            Address::Datagrams(text, bytes) => {
+                return Ok((Way::Datagrams(address(text)?, *bytes), String::new()));
+            }
+            Address::Web(url, place) => (url, place),
+        };
+        let bad = |reason| invalid("url")(format!("bad URL: {reason}"));
+        let url = Url::parse(url.reveal()).map_err(bad)?;
+        Dialer::check(&url, http)?;
+        check_headers(&http.headers, place)?;
+        let query = url.query.clone().unwrap_or_default();
+        let way = match place {
+            Place::Page(method) => Way::Http(*method, url),
+            Place::Endpoint(endpoint) => {
+                Way::Http(endpoint.method, endpoint.at(url).map_err(invalid("url"))?)
+            }
+            Place::Group(group, method) => {
+                Way::Http(*method, group.at(url).map_err(invalid("grouping"))?)
+            }
+            #[cfg(feature = "grpc")]
+            Place::Grpc => Way::Grpc(grpc::uri(&url).map(|_| url).map_err(bad)?),
+        };
+        Ok((way, query))
     }
+}
+
+/// Validates headers without reading their files.
+fn check_headers(headers: &[Header], place: &Place) -> Result<(), Error> {
+    const RESERVED: [&str; 4] = ["content-length", "transfer-encoding", "connection", "host"];
+    for header in headers {
+        let text = match &header.secret {
+            Credential::Text(text) => text.reveal(),
+            Credential::File(_) => "",
+        };
+        Headers::new(
+            &[Header { secret: Credential::text(text), ..header.clone() }],
+            Redactor::default(),
+        )?;
+        let name = header.name.to_ascii_lowercase();
+        let problem = match place {
+            _ if RESERVED.contains(&name.as_str()) => Some("the pusher sets this header itself"),
+            #[cfg(feature = "grpc")]
+            Place::Grpc => grpc::refuses(&name, text),
+            _ => None,
+        };
+        if let Some(problem) = problem {
+            let reason = format!("{:?}: {problem}", header.name);
+            return Err(Error::InvalidSetting { setting: "header", reason });
+        }
+    }
+    Ok(())
 }

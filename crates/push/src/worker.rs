@@ -1,14 +1,10 @@
-//! The pusher's thread: waits for events, and in each turn gives every target one step.
-//!
-//! Nothing in a turn waits: sockets do not block, names are looked up elsewhere, and the engine has already published the
-//! snapshot. What takes time is encoding, copying to the system, and writing a spool's file.
+//! The pusher's thread: encodes snapshots, maintains the spools, and hands payloads to the targets'
+//! senders. It never waits for the network.
 
-use super::lane::{Lane, Surroundings};
-use super::resolve::Resolver;
+use super::lane::Lane;
+use super::outcome::Outcome;
 use super::status::{Flush, TargetStatus};
-use mio::{Events, Poll, Registry};
-use std::io::ErrorKind;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
@@ -18,8 +14,6 @@ use tachometer_limits::MAX_PUSH_GONE_SERIES;
 /// What the thread and its handle share.
 #[derive(Debug)]
 pub(super) struct Handover {
-    /// Whether the last snapshot was seen: then the thread flushes and ends.
-    pub(super) ending: AtomicBool,
     pub(super) status: Mutex<Vec<TargetStatus>>,
     pub(super) seen: Mutex<Seen>,
 }
@@ -58,63 +52,54 @@ impl Handover {
     }
 }
 
+/// What wakes the pusher's thread.
+#[derive(Debug)]
+pub(super) enum Event {
+    /// An attempt of the target with this index has ended.
+    Finished(usize, Outcome),
+    /// The last snapshot has been handed over, so the thread flushes and ends.
+    Stop,
+}
+
 pub(super) struct Worker {
-    pub(super) poll: Poll,
-    /// That of `poll`.
-    pub(super) events: Arc<Registry>,
+    pub(super) events: Receiver<Event>,
     pub(super) lanes: Vec<Lane>,
-    pub(super) resolver: Resolver,
     pub(super) shared: Arc<Handover>,
     pub(super) flush_limit: Duration,
 }
 
 impl Worker {
     pub(super) fn run(mut self) -> Flush {
-        // Room for an event of each target, and the wake-up.
-        let mut events = Events::with_capacity(self.lanes.len() + 1);
-        let mut stop_at = None;
+        let (mut stop_at, mut is_stopping, mut event) = (None, false, None);
         loop {
-            match self.poll.poll(&mut events, self.patience(stop_at)) {
-                Ok(()) => {}
-                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                // Somebody closed our descriptor.
-                Err(_) => return self.close(),
-            }
-            let (now, _working) = (Instant::now(), Working::begin(Work::Pushes));
-            // What is seen is there before this says so.
-            if stop_at.is_none() && self.shared.ending.load(Ordering::Acquire) {
-                stop_at = now.checked_add(self.flush_limit);
-                for (number, lane) in self.lanes.iter_mut().enumerate() {
-                    lane.finish(self.shared.take(number));
+            let (now, working) = (Instant::now(), Working::begin(Work::Pushes));
+            match event {
+                Some(Event::Finished(number, outcome)) => self.lanes[number].settle(outcome, now),
+                Some(Event::Stop) => {
+                    (stop_at, is_stopping) = (now.checked_add(self.flush_limit), true);
+                    for (number, lane) in self.lanes.iter_mut().enumerate() {
+                        lane.finish(self.shared.take(number));
+                    }
                 }
+                None => {}
             }
             self.turn(now);
-            let done = self.lanes.iter().all(Lane::is_done);
-            if stop_at.is_some_and(|at| done || at <= Instant::now()) {
+            let is_late = stop_at.is_some_and(|at| at <= Instant::now());
+            if is_stopping && (is_late || self.lanes.iter().all(Lane::is_done)) {
                 return self.close();
             }
+            drop(working);
+            let next = self.lanes.iter().filter_map(Lane::next_moment).chain(stop_at).min();
+            let timeout =
+                next.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+            event = self.events.recv_timeout(timeout).ok();
         }
-    }
-
-    /// How long to wait for events.
-    fn patience(&self, stop_at: Option<Instant>) -> Option<Duration> {
-        let now = Instant::now();
-        if self.lanes.iter().any(|lane| lane.is_ready(now) || lane.goes_on()) {
-            return Some(Duration::ZERO);
-        }
-        let next = self.lanes.iter().filter_map(Lane::next_moment).chain(stop_at).min()?;
-        Some(next.saturating_duration_since(now))
     }
 
     fn turn(&mut self, now: Instant) {
-        let around = Surroundings { events: &self.events, resolver: &self.resolver, now };
-        for (number, found) in self.resolver.answered.try_iter() {
-            self.lanes[number].resolved(found, &around);
-        }
         for (number, lane) in self.lanes.iter_mut().enumerate() {
             lane.tick(now, || self.shared.take(number));
-            // An event says only that there may be something; asking costs as little.
-            lane.step(&around);
+            lane.step(now);
         }
         let mut status = self.shared.status.lock().unwrap_or_else(PoisonError::into_inner);
         for (shown, lane) in status.iter_mut().zip(&self.lanes) {
@@ -125,7 +110,13 @@ impl Worker {
     }
 
     fn close(mut self) -> Flush {
-        let targets: Vec<TargetStatus> = self.lanes.iter_mut().map(Lane::close).collect();
+        // A payload that was just acknowledged must not stay in a spool file.
+        for event in self.events.try_iter() {
+            if let Event::Finished(number, outcome) = event {
+                self.lanes[number].settle(outcome, Instant::now());
+            }
+        }
+        let targets: Vec<TargetStatus> = self.lanes.into_iter().map(Lane::close).collect();
         *self.shared.status.lock().unwrap_or_else(PoisonError::into_inner) = targets.clone();
         Flush { targets }
     }

@@ -122,6 +122,7 @@ pub trait RuleObserver: Send + Sync {
 /// The alerts and the status of a rule.
 #[derive(Clone, Debug, Default)]
 pub struct RuleState {
+    /// The rule's alerts, by their labels.
     pub alerts: BTreeMap<Labels, Alert>,
     /// Alerts that had no place in the last evaluation.
     pub left_out: usize,
@@ -133,7 +134,9 @@ pub struct RuleState {
     pub(crate) previous: Arc<[Labels]>,
     /// Of a recording rule.
     pub(crate) named: Named,
+    /// The result of the last evaluation.
     pub status: RuleStatus,
+    /// The metrics that the rule reads.
     pub metrics: Metrics,
 }
 
@@ -141,7 +144,9 @@ pub struct RuleState {
 /// evaluation have one of the last.
 #[derive(Clone, Debug)]
 pub struct GroupState {
+    /// The name of the group's file.
     pub file: String,
+    /// The group as it was written.
     pub group: Arc<Group>,
     /// The group's own, or that of the settings.
     pub interval: Duration,

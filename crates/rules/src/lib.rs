@@ -77,6 +77,8 @@
 //!
 //! [`Source`]: tachometer_query::Source
 
+#![warn(missing_docs)]
+
 mod span;
 mod thresholds;
 

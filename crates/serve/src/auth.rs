@@ -1,14 +1,16 @@
 //! Who may read: user and password, or a token (RFC 7617, RFC 6750), compared in a time that does not tell how much of a
 //! guess was right: see [`Secret`].
 
+use std::sync::Arc;
+use tachometer_net::reload::Reloading;
 use tachometer_net::secret::Secret;
 
 /// The valid credentials. Without any, none are asked for.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Auth {
     /// `user:password` in base64, as clients send it.
-    pub(super) basic: Vec<Secret>,
-    pub(super) bearer: Vec<Secret>,
+    pub(super) basic: Vec<Arc<Reloading<Secret>>>,
+    pub(super) bearer: Vec<Arc<Reloading<Secret>>>,
     /// Whether the health endpoints ask for credentials too.
     pub(super) closed_health: bool,
 }
@@ -32,7 +34,7 @@ impl Auth {
             _ => return false,
         };
         // All of them, so that the time does not tell which one was right either.
-        secrets.iter().fold(false, |good, secret| good | secret.is(given))
+        secrets.iter().fold(false, |good, secret| good | secret.get().is(given))
     }
 
     /// The values of `WWW-Authenticate`.

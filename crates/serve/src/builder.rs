@@ -13,14 +13,15 @@ use super::request::Rules;
 use super::settings::Limits;
 use super::site::NodeHealth;
 #[cfg(feature = "tls")]
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::Kind;
 use tachometer_engine::inside::{SumOver, check_label_name, check_pattern};
 use tachometer_export::{Encoder, OpenMetricsEncoder};
-use tachometer_net::secret::{Secret, basic_pair};
+use tachometer_net::secret::{Credential, Secret, basic_pair};
 
 /// A builder for a [`Listener`]. Requires the `http` feature.
 ///
@@ -185,24 +186,61 @@ impl ListenerBuilder {
     /// Can be called multiple times and combined with bearer tokens. Use TLS unless the traffic
     /// stays on this machine. The health endpoints remain unauthenticated by default; see
     /// [`ListenerBuilder::protect_health`].
-    pub fn basic_auth(mut self, user: &str, password: &str) -> Self {
-        if user.contains(':') || password.is_empty() {
-            let reason = "a user has no colon in it, and a password is not empty".to_owned();
-            self.wrong.get_or_insert(Error::InvalidSetting { setting: "basic_auth", reason });
+    pub fn basic_auth(self, user: &str, password: &str) -> Self {
+        self.accept_password(user, &Credential::text(password))
+    }
+
+    /// Like [`ListenerBuilder::basic_auth`], but reads the password from a file, and again whenever
+    /// the file changes.
+    pub fn basic_auth_file(self, user: &str, path: impl Into<PathBuf>) -> Self {
+        self.accept_password(user, &Credential::File(path.into()))
+    }
+
+    fn accept_password(mut self, user: &str, password: &Credential) -> Self {
+        let user = user.to_owned();
+        let pair = password.follow("basic_auth", move |password| {
+            if user.contains(':') || password.is_empty() {
+                return Err(
+                    "the user must not contain a colon, and the password must not be empty"
+                        .to_owned(),
+                );
+            }
+            Ok(Secret::new(basic_pair(&user, password)))
+        });
+        match pair {
+            Ok(pair) => self.rules.auth.basic.push(Arc::new(pair)),
+            Err(error) => self.wrong = self.wrong.or(Some(error)),
         }
-        self.rules.auth.basic.push(Secret::new(basic_pair(user, password)));
         self
     }
 
     /// Requires authentication, and accepts `token` in an `Authorization: Bearer …` header.
     ///
     /// The notes on [`ListenerBuilder::basic_auth`] apply here too.
-    pub fn bearer_token(mut self, token: &str) -> Self {
-        if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ') {
-            let reason = "a token is of visible ASCII characters, and not empty".to_owned();
-            self.wrong.get_or_insert(Error::InvalidSetting { setting: "bearer_token", reason });
+    pub fn bearer_token(self, token: &str) -> Self {
+        self.accept_token(&Credential::text(token))
+    }
+
+    /// Like [`ListenerBuilder::bearer_token`], but reads the token from a file, and again whenever
+    /// the file changes.
+    pub fn bearer_token_file(self, path: impl Into<PathBuf>) -> Self {
+        self.accept_token(&Credential::File(path.into()))
+    }
+
+    fn accept_token(mut self, token: &Credential) -> Self {
+        let token = token.follow("bearer_token", |token| {
+            let is_visible = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
+            if token.is_empty() || !token.bytes().all(is_visible) {
+                return Err(
+                    "a token must consist of one or more visible ASCII characters".to_owned()
+                );
+            }
+            Ok(Secret::new(token.trim()))
+        });
+        match token {
+            Ok(token) => self.rules.auth.bearer.push(Arc::new(token)),
+            Err(error) => self.wrong = self.wrong.or(Some(error)),
         }
-        self.rules.auth.bearer.push(Secret::new(token.trim()));
         self
     }
 
@@ -229,7 +267,7 @@ impl ListenerBuilder {
     /// the `tls` feature.
     ///
     /// The certificate file contains the server certificate, followed by any intermediate
-    /// certificates. Both files are read by `bind`.
+    /// certificates. Both files are read by `bind`, and again whenever they change.
     #[cfg(feature = "tls")]
     pub fn tls_pem_files(mut self, certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> Self {
         self.tls = Some((certificate.as_ref().to_owned(), key.as_ref().to_owned()));

@@ -42,6 +42,7 @@
 //! request arrived.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 #![cfg_attr(
     not(all(feature = "health", feature = "history", feature = "rules")),
     allow(dead_code, reason = "only queries, rules and health need some of it")

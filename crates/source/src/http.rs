@@ -5,18 +5,14 @@ use flate2::read::MultiGzDecoder;
 use std::path::Path;
 use tachometer_engine::Error;
 use tachometer_input::read_at_most;
-use tachometer_net::client::{Client, Failure, Settings, Why};
+use tachometer_net::client::{Client, Failure, Method, Options, Why};
+use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 
 /// An answer: its type, and its body, unpacked.
 pub(super) struct Answer {
     pub(super) content_type: String,
     pub(super) body: Vec<u8>,
-}
-
-/// Settings before a builder's own: the connection is kept from poll to poll.
-pub(super) fn settings() -> Settings {
-    Settings { keep: true, ..Settings::default() }
 }
 
 pub(super) fn client(url: &str, settings: &Settings) -> Result<Client, Error> {
@@ -26,7 +22,7 @@ pub(super) fn client(url: &str, settings: &Settings) -> Result<Client, Error> {
         return Client::at_socket(Path::new(socket), path, settings);
     }
     let url = Url::parse(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })?;
-    Client::new(&url, settings)
+    Client::new(&url, settings, Options::keep_alive())
 }
 
 pub(super) fn get(
@@ -44,18 +40,18 @@ pub(super) fn get(
         }
     };
     let headers = [("accept", accept), ("accept-encoding", "gzip")];
-    let answer = client.ask("", &headers, None, limits.time).map_err(failed)?;
+    let mut answer = client.send(Method::GET, "", &headers, &[], limits.time).map_err(failed)?;
     let status = answer.status();
     let advice = match status {
         200 => None,
-        300..=399 => Some("it wants another URL; give it that one"),
-        401 | 403 => Some("the credentials that it is given do not open it"),
-        404 | 405 | 410 => Some("there is nothing at this path; look at the URL"),
-        406 => Some("it has none of the formats that are asked for"),
-        429 => Some("it is asked too often"),
-        502..=504 => Some("it is starting or overloaded, or a proxy before it does not reach it"),
-        500.. => Some("it has a fault of its own"),
-        _ => Some("it gives no page"),
+        300..=399 => Some("redirects are not followed; configure the final URL"),
+        401 | 403 => Some("check the source's credentials"),
+        404 | 405 | 410 => Some("check the path of the URL"),
+        406 => Some("the server supports none of the requested formats"),
+        429 => Some("the server is limiting the rate of requests; increase the interval"),
+        502..=504 => Some("the server is starting or overloaded, or a proxy cannot reach it"),
+        500.. => Some("the server had an internal error"),
+        _ => Some("the server returned no metrics"),
     };
     if let Some(advice) = advice {
         return Err(SourceError::Denied { status, advice });
@@ -66,14 +62,14 @@ pub(super) fn get(
         "" | "identity" => false,
         "gzip" | "x-gzip" => true,
         other => {
-            let reason = format!("it is packed with {other:.40?}, not with gzip");
+            let reason = format!("the response is compressed with {other:.40?}, not with gzip");
             return Err(SourceError::malformed(reason));
         }
     };
     let mut body = answer.body(limits.bytes).map_err(failed)?;
     if packed {
         let unpacked = read_at_most(MultiGzDecoder::new(&body[..]), limits.bytes)
-            .map_err(|_| SourceError::malformed("its gzip cannot be unpacked, or was cut off"))?;
+            .map_err(|_| SourceError::malformed("the gzip response is corrupt or was cut off"))?;
         body = unpacked.ok_or(SourceError::TooLarge { limit: limits.bytes })?;
     }
     Ok(Answer { content_type, body })

@@ -3,7 +3,8 @@
 use super::http;
 use super::{Mapping, PollLimits, Samples, Source, SourceError};
 use tachometer_engine::Error;
-use tachometer_net::client::{Client, Settings};
+use tachometer_net::client::Client;
+use tachometer_net::settings::Settings;
 
 /// A source that fetches JSON over HTTP and converts it to metrics with a [`Mapping`].
 ///
@@ -45,7 +46,7 @@ impl JsonSource {
         url: impl Into<String>,
         mapping: Mapping,
     ) -> JsonSourceBuilder {
-        JsonSourceBuilder { name: name.into(), url: url.into(), http: http::settings(), mapping }
+        JsonSourceBuilder { name: name.into(), url: url.into(), http: Settings::default(), mapping }
     }
 }
 

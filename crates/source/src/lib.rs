@@ -113,6 +113,7 @@
 //! unless the fork happened while a source's series were being updated.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 mod command;
 mod empty_labels;

@@ -3,7 +3,8 @@
 use super::http::{self, Answer};
 use super::{PageFormat, PollLimits, Samples, Source, SourceError, format};
 use tachometer_engine::Error;
-use tachometer_net::client::{Client, Settings};
+use tachometer_net::client::Client;
+use tachometer_net::settings::Settings;
 
 /// A source that scrapes a metrics endpoint over HTTP, in any [`PageFormat`].
 ///
@@ -20,7 +21,7 @@ use tachometer_net::client::{Client, Settings};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// The connection is reused between polls. The source does not follow redirects or use a proxy. A
+/// The connection is reused between polls. The source does not follow redirects. A
 /// gzip response is decompressed only up to the poll's byte limit.
 #[derive(Debug)]
 pub struct PageSource {
@@ -61,7 +62,7 @@ impl PageSource {
     /// to request a path other than `/metrics`.
     pub fn builder(name: impl Into<String>, url: impl Into<String>) -> PageSourceBuilder {
         let (name, url, formats) = (name.into(), url.into(), FORMATS.to_vec());
-        PageSourceBuilder { name, url, http: http::settings(), formats }
+        PageSourceBuilder { name, url, http: Settings::default(), formats }
     }
 
     fn accept(&self) -> String {
@@ -76,7 +77,7 @@ impl PageSource {
         let Some(format) = PageFormat::of_content_type(&answer.content_type) else {
             let kind: String = answer.content_type.chars().take(80).collect();
             let reason = format!(
-                "it is {kind:?}, none of the formats that are asked for; is this the URL of its metrics?"
+                "the content type {kind:?} is none of the requested formats; check that this is the URL of the metrics"
             );
             return Err(SourceError::malformed(reason));
         };
@@ -101,7 +102,7 @@ impl PageSourceBuilder {
     /// file cannot be used, or the URL uses `https://` without the `tls` feature.
     pub fn build(self) -> Result<PageSource, Error> {
         if self.formats.is_empty() {
-            let reason = "a page has some format; name one, or leave it out".to_owned();
+            let reason = "the list is empty; name at least one format".to_owned();
             return Err(Error::InvalidSetting { setting: "formats", reason });
         }
         let client = http::client(&self.url, &self.http)?;

@@ -128,19 +128,19 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         (
             "[process]\nmax_shards = 99999999",
             2,
-            "`process.max_shards`: 99999999 is not from 0 to 16384",
+            "`process.max_shards`: 99999999 is outside the range 0 to 16384",
         ),
-        ("[process]\narena_bytes = 1", 2, "`process.arena_bytes`: 1 is not from"),
+        ("[process]\narena_bytes = 1", 2, "`process.arena_bytes`: 1 is outside the range"),
         ("[recording]\ndefault_precision = 4", 2, "`default_precision`: expected 1, 2 or 3"),
         ("[recording]\ndefault_precision = \"two\"", 2, "expected 1, 2 or 3: significant figures"),
-        ("[recording.precision]\n\"raft*x\" = 1", 2, "expected a metric's name"),
+        ("[recording.precision]\n\"raft*x\" = 1", 2, "expected a metric name"),
         ("[recording]\nfamily_limit = 0", 2, "`recording.family_limit`: 0 is not between 1 and"),
         (
             "[recording]\nsample_every = 0",
             2,
             "`sample_every`: invalid value: integer `0`, expected a nonzero u32",
         ),
-        ("[recording]\nsample_every = 2000000", 2, "is not from 1 to 1048576"),
+        ("[recording]\nsample_every = 2000000", 2, "is outside the range 1 to 1048576"),
         ("[history]\n\ntiers = []", 3, "`history.tiers`: expected at least one"),
         ("[history]\ntiers = [{ step = \"1s\" }]", 2, "missing field `span`"),
     ];
@@ -398,10 +398,10 @@ fn rules_handlers_health_and_backend_are_configured() {
             "[notify.a]\ntype = \"webhook\"\nurls = [\"http://a\", \"http://b\"]",
             "a webhook has one",
         ),
-        ("[notify.a]\ntype = \"log\"\nuser = \"me\"", "of type \"log\" does not have it"),
+        ("[notify.a]\ntype = \"log\"\nuser = \"me\"", "of type \"log\" does not have this key"),
         (
             "[notify.a]\ntype = \"webhook\"\nurls = [\"http://a\"]\nresend_delay = \"1m\"",
-            "does not have it",
+            "does not have this key",
         ),
         (
             "[notify.a]\ntype = \"alertmanager\"\nurls = [\"http://a\"]\nuser = \"me\"",
@@ -413,7 +413,7 @@ fn rules_handlers_health_and_backend_are_configured() {
         ),
         ("[notify.a]\ntype = \"pager\"", "expected one of `alertmanager`, `webhook`, `log`"),
         ("[health]\nunhealthy_from = \"bad\"", "expected one of `warning`, `critical`, `failing`"),
-        ("[history]\nbackend_token = \"hunter2\"", "there is no `backend` that it is for"),
+        ("[history]\nbackend_token = \"hunter2\"", "this key requires `backend`"),
     ];
     for (text, expected) in wrong {
         let error = error_of(text);
@@ -426,7 +426,7 @@ fn rules_handlers_health_and_backend_are_configured() {
     let config = Config::parse(text).unwrap();
     let description = config.description();
     for expected in [
-        "alerts are told to a: webhook at https://chat",
+        "alerts are sent to a: webhook at https://chat",
         "queries are answered by http://h:9090",
         "rules: a.yml, every 1s; alerts are kept in s.json",
     ] {

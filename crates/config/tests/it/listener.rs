@@ -116,7 +116,7 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
         ("prefix = \"no slash\"", "prefix", "begins with a slash"),
         ("allow = [\"10.0.0.0/8\", \"10.1.2.3/8\"]", "allow", "write 10.0.0.0/8"),
         ("allow = \"everybody\"", "allow", "expected a sequence"),
-        ("users = { \"a:b\" = \"x\" }", "users", "a user has no colon"),
+        ("users = { \"a:b\" = \"x\" }", "users", "must not contain a colon"),
         ("connections = 0", "connections", "0 is not between 1 and 65536"),
         ("connections = -1", "connections", "expected usize"),
         ("header_bytes = 1", "header_bytes", "1 is not between 256 and 1048576"),

@@ -1,6 +1,7 @@
 //! Integration tests of `tachometer-config`.
 
 mod budget;
+mod connections;
 mod keys;
 mod listener;
 mod queries;

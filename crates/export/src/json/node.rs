@@ -63,22 +63,26 @@ pub fn parse(page: &[u8], what: &'static str) -> Result<Document, Error> {
 }
 
 impl<'a> Node<'a> {
+    /// Returns the root of `document`. `what` names the document in errors.
     pub fn root(document: &'a Document, what: &'static str) -> Node<'a> {
         Node { value: document.root(), parent: None, step: Step::Root, what }
     }
 }
 
 impl Node<'_> {
+    /// Creates an error at this node's path.
     pub fn error(&self, reason: impl Into<String>) -> Error {
         Error::Unreadable { what: self.what, at: self.to_string(), reason: reason.into() }
     }
 
+    /// Creates an error that says that `what` was expected here.
     pub fn expected(&self, what: &str) -> Error {
         let mut found = Excerpt(String::new());
         let ellipsis = if write!(found, "{}", self.value).is_err() { "…" } else { "" };
         self.error(format!("{what} was expected, not {}{ellipsis}", escape(&found.0)))
     }
 
+    /// Returns a required member of an object.
     pub fn field<'b>(&'b self, name: &'b str) -> Result<Node<'b>, Error> {
         let object = self.value.as_object().ok_or_else(|| self.expected("an object"))?;
         let value = object.get(name).ok_or_else(|| self.error(format!("it has no {name:?}")))?;
@@ -101,14 +105,17 @@ impl Node<'_> {
         }))
     }
 
+    /// Reads each element of an array.
     pub fn each<T>(&self, read: impl Fn(Node<'_>) -> Result<T, Error>) -> Result<Vec<T>, Error> {
         self.items()?.map(read).collect()
     }
 
+    /// Returns a string.
     pub fn text(&self) -> Result<&str, Error> {
         self.value.as_str().ok_or_else(|| self.expected("a string"))
     }
 
+    /// Returns a boolean.
     pub fn truth(&self) -> Result<bool, Error> {
         self.value.as_bool().ok_or_else(|| self.expected("true or false"))
     }
@@ -127,6 +134,7 @@ impl Node<'_> {
         number.or_else(text).ok_or_else(|| self.expected(what))
     }
 
+    /// Returns an unsigned integer, written as a number or a string.
     pub fn unsigned(&self) -> Result<u64, Error> {
         self.digits(self.as_u64(), "an integer from 0 to 2^64-1, as a number or a string,")
     }
@@ -138,6 +146,7 @@ impl Node<'_> {
         )
     }
 
+    /// Returns a number, which may be written as `"NaN"`, `"+Inf"` or `"-Inf"`.
     pub fn float(&self) -> Result<f64, Error> {
         match self.value.as_str() {
             Some("NaN") => Ok(f64::NAN),
@@ -159,6 +168,7 @@ impl Node<'_> {
         if sum > most { Err(self.error(format!("it is above {most}"))) } else { Ok(sum) }
     }
 
+    /// Returns a duration, written as a string of nanoseconds.
     pub fn time(&self) -> Result<Duration, Error> {
         const SECOND: u128 = 1_000_000_000;
         let all = self.digits(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;

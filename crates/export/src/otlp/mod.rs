@@ -228,13 +228,21 @@ impl OtlpEncoder {
     pub fn max_buckets(mut self, buckets: usize) -> Result<Self, Error> {
         if buckets < MIN_OTLP_BUCKETS {
             let reason = format!(
-                "{buckets} buckets cannot hold every value; {MIN_OTLP_BUCKETS} can, {DEFAULT_OTLP_BUCKETS} is usual"
+                "{buckets} is below the minimum of {MIN_OTLP_BUCKETS}; the default is {DEFAULT_OTLP_BUCKETS}"
             );
             return Err(Error::InvalidSetting { setting: "max_buckets", reason });
         }
         self.settings.max_buckets = buckets;
         self.forget();
         Ok(self)
+    }
+
+    #[doc(hidden)]
+    /// Lifts the limit on buckets, for requests that are converted to explicit buckets afterwards.
+    pub fn keep_all_buckets(&mut self) {
+        self.settings.max_buckets = 1 << 16;
+        // The plan stays until the next snapshot, because requests may still be unanswered.
+        self.layout = 0;
     }
 
     #[doc(hidden)]
@@ -388,15 +396,17 @@ fn set(
     value: &str,
 ) -> Result<(), Error> {
     if key.is_empty() || key.len() > MAX_NAME_BYTES {
-        let reason =
-            format!("it has {} bytes, a key of the {of} has 1 to {MAX_NAME_BYTES}", key.len());
+        let reason = format!(
+            "it has {} bytes, but a key of the {of} must have 1 to {MAX_NAME_BYTES}",
+            key.len()
+        );
         return Err(Error::InvalidName { name: key.to_owned(), reason });
     }
     if value.len() > MAX_LABEL_VALUE_BYTES {
         return Err(Error::TooMany {
             what: format!("bytes in the value of attribute {key:?} of the {of} ({})", value.len()),
             limit: MAX_LABEL_VALUE_BYTES,
-            advice: "attributes identify, they are not texts: shorten it",
+            advice: "shorten the value",
         });
     }
     if let Some(attribute) = attributes.iter_mut().find(|attribute| attribute.0 == key) {
@@ -405,7 +415,7 @@ fn set(
     }
     if attributes.len() == MAX_OTLP_ATTRIBUTES {
         return Err(Error::TooMany {
-            what: format!("attributes of the {of}, {key:?} is one more"),
+            what: format!("attributes of the {of}, when adding {key:?}"),
             limit: MAX_OTLP_ATTRIBUTES,
             advice: "leave out those that no query uses",
         });

@@ -111,6 +111,7 @@ pub struct SaidOnce {
 }
 
 impl SaidOnce {
+    /// Whether there is nothing to send again.
     pub fn is_empty(&self) -> bool {
         self.ended.is_empty() && !self.described
     }

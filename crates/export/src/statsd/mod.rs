@@ -152,9 +152,7 @@ impl StatsdEncoder {
         if bytes < MIN_STATSD_DATAGRAM_BYTES {
             return Err(Error::InvalidSetting {
                 setting: "datagram_bytes",
-                reason: format!(
-                    "{bytes} is less than {MIN_STATSD_DATAGRAM_BYTES}, which a long line needs"
-                ),
+                reason: format!("{bytes} is below the minimum of {MIN_STATSD_DATAGRAM_BYTES}"),
             });
         }
         self.datagram_bytes = bytes;

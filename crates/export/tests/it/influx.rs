@@ -59,7 +59,7 @@ fn quantiles_are_a_choice() {
     let page = text(&mut encoder, &engine.refresh());
     assert_eq!(page, "size count=100i,sum=5050,min=1,max=100,p05=5,p100=100 1700000000000000000\n");
     let error = InfluxEncoder::new().quantiles(&[99.0]).unwrap_err().to_string();
-    assert_eq!(error, "setting quantiles: 99 is not from 0 to 1; the median is 0.5");
+    assert_eq!(error, "setting quantiles: 99 is outside the range 0 to 1; the median is 0.5");
     assert!(InfluxEncoder::new().quantiles(&[f64::NAN]).is_err());
     let many: Vec<f64> = (0..=limits::MAX_QUANTILES).map(|at| at as f64 / 100.0).collect();
     let error = InfluxEncoder::new().quantiles(&many).unwrap_err().to_string();

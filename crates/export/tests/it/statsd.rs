@@ -373,7 +373,7 @@ fn datagrams_are_short_and_whole() {
         }
     }
     let error = StatsdEncoder::new().datagram_bytes(100).unwrap_err().to_string();
-    assert_eq!(error, "setting datagram_bytes: 100 is less than 512, which a long line needs");
+    assert_eq!(error, "setting datagram_bytes: 100 is below the minimum of 512");
 }
 
 #[test]

@@ -133,3 +133,31 @@ fn targets_receive_the_final_value_of_an_unregistered_series() {
     drop(monitor);
     assert_eq!(receiver.values("events_total").last(), Some(&7));
 }
+
+#[test]
+fn aggregated_alerts_identify_their_process() {
+    let labels_with = |name: &str, more: &str| {
+        let alertmanager = Fake::good("127.0.0.1:0");
+        let text = format!(
+            "engine.labels.cluster = 'production'\nrules.files = ['sum.yml']\n{more}\n\
+             [notify.am]\ntype = 'alertmanager'\nurls = ['{}']",
+            alertmanager.url()
+        );
+        let file = config_file(name, &text);
+        let rules = RULES.replace("queue_length", "sum(queue_length)");
+        std::fs::write(file.with_file_name("sum.yml"), rules).unwrap();
+        let registry = Registry::new();
+        registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
+        let (builder, clock) = manual(&registry);
+        let monitor = builder.config_file(file).start().unwrap();
+        advance(&monitor, &clock, 2);
+        alertmanager.wait_for(1);
+        let body = alertmanager.requests().remove(0).body;
+        body.split(['{', '}']).nth(2).unwrap().replace('"', "")
+    };
+    let labels = labels_with("identity", "");
+    assert!(labels.starts_with("alertname:QueueLong,cluster:production,instance:"), "{labels}");
+    assert!(labels.ends_with(&format!(":{}", std::process::id())), "{labels}");
+    let external = "rules.external_labels = { cluster = 'eu', instance = '', team = 'db' }";
+    assert_eq!(labels_with("external", external), "alertname:QueueLong,cluster:eu,team:db");
+}

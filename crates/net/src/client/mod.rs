@@ -1,127 +1,96 @@
-//! The blocking HTTP client of sources, notifications and the query backend: a request within a time limit, and an answer
-//! that is read no further than its caller allows.
+//! The blocking HTTP client of push targets, sources, notifications and the query backend.
 //!
-//! It follows no redirects (a request that goes elsewhere may tell strangers our credentials, and a redirected POST may
-//! become a GET) and uses no proxy. Errors show neither path nor query nor headers, which may be secret.
+//! The client does not follow redirects, because they could send credentials to another server or
+//! turn a `POST` into a `GET`.
 
-#[cfg(unix)]
-mod unix;
+mod dialer;
+mod failure;
+mod headers;
+mod proxy;
+mod resolve;
+mod socket;
+mod transport;
 
-use crate::secret::Secret;
+pub use dialer::{Dialer, Protocol};
+pub use failure::{Failure, Why, shown};
+pub use headers::Headers;
+pub use http::Method;
+pub use resolve::Lookup;
+pub use socket::{Deadline, Socket};
+
+use crate::secret::Redactor;
+use crate::settings::Settings;
 use crate::url::Url;
-use std::io::{self, ErrorKind, Read as _};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, header};
+use std::io::{ErrorKind, Read as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_input::read_at_most;
-use ureq::http::{HeaderName, HeaderValue, Method, Request, Response, Uri};
+use tachometer_limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES};
+use transport::{NoResolver, Route};
 use ureq::{Agent, Body};
 
-/// Characters of somebody else's words that an error shows.
-const SHOWN: usize = 512;
-
-/// What is set for all requests of a client.
-#[derive(Clone, Debug, Default)]
-pub struct Settings {
-    /// Of a name that is given twice, the last one is sent.
-    pub headers: Vec<(String, Secret)>,
-    /// A PEM file of the authorities that are trusted instead of the system's.
-    pub ca: Option<PathBuf>,
-    /// Whether connections are kept for the next request. Then `headers` must not have those of [`FIXED`].
-    pub keep: bool,
-}
-
-/// Headers that a client sets itself.
-const FIXED: [&str; 5] =
+/// The headers that a client which reuses connections must control.
+const RESERVED: [&str; 5] =
     ["content-length", "transfer-encoding", "connection", "host", "accept-encoding"];
 
-/// Setters of [`Settings`], on a type with a field `http` of it.
-#[macro_export]
-#[doc(hidden)]
-macro_rules! http_settings {
-    ($of:ident) => {
-        impl $of {
-            /// Sends a username and password with each request, using HTTP basic authentication.
-            #[must_use = "it is a setting"]
-            pub fn basic_auth(self, user: &str, password: &str) -> Self {
-                self.header("Authorization", $crate::secret::basic(user, password))
-            }
-
-            /// Sends `token` with each request, in an `Authorization: Bearer` header.
-            #[must_use = "it is a setting"]
-            pub fn bearer_token(self, token: &str) -> Self {
-                self.header("Authorization", format!("Bearer {token}"))
-            }
-
-            /// Sends a header, such as a token or tenant ID, with each request. It replaces any
-            /// other header of the same name.
-            ///
-            /// The value never appears in messages or `Debug` output.
-            #[must_use = "it is a setting"]
-            pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-                self.http.headers.push((name.into(), $crate::secret::Secret::new(value)));
-                self
-            }
-
-            /// Trusts only the certificate authorities in the given PEM file. By default, the
-            /// system's authorities are trusted.
-            ///
-            /// Applies to `https://` URLs and requires the `tls` feature. The file is read once,
-            /// when the source is built or the notifier starts.
-            #[must_use = "it is a setting"]
-            pub fn ca_file(mut self, path: impl Into<std::path::PathBuf>) -> Self {
-                self.http.ca = Some(path.into());
-                self
-            }
-        }
-    };
+/// How a client treats its connections.
+#[derive(Clone, Default)]
+pub struct Options {
+    /// Whether connections are reused. A request is then repeated once if its connection turns out
+    /// to be closed, so it must be idempotent.
+    pub keep_alive: bool,
+    /// Replaces the system resolver.
+    pub lookup: Option<Arc<Lookup>>,
+    /// The secrets of a request besides those in its headers.
+    pub secrets: Redactor,
 }
 
-/// Asks one server.
+tachometer_engine::debug! { Options { keep_alive } }
+
+impl Options {
+    /// Options for a client that reuses connections.
+    pub fn keep_alive() -> Options {
+        Options { keep_alive: true, ..Options::default() }
+    }
+}
+
+/// Sends requests to one server.
 pub struct Client {
     agent: Agent,
-    /// What each request's URL begins with.
+    route: Route,
+    /// The prefix of each request's URL.
     base: String,
     origin: String,
-    headers: Vec<(HeaderName, HeaderValue)>,
-    keeps: bool,
+    headers: Headers,
+    keep_alive: bool,
 }
 
+tachometer_engine::debug! { Client { origin } }
+
 impl Client {
-    /// A client of the server at `url`, unless a header or the file of authorities cannot be used, or TLS is needed and not compiled in.
-    pub fn new(url: &Url, settings: &Settings) -> Result<Client, Error> {
-        let invalid = |setting, reason: &str| {
-            Err(Error::InvalidSetting { setting, reason: reason.to_owned() })
-        };
-        if url.encrypted && cfg!(not(feature = "tls")) {
-            let reason = "https:// needs tachometer's feature `tls`; build with it, or go through a proxy on this machine that \
-                          speaks TLS";
-            return invalid("url", reason);
-        }
-        if !url.encrypted && settings.ca.is_some() {
-            return invalid("ca_file", "only https:// URLs have TLS, and this one is http://");
-        }
-        let base = url.without_default_port();
-        if Uri::try_from(&base).is_err() {
-            return invalid("url", "it has a character that a URL cannot have where it stands");
-        }
-        let config = config(settings.keep);
-        #[cfg(feature = "tls")]
-        let config = match url.encrypted {
-            true => config.tls_config(crate::tls::of_client(settings.ca.as_deref())?),
-            false => config,
-        };
-        let agent = config.build().into();
-        Client::of(agent, base, url.origin(), settings)
+    /// Creates a client for the server at `url`.
+    ///
+    /// # Errors
+    /// Returns an error if a setting or a file is invalid.
+    pub fn new(url: &Url, settings: &Settings, options: Options) -> Result<Client, Error> {
+        let dialer = Dialer::new(url, settings, Protocol::Http1, options.lookup.clone())?;
+        let route = Route::Tcp(Arc::new(dialer));
+        Client::with_route(route, url.without_default_port(), url.origin(), settings, options)
     }
 
-    /// A client of the server at a Unix socket, for URLs that begin with `path`.
+    /// Creates a client for the server at a Unix socket. Request paths start with `path`.
+    ///
+    /// # Errors
+    /// Returns an error if a header is invalid.
     #[cfg(unix)]
     pub fn at_socket(socket: &Path, path: &str, settings: &Settings) -> Result<Client, Error> {
-        let connector = unix::Socket(socket.to_owned());
-        let agent = Agent::with_parts(config(false).build(), connector, unix::NoNames);
-        let origin = format!("unix:{}", socket.display());
-        Client::of(agent, format!("http://localhost{path}"), origin, settings)
+        let (base, origin) =
+            (format!("http://localhost{path}"), format!("unix:{}", socket.display()));
+        let route = Route::Unix(socket.to_owned());
+        Client::with_route(route, base, origin, settings, Options::keep_alive())
     }
 
     /// Returns an error, because this system has no Unix sockets.
@@ -134,224 +103,177 @@ impl Client {
         Err(Error::InvalidSetting { setting: "url", reason })
     }
 
-    fn of(agent: Agent, base: String, origin: String, given: &Settings) -> Result<Client, Error> {
-        let headers = headers(given)?;
-        Ok(Client { agent, base, origin, headers, keeps: given.keep })
+    fn with_route(
+        route: Route,
+        base: String,
+        origin: String,
+        settings: &Settings,
+        Options { keep_alive, secrets, .. }: Options,
+    ) -> Result<Client, Error> {
+        let mut names = settings.headers.iter().map(|header| &header.name);
+        let is_reserved = |name: &&String| RESERVED.contains(&&*name.to_ascii_lowercase());
+        if let Some(name) = names.find(is_reserved).filter(|_| keep_alive) {
+            let reason = format!("{name:?}: the client sets this header itself");
+            return Err(Error::InvalidSetting { setting: "header", reason });
+        }
+        let config = Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .max_redirects_will_error(false)
+            .proxy(None)
+            .user_agent(concat!("tachometer/", env!("CARGO_PKG_VERSION")));
+        let config = match keep_alive {
+            true => config,
+            false => config
+                .max_idle_connections(0)
+                .max_idle_connections_per_host(0)
+                .max_response_header_size(MAX_PUSH_RESPONSE_HEAD_BYTES),
+        };
+        let agent = Agent::with_parts(config.build(), route.clone(), NoResolver);
+        let headers = Headers::new(&settings.headers, secrets)?;
+        Ok(Client { agent, route, base, origin, headers, keep_alive })
     }
 
-    /// Scheme, host and port: what may be shown of the URL.
+    /// Returns the scheme, host and port, which are the parts of the URL that may be shown.
     pub fn origin(&self) -> &str {
         &self.origin
     }
 
-    /// Sends `body` by POST, or without one a GET, to the client's URL with `rest` behind it. `headers` are sent unless the
-    /// settings have others of their names. `limit` is for everything up to the end of the answer's body.
-    pub fn ask(
+    /// Returns the dialer, unless the server is at a Unix socket.
+    pub fn dialer(&self) -> Option<&Dialer> {
+        self.route.dialer()
+    }
+
+    /// Sends a request to the client's URL followed by `rest`. The configured headers override
+    /// `headers`, of which invalid ones are skipped. `timeout` includes reading the response body.
+    ///
+    /// # Errors
+    /// Returns an error if there is no response. Any status is a response.
+    pub fn send(
         &self,
+        method: Method,
         rest: &str,
         headers: &[(&str, &str)],
-        body: Option<&[u8]>,
-        limit: Duration,
+        body: &[u8],
+        timeout: Duration,
     ) -> Result<Answer, Failure> {
-        let began = Instant::now();
-        let mut again = self.keeps;
-        loop {
-            let left = limit.saturating_sub(began.elapsed());
-            if left.is_zero() {
-                return Err(Failure::of(&ureq::Error::Timeout(ureq::Timeout::Global), limit));
-            }
-            match self.ask_once(rest, headers, body, left) {
-                // The server may have closed the connection that was kept.
-                Err(ureq::Error::Io(error)) if again && is_broken(&error) => again = false,
-                Err(error) => return Err(Failure::of(&error, limit)),
-                Ok(response) => return Ok(Answer { response, limit }),
-            }
+        let mut request = Request::new(());
+        let uri = Uri::try_from(format!("{}{rest}", self.base));
+        *request.uri_mut() =
+            uri.map_err(|error| Failure::new(Why::Malformed, error.to_string()))?;
+        *request.method_mut() = method;
+        let redactor = self.fill(request.headers_mut(), headers);
+        let deadline = Deadline::after(timeout);
+        let mut result = self.run(request.clone(), body, deadline);
+        if self.keep_alive && result.as_ref().is_err_and(is_closed) {
+            result = self.run(request, body, deadline);
         }
+        let result = result.map_err(|error| Failure::of_ureq(&error));
+        if !result.as_ref().is_ok_and(|response| response.status().is_success()) {
+            let timed_out = result.as_ref().is_err_and(|failure| failure.why == Why::Timeout);
+            self.dialer().inspect(|dialer| dialer.failed(timed_out));
+        }
+        Ok(Answer { response: result?, redactor, can_change: self.headers.can_change() })
     }
 
-    fn ask_once(
+    fn fill(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
+        let proxy = self.dialer().and_then(Dialer::forwarding_proxy);
+        let for_proxy = proxy.and_then(|proxy| proxy.authorization.as_ref());
+        let for_proxy = for_proxy.map(|value| ("proxy-authorization", value.reveal()));
+        for (name, value) in headers.iter().copied().chain(for_proxy) {
+            if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), value.try_into()) {
+                map.append::<HeaderName>(name, value);
+            }
+        }
+        if !self.keep_alive {
+            map.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        let mut redactor = self.headers.apply(map);
+        for_proxy.inspect(|(_, value)| redactor.add(value.trim_start_matches("Basic ")));
+        redactor
+    }
+
+    fn run(
         &self,
-        rest: &str,
-        headers: &[(&str, &str)],
-        body: Option<&[u8]>,
-        limit: Duration,
+        head: Request<()>,
+        body: &[u8],
+        deadline: Deadline,
     ) -> Result<Response<Body>, ureq::Error> {
-        let method = if body.is_some() { Method::POST } else { Method::GET };
-        let mut request = Request::builder().method(method).uri(format!("{}{rest}", self.base));
-        for (name, value) in &self.headers {
-            request = request.header(name, value);
-        }
-        for (name, value) in headers {
-            if !self.headers.iter().any(|(own, _)| own == name) {
-                request = request.header(*name, *value);
-            }
-        }
-        let (agent, limit) = (&self.agent, Some(limit));
-        match body {
-            Some(body) => {
-                let request = agent.configure_request(request.body(body)?);
-                agent.run(request.timeout_global(limit).build())
-            }
-            None => {
-                let request = agent.configure_request(request.body(())?);
-                agent.run(request.timeout_global(limit).build())
+        let (agent, timeout) = (&self.agent, Some(deadline.left()?));
+        match head.method() == Method::GET {
+            true => agent.run(agent.configure_request(head).timeout_global(timeout).build()),
+            false => {
+                let request = agent.configure_request(head.map(|()| body));
+                agent.run(request.timeout_global(timeout).build())
             }
         }
     }
 }
 
-tachometer_engine::debug! { Client { origin } }
-
-fn config(keep: bool) -> ureq::config::ConfigBuilder<ureq::typestate::AgentScope> {
-    let config = Agent::config_builder()
-        .http_status_as_error(false)
-        .max_redirects(0)
-        .max_redirects_will_error(false)
-        .proxy(None)
-        .user_agent(concat!("tachometer/", env!("CARGO_PKG_VERSION")));
-    match keep {
-        true => config,
-        false => config.max_idle_connections(0).max_idle_connections_per_host(0),
-    }
+fn is_closed(error: &ureq::Error) -> bool {
+    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    let ureq::Error::Io(error) = error else { return false };
+    matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof)
 }
 
-fn headers(settings: &Settings) -> Result<Vec<(HeaderName, HeaderValue)>, Error> {
-    let invalid = |reason| Error::InvalidSetting { setting: "header", reason };
-    let mut headers: Vec<(HeaderName, HeaderValue)> = Vec::new();
-    for (given, value) in &settings.headers {
-        let name = HeaderName::try_from(given.as_str())
-            .map_err(|_| invalid(format!("{given:?}: a name has letters, digits and '-'")))?;
-        if settings.keep && FIXED.contains(&name.as_str()) {
-            return Err(invalid(format!("{given:?}: this one is set by itself")));
-        }
-        let mut value = HeaderValue::from_str(value.reveal())
-            .map_err(|_| invalid(format!("the value of {name} must be one line of ASCII")))?;
-        value.set_sensitive(true);
-        headers.retain(|(other, _)| *other != name);
-        headers.push((name, value));
-    }
-    Ok(headers)
-}
-
-/// An answer, whatever its status. Its body is not read yet.
+/// A response with any status, whose body has not been read yet.
 #[derive(Debug)]
 pub struct Answer {
     response: Response<Body>,
-    limit: Duration,
+    redactor: Redactor,
+    can_change: bool,
 }
 
 impl Answer {
-    /// The status code.
+    /// Returns the status code.
     pub fn status(&self) -> u16 {
         self.response.status().as_u16()
     }
 
-    /// The value of a header, if it is text.
+    /// Whether the server rejected credentials that come from a file. The request may succeed once
+    /// their rotation is complete.
+    pub fn awaits_credentials(&self) -> bool {
+        self.can_change && matches!(self.status(), 401 | 403)
+    }
+
+    /// Returns the headers whose values are text.
+    pub fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = self.response.headers().iter();
+        all.filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?.trim())))
+    }
+
+    /// Returns the value of a header, if it is text.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.response.headers().get(name)?.to_str().ok()
     }
 
-    /// The body, unless it has more than `most` bytes, does not come in time, or breaks off.
-    pub fn body(mut self, most: usize) -> Result<Vec<u8>, Failure> {
-        match read_at_most(self.response.body_mut().as_reader(), most) {
-            Ok(Some(body)) => Ok(body),
-            Ok(None) => {
-                let said = format!("its answer has more than {most} bytes");
-                Err(Failure { why: Why::TooLarge, said })
-            }
-            Err(error) => Err(Failure::of(&error.into(), self.limit)),
-        }
+    /// Returns the secrets that the request contained.
+    pub fn redactor(&self) -> &Redactor {
+        &self.redactor
     }
 
-    /// The beginning of the body, or what there was of it, fit for a line of a message.
-    pub fn beginning(mut self) -> String {
-        let mut said = Vec::new();
-        let _ = self.response.body_mut().as_reader().take(SHOWN as u64).read_to_end(&mut said);
-        shown(&String::from_utf8_lossy(&said))
+    /// Reads the whole body.
+    ///
+    /// # Errors
+    /// Returns an error if it is larger than `limit` bytes, is incomplete, or the timeout expires.
+    pub fn body(&mut self, limit: usize) -> Result<Vec<u8>, Failure> {
+        let body = read_at_most(self.response.body_mut().as_reader(), limit);
+        body.map_err(|error| Failure::of_ureq(&error.into()))?.ok_or_else(|| {
+            Failure::new(Why::TooLarge, format!("the response is larger than {limit} bytes"))
+        })
     }
-}
 
-/// Somebody else's words, short enough and on one line.
-pub fn shown(text: &str) -> String {
-    let short: String = text.trim().chars().take(SHOWN).collect();
-    short.escape_debug().to_string()
-}
-
-/// Why there is no answer.
-#[derive(Debug)]
-pub struct Failure {
-    pub why: Why,
-    /// In words, without the server's name.
-    pub said: String,
-}
-
-/// The kinds of [`Failure`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
-    /// The host's name has no address.
-    Resolve,
-    /// No address took the connection.
-    Connect,
-    /// The TLS session did not come about, or broke.
-    Tls,
-    /// It took longer than its limit.
-    Timeout,
-    /// The connection broke.
-    Closed,
-    /// What came is not HTTP.
-    Malformed,
-    /// The body has more bytes than allowed.
-    TooLarge,
-}
-
-impl Failure {
-    /// In words of our own where `ureq`'s would show the URL.
-    fn of(error: &ureq::Error, limit: Duration) -> Failure {
-        let late = || (Why::Timeout, format!("it did not answer within {limit:?}"));
-        let (why, said) = match error {
-            ureq::Error::Timeout(_) => late(),
-            ureq::Error::Io(error) if error.kind() == ErrorKind::TimedOut => late(),
-            ureq::Error::Io(error) => of_io(error),
-            ureq::Error::HostNotFound => (Why::Resolve, "its name has no address".to_owned()),
-            ureq::Error::ConnectionFailed => {
-                (Why::Connect, "no address took the connection".to_owned())
-            }
-            ureq::Error::Tls(why) => (Why::Tls, (*why).to_owned()),
-            #[cfg(feature = "tls")]
-            ureq::Error::Rustls(error) => (Why::Tls, shown(&error.to_string())),
-            ureq::Error::Protocol(error) => {
-                (Why::Malformed, format!("its answer is not HTTP: {}", shown(&error.to_string())))
-            }
-            _ => (Why::Malformed, "its answer is not HTTP".to_owned()),
-        };
-        Failure { why, said }
+    /// Reads as much of the start of the body as arrives.
+    pub fn partial_body(&mut self) -> Vec<u8> {
+        let mut body = Vec::new();
+        let reader = self.response.body_mut().as_reader();
+        let _ = reader.take(MAX_PUSH_RESPONSE_BYTES as u64).read_to_end(&mut body);
+        body
     }
-}
 
-fn of_io(error: &io::Error) -> (Why, String) {
-    let said = error.to_string();
-    let why = match error.kind() {
-        ErrorKind::ConnectionRefused
-        | ErrorKind::HostUnreachable
-        | ErrorKind::NetworkUnreachable
-        | ErrorKind::NetworkDown
-        | ErrorKind::AddrNotAvailable
-        | ErrorKind::NotFound
-        | ErrorKind::PermissionDenied => Why::Connect,
-        // What rustls says to bytes that are none of TLS.
-        ErrorKind::InvalidData if said.contains("InvalidContentType") => {
-            return (Why::Tls, "it does not speak TLS; perhaps it is at http://".to_owned());
-        }
-        // No socket says so.
-        ErrorKind::InvalidData => Why::Tls,
-        // The look-up of a name has errors that are not the system's own.
-        _ if said.contains("lookup address") => Why::Resolve,
-        _ => Why::Closed,
-    };
-    (why, shown(&said))
-}
-
-fn is_broken(error: &io::Error) -> bool {
-    use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
-    matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof)
+    /// Returns the start of the body as one line without secrets, for an error message.
+    pub fn message(&mut self) -> String {
+        let body = self.partial_body();
+        shown(&self.redactor.redact(&String::from_utf8_lossy(&body)))
+    }
 }

@@ -3,6 +3,7 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
+/// The delays between the attempts of one sender.
 #[derive(Clone, Debug)]
 pub struct Backoff {
     first: Duration,
@@ -13,6 +14,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
+    /// Creates a backoff that doubles from `first` up to `longest`.
     pub fn new(first: Duration, longest: Duration) -> Backoff {
         // Different in each process.
         let random = RandomState::new().hash_one(0) | 1;

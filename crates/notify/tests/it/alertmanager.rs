@@ -131,7 +131,9 @@ fn an_alert_goes_through_it_to_a_webhook() {
     let ours = [message(&own, "a \"b\"\nc", "firing"), message(&own, "a \"b\"\nc", "resolved")];
     for (theirs, ours) in [fired, resolved].iter().zip(&ours) {
         let names = |value: &Value| value.as_object().unwrap().keys().cloned().collect::<Vec<_>>();
-        assert_eq!(names(theirs), names(ours));
+        let mut own_names = names(ours);
+        own_names.retain(|name| name != "text");
+        assert_eq!(names(theirs), own_names);
         assert_eq!(names(&theirs["alerts"][0]), names(&ours["alerts"][0]));
         for same in ["status", "version", "truncatedAlerts", "commonLabels", "commonAnnotations"] {
             assert_eq!(theirs[same], ours[same], "{same}");

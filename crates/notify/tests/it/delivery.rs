@@ -151,10 +151,10 @@ fn what_failed_is_tried_again_in_order() {
 #[test]
 fn what_is_refused_is_given_up() {
     for (answer, advice) in [
-        ("301 Moved Permanently\r\nLocation: http://127.0.0.1:1/", "another URL"),
-        ("401 Unauthorized", "other credentials"),
+        ("301 Moved Permanently\r\nLocation: http://127.0.0.1:1/", "final URL"),
+        ("401 Unauthorized", "handler's credentials"),
         ("404 Not Found", "path"),
-        ("422 Unprocessable Entity", "does not take"),
+        ("422 Unprocessable Entity", "rejected the message"),
     ] {
         let server = Fake::answering("127.0.0.1:0", move |_, stream| {
             say(stream, &format!("HTTP/1.1 {answer}\r\n\r\nsecret path"));

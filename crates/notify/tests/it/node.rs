@@ -83,7 +83,7 @@ pub fn wall_ms() -> i64 {
 
 impl Node {
     pub fn notifier(&self) -> NotifierBuilder {
-        Notifier::builder(&self.engine).flush_within(Duration::ZERO)
+        Notifier::builder(&self.engine).external_label("instance", "").flush_within(Duration::ZERO)
     }
 
     /// A second later, these groups have no leader, and all others that were ever named have one.

@@ -7,7 +7,7 @@ use tachometer::notify::Webhook;
 use tachometer::query::Labels;
 use tachometer::rules::RuleSettings;
 use test_support::loopback::PATIENCE;
-use test_support::push::fake::Fake;
+use test_support::push::fake::{Fake, say};
 
 fn bodies(server: &Fake) -> Vec<Value> {
     server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect()
@@ -76,6 +76,8 @@ fn it_has_what_changed_and_what_fires() {
             "version": "4",
             "groupKey": "{}:{rule_file=\"raft.yml\", rule_group=\"raft\"}",
             "truncatedAlerts": 0,
+            "text": "[FIRING] Any: any (group=a, node=n1, severity=other)\n\
+                     [FIRING] NoLeader: no leader in a (group=a, node=n1, severity=critical)",
         })
     );
     let told = |body: &Value| {
@@ -120,4 +122,40 @@ fn many_changes_go_into_several_messages() {
         .collect();
     assert_eq!(lengths, [(1_000, json!(0)), (200, json!(0)), (1_000, json!(201))]);
     assert_eq!(bodies(&server)[2]["alerts"][0]["labels"]["group"], "one more");
+}
+
+#[test]
+fn the_text_for_slack_is_escaped_and_short() {
+    let (server, mut node) = (Fake::good("127.0.0.1:0"), node());
+    let notifier = node.notifier().handler("slack", Webhook::new(server.url())).start().unwrap();
+    let groups: Vec<_> = (0..25).map(|at| format!("<!channel> & {at}")).collect();
+    node.step(&notifier, &groups.iter().map(String::as_str).collect::<Vec<_>>());
+    assert!(notifier.shutdown(PATIENCE).is_complete());
+    let body = bodies(&server).remove(0);
+    let text = body["text"].as_str().unwrap();
+    assert!(text.contains("&lt;!channel&gt; &amp; ") && !text.contains('<'), "{text}");
+    assert_eq!((text.lines().count(), text.lines().last()), (21, Some("and 5 more")));
+}
+
+#[test]
+fn a_rejected_token_from_a_file_is_retried_until_it_is_replaced() {
+    let token = test_support::http::tools::folder("notify-token").join("token");
+    std::fs::write(&token, "expired").unwrap();
+    let file = token.clone();
+    let server = Fake::answering("127.0.0.1:0", move |number, stream| {
+        std::fs::write(&file, "renewed").unwrap();
+        say(
+            stream,
+            if number == 0 { "HTTP/1.1 401 No\r\n\r\n" } else { "HTTP/1.1 200 OK\r\n\r\n" },
+        );
+    });
+    let mut node = node();
+    let hook = Webhook::new(server.url()).bearer_token_file(token);
+    let notifier = node.notifier().handler("pager", hook).start().unwrap();
+    node.step(&notifier, &["a"]);
+    assert!(notifier.shutdown(PATIENCE).is_complete());
+    let requests = server.requests();
+    let sent: Vec<_> =
+        requests.iter().filter_map(|request| request.header("authorization")).collect();
+    assert_eq!(sent, ["Bearer expired", "Bearer renewed"]);
 }

@@ -22,21 +22,8 @@ pub fn message(bytes: &[u8]) -> Option<&[u8]> {
 
 /// A `grpc-message`, at most `most` characters of it, with nothing that could end a line.
 pub fn text(encoded: &[u8], most: usize) -> String {
-    let mut bytes = Vec::with_capacity(encoded.len());
-    let mut rest = encoded;
-    while let [first, behind @ ..] = rest {
-        let hex = |at: usize| behind.get(at).and_then(|&digit| char::from(digit).to_digit(16));
-        rest = behind;
-        match (first, hex(0), hex(1)) {
-            // Two digits of 16 make a byte.
-            (b'%', Some(high), Some(low)) => {
-                bytes.push((high * 16 + low) as u8);
-                rest = &behind[2..];
-            }
-            _ => bytes.push(*first),
-        }
-    }
-    let text: String = String::from_utf8_lossy(&bytes).chars().take(most).collect();
+    let text: String =
+        percent_encoding::percent_decode(encoded).decode_utf8_lossy().chars().take(most).collect();
     text.escape_debug().to_string()
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Lane, unix_now};
 use crate::gzip;
-use crate::http::response::Response;
+use crate::outcome::Response;
 use crate::own::{Failure, Loss};
 use crate::protocol::Verdict;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -53,7 +53,7 @@ impl Lane {
                 self.delivered();
                 self.status.rejected = self.status.rejected.saturating_add(rejected);
                 self.own.iter().for_each(|own| own.rejected_points.add(rejected));
-                let message = shown(&self.without_secrets(message));
+                let message = shown(&response.redactor.redact(&message));
                 if rejected > 0 {
                     self.conditions.lost(format_args!("it rejected {rejected} points: {message}"));
                 }
@@ -74,7 +74,8 @@ impl Lane {
 
     /// The target needs the payload in another form. Nothing is lost, so this is only logged, once.
     fn falls_back(&mut self, response: &Response) {
-        let why = self.refusal(response, "it is sent again in a form that it takes");
+        let why =
+            self.refusal(response, "the payload is sent again in a format that the server accepts");
         if !std::mem::replace(&mut self.logged_fallback, true) {
             tell(Level::Warn, format_args!("push target {:?}: {why}", self.plan.name));
         }
@@ -83,9 +84,8 @@ impl Lane {
 
     /// What to tell about a status: the server's own words, and what to do.
     fn refusal(&self, response: &Response, advice: &str) -> String {
-        let words = String::from_utf8_lossy(&response.body).into_owned();
-        let words = shown(&self.without_secrets(words));
-        let parts = [format!("it answered {}", response.status), words];
+        let words = shown(&response.redactor.redact(&String::from_utf8_lossy(&response.body)));
+        let parts = [format!("the server answered {}", response.status), words];
         let said = parts.join(": ").trim_end_matches(": ").to_owned();
         if advice.is_empty() { said } else { format!("{said}; {advice}") }
     }
@@ -105,26 +105,17 @@ impl Lane {
             self.said.pop_front();
         }
     }
-
-    /// What a server said, unless it repeats a secret that it was sent.
-    pub(super) fn without_secrets(&self, said: String) -> String {
-        let mut values = self.plan.destination.headers.iter().map(|(_, value)| value.reveal());
-        match values.any(|value| value.split_whitespace().any(|word| said.contains(word))) {
-            true => "it answered with words that repeat what a header of ours says".to_owned(),
-            false => said,
-        }
-    }
 }
 
 /// What to do about a status that ends a payload.
 fn advice(status: u16) -> &'static str {
     match status {
-        200..=299 => "but what it says does not fit the format's version",
-        300..=399 => "redirections are not followed: give the URL that it leads to",
+        200..=299 => "the response does not match the protocol version",
+        300..=399 => "redirects are not followed; configure the final URL",
         401 | 403 => "check the target's credentials",
         404 | 405 => "check the path of the target's URL, and its method",
-        413 => "the payload is too large for it",
-        _ => "it says that the payload is not what it takes",
+        413 => "the payload is too large for the server",
+        _ => "it rejected the payload as invalid",
     }
 }
 

@@ -39,7 +39,7 @@ impl SpoolFile {
             (&file).take(largest).read_to_end(&mut bytes)?;
         }
         let Some(contents) = record::read(&bytes) else {
-            let foreign = "it is not a spool, and is left as it is; name another file";
+            let foreign = "it is not a spool file and was left unchanged; choose another path";
             return Err(io::Error::new(ErrorKind::InvalidData, foreign));
         };
         let is_damaged = contents.sound > 0 && bytes.len() > contents.sound;

@@ -92,7 +92,7 @@ impl Spool {
         if let Some((path, keeping)) = self.place.as_ref().filter(|_| self.file.is_none()) {
             let (file, contents, is_damaged) = SpoolFile::open(path).inspect_err(|error| {
                 let is_away = error.kind() == ErrorKind::NotFound;
-                let advice = if is_away { "; make its folder first" } else { "" };
+                let advice = if is_away { "; create its directory first" } else { "" };
                 keeping.set(Some(format!("{error}{advice}")));
                 self.file_failures += 1;
             })?;

@@ -55,7 +55,7 @@ fn what_a_server_refuses_is_dropped_and_the_next_one_follows() {
     node.step(&pusher);
     wait_until("the first answer", || pusher.status()[0].dropped == 1);
     let said = pusher.status()[0].last_error.clone().unwrap();
-    assert!(said.starts_with("it answered 400: no; "), "{said}");
+    assert!(said.starts_with("the server answered 400: no; "), "{said}");
     node.step(&pusher);
     wait_until("the second answer", || pusher.status()[0].dropped == 2);
     assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("redirect"));

@@ -177,8 +177,8 @@ fn answers_that_are_none_are_told_apart_and_the_call_is_made_again() {
         (Reply::Http(503, html.clone()), "status", "503"),
         (Reply::Endless, "malformed", "longer than"),
         (Reply::AtOnce(huge.clone()), "malformed", "too long"),
-        (Reply::Reset(Reason::REFUSED_STREAM), "closed", "broke off the call"),
-        (Reply::Reset(Reason::INTERNAL_ERROR), "closed", "broke off the call"),
+        (Reply::Reset(Reason::REFUSED_STREAM), "closed", "reset the call"),
+        (Reply::Reset(Reason::INTERNAL_ERROR), "closed", "reset the call"),
         (Reply::GoAway(Reason::ENHANCE_YOUR_CALM), "closed", "ended the connection"),
         (Reply::GoAway(Reason::NO_ERROR), "closed", ""),
     ];
@@ -258,8 +258,8 @@ fn no_server_holds_up_another_one() {
     }
     // The last error of each, at some time: a busy machine may end an attempt somewhere else than most.
     for (at, words) in [
-        (1, "time limit was over while waiting for its answer"),
-        (2, "time limit was over"),
+        (1, "the timeout expired before the response was complete"),
+        (2, "the timeout expired"),
         (3, "longer than"),
         // Speaks HTTP/1.1, and hangs up on what is none.
         (4, ""),
@@ -288,7 +288,7 @@ fn over_tls_a_server_must_offer_http_2() {
     for (protocols, ca, wanted) in [
         (&[&b"h2"[..]][..], &authority, ""),
         (&[], &authority, "ALPN"),
-        (&[b"http/1.1"], &authority, "does not speak this protocol"),
+        (&[b"http/1.1"], &authority, "does not offer this protocol"),
         (&[b"h2"], &other, "UnknownIssuer"),
     ] {
         let config = authority::server(&identity, protocols, &versions);
@@ -315,12 +315,12 @@ fn settings_that_cannot_be_are_errors_that_say_why() {
     let node = Node::new();
     let to = |url: &str| Target::otlp_grpc(url);
     for (target, parts) in [
-        (to("http://h:4317/v1/metrics"), ["url", "path of its own"]),
-        (to("http://h:4317/?a=b"), ["url", "path of its own"]),
+        (to("http://h:4317/v1/metrics"), ["url", "fixed path"]),
+        (to("http://h:4317/?a=b"), ["url", "fixed path"]),
         (to("h:4317"), ["url", "scheme"]),
         (to("http://h:4317").json(true), ["json", "protobuf"]),
-        (to("http://h:4317").header("grpc-timeout", "1S"), ["grpc-timeout", "its own"]),
-        (to("http://h:4317").header("TE", "x"), ["TE", "its own"]),
+        (to("http://h:4317").header("grpc-timeout", "1S"), ["grpc-timeout", "reserves"]),
+        (to("http://h:4317").header("TE", "x"), ["TE", "reserves"]),
         (to("http://h:4317").header("a", "\u{e9}"), ["header", "ASCII"]),
         (to("http://h:4317").header("connection", "x"), ["connection", "itself"]),
         (to("http://h:4317").ca_file("x"), ["ca_file", "https"]),

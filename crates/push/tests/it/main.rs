@@ -2,6 +2,7 @@
 //! acknowledged is sent again, and no target holds another up.
 
 mod answers;
+mod connections;
 mod delivery;
 mod grpc;
 mod grpc_server;
@@ -9,6 +10,7 @@ mod lines;
 mod node;
 mod otlp;
 mod outside;
+mod payloads;
 mod protocols;
 mod receivers;
 mod remote_write;

@@ -157,7 +157,7 @@ fn only_some_statuses_are_worth_another_attempt_and_no_answer_is_too_long() {
     steps.step(&pusher);
     wait_until("a refusal", || pusher.status()[0].dropped == 1);
     let error = pusher.status()[0].last_error.clone().unwrap();
-    assert!(error.starts_with("it answered 500: no such tenant; "), "{error}");
+    assert!(error.starts_with("the server answered 500: no such tenant; "), "{error}");
     (1..=4).for_each(|_| steps.step(&pusher));
     assert!(pusher.stop().is_complete());
     let requests = server.requests();

@@ -148,7 +148,7 @@ fn series_say_whose_they_are_unless_told_otherwise() {
         (None, None, Some(own.as_str())),
         (None, Some("n1"), Some("n1")),
         (None, Some(""), None),
-        (Some("n2"), None, None),
+        (Some("n2"), None, Some(own.as_str())),
     ] {
         let registry = tachometer::Registry::new();
         registry.counter("raft_commits_total", "Committed.").unwrap().inc();
@@ -277,11 +277,11 @@ fn wrong_settings_say_so() {
     let steps = Steps::new();
     let target = || Target::remote_write("http://127.0.0.1:9090/api/v1/write");
     for (target, word) in [
-        (target().gzip(true), "compression of its own"),
+        (target().gzip(true), "Snappy"),
         (target().json(true), "only OTLP"),
         (Target::otlp("http://h").version(RemoteWriteVersion::V2), "only remote write"),
         (Target::otlp("http://h").end_series(false), "only remote write"),
-        (Target::otlp("http://h").classic_histograms(true), "only remote write"),
+        (Target::pushgateway("http://h", "j").classic_histograms(true), "remote write"),
     ] {
         let error = Pusher::builder(&steps.engine).target("t", target).start().unwrap_err();
         assert!(error.to_string().contains(word), "{word}: {error}");

@@ -1,72 +1,72 @@
-//! Responses of HTTP servers, in pieces of any size.
+//! Unusual HTTP responses, and what is shown of them.
 
-use tachometer::limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES};
-use tachometer_push::outside::{Response, response};
+use crate::node::{Huge, Node, OK, eager, quick, start};
+use std::io::Read as _;
+use tachometer::Target;
+use tachometer::limits::MAX_PUSH_RESPONSE_HEAD_BYTES;
+use tachometer::push::TargetStatus;
+use test_support::push::fake::{Fake, PATIENCE, say, wait_until};
 
-/// The response in `bytes`, read `step` bytes at a time, and whether it was whole.
-fn read(bytes: &[u8], step: usize) -> Result<(Option<Response>, bool), &'static str> {
-    response(bytes.chunks(step))
-}
-
-fn check(bytes: &[u8], status: u16, body: &[u8], whole: bool) {
-    for step in [1, 2, 3, 7, 1 << 20] {
-        let (response, ended) = read(bytes, step).unwrap();
-        let (found, _, found_body) = response.expect("a head");
-        assert_eq!((found, &found_body[..]), (status, body), "{step}");
-        assert_eq!(ended, whole, "{step}");
-    }
-}
-
-#[test]
-fn the_ways_to_end_a_body() {
-    check(b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello, more", 200, b"hello", true);
-    check(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhello", 200, b"hello", false);
-    check(b"HTTP/1.1 204 No Content\r\n\r\n", 204, b"", true);
-    check(b"HTTP/1.0 200 OK\r\n\r\nall of it", 200, b"all of it", false);
-    let chunked = b"HTTP/1.1 400 Bad\r\nTransfer-Encoding: chunked\r\n\r\n\
-                    5;x=y\r\nhello\r\n1\r\n!\r\n0\r\n\r\n";
-    check(chunked, 400, b"hello!", true);
-    check(&chunked[..chunked.len() - 7], 400, b"hello!", false);
+/// The target's status after the server has sent `response` to every attempt of one payload.
+fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> TargetStatus {
+    let (node, response) = (Node::new(), response.to_owned());
+    let server = Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &response));
+    let pusher = start(&node, target(server.url()));
+    node.step(&pusher);
+    wait_until("a result", || {
+        pusher.status()[0].sent > 0 || pusher.status()[0].last_error.is_some()
+    });
+    let status = pusher.status().remove(0);
+    // The final flush would otherwise keep retrying.
+    std::thread::spawn(move || drop((pusher, node, server)));
+    status
 }
 
 #[test]
-fn a_sound_head_stands_whatever_follows() {
-    let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\nhello";
-    check(chunked, 200, b"", true);
-    let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nhello";
-    check(chunked, 200, b"h", true);
-    check(b"HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\nhello", 200, b"", true);
-    let two = b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nhello";
-    check(two, 200, b"", true);
-    let huge = [&b"HTTP/1.1 200 OK\r\n\r\n"[..], &vec![b'x'; 1 << 20]].concat();
-    check(&huge, 200, &[b'x'; MAX_PUSH_RESPONSE_BYTES], true);
-}
-
-#[test]
-fn interim_responses_are_passed_over() {
-    let bytes = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 102 Wait\r\nA: b\r\n\r\n\
-                  HTTP/1.1 200 OK\r\nContent-Length: 0\r\nRetry-After:  7 \r\n\r\n";
-    check(bytes, 200, b"", true);
-    let (response, _) = read(bytes, 5).unwrap();
-    assert_eq!(response.unwrap().1, Some(7));
-}
-
-#[test]
-fn what_is_no_response() {
-    for bytes in [
-        &b"220 mail.example.com ESMTP\r\n"[..],
-        b"\x16\x03\x01\x02\x00",
-        b"HTTP/2.0 200 OK\r\n\r\n",
-        b"HTTP/1.1 101 Switching\r\n\r\n",
-        b"HTTP/1.1 999 Odd\r\n\r\n",
+fn a_successful_status_counts_whatever_surrounds_it() {
+    for response in [
+        "HTTP/1.1 204 No Content\r\n\r\n",
+        "HTTP/1.0 200 OK\r\n\r\nuntil the end",
+        "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\nbroken",
+        "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
+        &format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(1 << 20)),
     ] {
-        assert!(read(bytes, 1).is_err(), "{bytes:?}");
+        let status = status_after(response, eager);
+        assert_eq!((status.sent, status.last_error), (1, None), "{response:.60}");
     }
-    let long = [&b"HTTP/1.1 200 OK\r\nA: "[..], &[b'x'; MAX_PUSH_RESPONSE_HEAD_BYTES]].concat();
-    assert!(read(&long, 1000).is_err());
-    let many = format!("HTTP/1.1 200 OK\r\n{}\r\n", "A: b\r\n".repeat(1000));
-    assert!(read(many.as_bytes(), 1 << 20).is_err());
-    let interim = "HTTP/1.1 100 Continue\r\n\r\n".repeat(1000);
-    assert!(read(interim.as_bytes(), 1000).is_err());
-    assert_eq!(read(b"HTTP/1.1 200 OK\r\nA: b", 4), Ok((None, false)));
+}
+
+#[test]
+fn an_invalid_response_is_retried() {
+    let long = format!("HTTP/1.1 200 OK\r\nA: {}", "x".repeat(2 * MAX_PUSH_RESPONSE_HEAD_BYTES));
+    for response in ["HTTP/2.0 200 OK\r\n\r\n", "HTTP/1.1 999 Odd\r\n\r\n", &long] {
+        let status = status_after(response, eager);
+        assert_eq!((status.sent, status.dropped, status.waiting), (0, 0, 1), "{response:.60}");
+    }
+}
+
+#[test]
+fn only_secrets_are_removed_from_an_error() {
+    let response = "HTTP/1.1 400 Bad\r\n\r\nuser=orders: Bearer hunter2 has too many series";
+    let target = |url| eager(url).header("X-Scope-OrgID", "orders").bearer_token("hunter2");
+    let error = status_after(response, target).last_error.unwrap();
+    assert!(error.contains("user=[redacted]: Bearer [redacted] has too many series"), "{error}");
+}
+
+#[test]
+fn a_rejection_is_read_although_the_server_closes_before_the_body_is_sent() {
+    let node = Node::new();
+    let reject_early = |number, stream: &mut std::net::TcpStream| {
+        if number == 0 {
+            stream.read_exact(&mut [0; 16]).unwrap();
+            say(stream, "HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n");
+        }
+        number > 0
+    };
+    let server = Fake::start("127.0.0.1:0", reject_early, |_, stream| say(stream, OK));
+    let target = quick(Target::http_with(server.url(), Huge)).time_limit(PATIENCE);
+    let pusher = start(&node, target.spool(2, 64 << 20));
+    node.step(&pusher);
+    wait_until("a result", || pusher.status()[0].waiting == 0);
+    assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("413"));
 }

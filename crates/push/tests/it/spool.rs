@@ -16,7 +16,7 @@ fn what_waited_for_a_server_arrives_once_and_in_order() {
     let pusher = start(&node, eager(format!("http://{address}/push")));
     (1..=30).for_each(|_| node.step(&pusher));
     wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
-    assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("connection"));
+    assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("cannot connect"));
     assert_eq!(pusher.status()[0].waiting, 30);
     let server = Fake::good(&address.to_string());
     wait_until("all payloads", || pusher.status()[0].sent == 30);
@@ -203,7 +203,7 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
     let target = || eager(format!("http://{address}/")).spool_file(&file);
     let pusher = start(&node, target());
     let trouble = || pusher.status()[0].spool_error.clone();
-    assert!(trouble().unwrap().contains("make its folder first"));
+    assert!(trouble().unwrap().contains("create its directory first"));
     (1..=3).for_each(|_| node.step(&pusher));
     // Each has looked for the folder, and none will find it half made.
     wait_until("three that wait", || pusher.status()[0].waiting == 3);

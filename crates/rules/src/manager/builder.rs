@@ -38,6 +38,18 @@ impl fmt::Debug for RuleManagerBuilder {
 }
 
 impl RuleManagerBuilder {
+    /// Sets [`RuleSettings::external_labels`] in the current settings. Empty values are skipped.
+    pub fn external_labels(
+        mut self,
+        labels: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+    ) -> Self {
+        let labels: Vec<_> =
+            labels.into_iter().filter(|label| !label.1.as_ref().is_empty()).collect();
+        let pairs = labels.iter().map(|(name, value)| (name.as_ref(), value.as_ref()));
+        self.settings.external_labels = tachometer_query::Labels::new(pairs);
+        self
+    }
+
     /// Adds the rules of a file. Files are evaluated in the order in which they were added.
     pub fn file(mut self, file: RuleFile) -> Self {
         self.files.push(file);

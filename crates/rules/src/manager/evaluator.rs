@@ -26,12 +26,15 @@ use tachometer_query::Source;
 pub struct Round<'a> {
     /// The generation; `None` if none came.
     pub generation: Option<u64>,
+    /// The time of the evaluation, in milliseconds since the Unix epoch.
     pub now_ms: i64,
+    /// What the evaluation changed.
     pub evaluation: &'a Evaluation,
 }
 
 /// Receives each evaluation until dropped. Called with the rules locked, so it must be quick.
 pub trait Follower: Send + Sync {
+    /// Called after each evaluation.
     fn followed(&self, round: &Round<'_>);
 }
 

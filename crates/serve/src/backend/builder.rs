@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_limits::{DEFAULT_QUERY_TIME_LIMIT, MAX_HTTP_ANSWER_BYTES};
-use tachometer_net::client::{Client, Settings};
+use tachometer_net::client::{Client, Options};
 use tachometer_net::secret::Secret;
+use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 
 /// A builder for a [`Backend`]. Requires the `backend` feature.
@@ -43,7 +44,7 @@ impl BackendBuilder {
     pub(super) fn new(url: String) -> BackendBuilder {
         BackendBuilder {
             url: Secret::new(url),
-            http: Settings { keep: true, ..Settings::default() },
+            http: Settings::default(),
             parameters: Vec::new(),
             time_limit: DEFAULT_QUERY_TIME_LIMIT,
             max_bytes: MAX_HTTP_ANSWER_BYTES,
@@ -77,10 +78,10 @@ impl BackendBuilder {
     pub fn build(self) -> Result<Backend, Error> {
         let invalid = |setting, reason: String| Error::InvalidSetting { setting, reason };
         if self.time_limit.is_zero() {
-            return Err(invalid("time_limit", "a call takes some time; give more than 0".into()));
+            return Err(invalid("time_limit", "it must be more than 0".into()));
         }
         if self.max_bytes == 0 {
-            return Err(invalid("max_bytes", "an answer has some bytes; give more than 0".into()));
+            return Err(invalid("max_bytes", "it must be more than 0".into()));
         }
         let (client, address) = self.client()?;
         let BackendBuilder { parameters, time_limit, max_bytes, .. } = self;
@@ -97,7 +98,7 @@ impl BackendBuilder {
         let text = self.url.reveal();
         if let Some(path) = text.strip_prefix("unix:") {
             return match path {
-                "" => invalid("expected the path of a socket behind unix:"),
+                "" => invalid("expected the path of a socket after unix:"),
                 path => Ok((Client::at_socket(Path::new(path), "", &self.http)?, text.to_owned())),
             };
         }
@@ -108,15 +109,18 @@ impl BackendBuilder {
             }
         };
         if url.query.is_some() {
-            return invalid("there is a ? in it: parameters are set with `parameter`");
+            return invalid("it must not have a query; set parameters with `parameter`");
         }
         url.path.truncate(url.path.trim_end_matches('/').len());
         if url.path.ends_with("/api/v1") {
-            return invalid("leave /api/v1 out: calls add it");
+            return invalid("remove /api/v1, which is appended automatically");
         }
         let mut http = self.http.clone();
         http.ca = http.ca.filter(|_| url.encrypted);
-        Ok((Client::new(&url, &http)?, text.trim_end_matches('/').to_owned()))
+        Ok((
+            Client::new(&url, &http, Options::keep_alive())?,
+            text.trim_end_matches('/').to_owned(),
+        ))
     }
 }
 
@@ -128,6 +132,6 @@ impl From<BackendError> for Error {
             BackendError::Unreachable { .. } => std::io::ErrorKind::NotConnected,
             _ => std::io::ErrorKind::InvalidData,
         };
-        Error::Io { attempt: "ask the query backend".to_owned(), kind, reason: error.to_string() }
+        Error::Io { attempt: "query the backend".to_owned(), kind, reason: error.to_string() }
     }
 }

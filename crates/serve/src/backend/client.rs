@@ -3,7 +3,7 @@
 use super::{Backend, BackendError, read};
 use std::time::{Duration, Instant};
 use tachometer_engine::inside::escape;
-use tachometer_net::client::{Client, Failure, Why};
+use tachometer_net::client::{Client, Failure, Method, Why};
 use tachometer_net::url::form;
 
 /// Characters of what a backend says that an error shows.
@@ -56,13 +56,16 @@ impl Server {
         let accept = ("accept", "application/json");
         let answer = if is_post {
             let kind = ("content-type", "application/x-www-form-urlencoded");
-            self.client.ask(path, &[accept, kind], Some(form.as_bytes()), limit)
+            self.client.send(Method::POST, path, &[accept, kind], form.as_bytes(), limit)
         } else {
             let question = if form.is_empty() { "" } else { "?" };
-            self.client.ask(&format!("{path}{question}{form}"), &[accept], None, limit)
+            self.client.send(Method::GET, &format!("{path}{question}{form}"), &[accept], &[], limit)
         };
-        let answer = answer.map_err(failed)?;
-        let (status, body) = (answer.status(), answer.body(self.max_bytes).map_err(failed)?);
+        let mut answer = answer.map_err(failed)?;
+        let (status, mut body) = (answer.status(), answer.body(self.max_bytes).map_err(failed)?);
+        if status != 200 {
+            body = answer.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
+        }
         // A body may be forwarded, and JSON has no byte order mark there.
         Ok((status, body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body)))
     }
@@ -75,26 +78,24 @@ impl Server {
     fn judge(&self, status: u16, body: Vec<u8>) -> Result<String, Said> {
         let text = String::from_utf8(body);
         if status == 200 {
-            return text.map_err(|_| self.malformed("the answer is not UTF-8").into());
+            return text.map_err(|_| self.malformed("the response is not UTF-8").into());
         }
         let text = text.unwrap_or_default();
         let address = &self.address;
         let denied = |advice| BackendError::Denied { address: address.clone(), status, advice };
         let error = match (status, read::error(&text)) {
             // Not the client's credentials, but ours.
-            (401 | 403, _) => denied(
-                "it wants other credentials than it is given: a token, or a header with user and password",
-            ),
-            (300..=399, _) => denied("it sends us elsewhere; give the URL that it is at"),
+            (401 | 403, _) => denied("check the backend's credentials"),
+            (300..=399, _) => denied("redirects are not followed; configure the final URL"),
             (_, Some((kind, reason))) => {
                 let error = BackendError::Answered { status, kind, reason };
                 return Err(Said { error, text: Some(text) });
             }
-            (404 | 405, None) => denied(
-                "there is no such endpoint; look at the URL's path, which stands before /api/v1",
-            ),
-            (429, None) => denied("it is asked too often"),
-            (502..=504, None) => denied("a proxy before it does not reach it, or it is starting"),
+            (404 | 405, None) => {
+                denied("there is no such endpoint; check the URL's path, which precedes /api/v1")
+            }
+            (429, None) => denied("the backend is limiting the rate of requests"),
+            (502..=504, None) => denied("the backend is starting, or a proxy cannot reach it"),
             (_, None) => self.malformed(format!("status {status}, {}", beginning(&text))),
         };
         Err(error.into())
@@ -147,8 +148,8 @@ fn shown(text: &str) -> String {
 
 fn beginning(text: &str) -> String {
     match text.trim() {
-        "" => "without a word".to_owned(),
-        text if text.starts_with('<') => format!("a page for people: {}", shown(&title(text))),
+        "" => "with an empty body".to_owned(),
+        text if text.starts_with('<') => format!("an HTML page: {}", shown(&title(text))),
         text => format!("which begins: {}", shown(text)),
     }
 }

@@ -89,16 +89,15 @@ impl fmt::Display for BackendError {
             }
             BackendError::TimedOut { address, limit } => write!(
                 f,
-                "{address} did not answer within {limit:?}: ask for fewer series, a shorter time or a longer step, or raise \
-                 the time limit"
+                "{address} did not answer within {limit:?}: query fewer series, a shorter range or a longer step, or raise the timeout"
             ),
             BackendError::TooLarge { limit } => write!(
                 f,
-                "the answer has more than {limit} bytes: ask for fewer series, a shorter time or a longer step, or \
+                "the response has more than {limit} bytes: query fewer series, a shorter range or a longer step, or \
                  aggregate"
             ),
             BackendError::Malformed { address, reason } => {
-                write!(f, "{address} does not answer as Prometheus's API does: {reason}")
+                write!(f, "{address} did not send a Prometheus API response: {reason}")
             }
             BackendError::Denied { address, status, advice } => {
                 write!(f, "{address} answers with status {status}: {advice}")
@@ -123,9 +122,9 @@ impl From<BackendError> for QueryError {
                 QueryError::TimedOut { limit_ms: limit.as_millis() as u64 }
             }
             (BackendError::TooLarge { limit }, _) => QueryError::TooMany {
-                what: "bytes of the backend's answer",
+                what: "bytes in the backend's response",
                 limit: *limit as u64,
-                advice: "ask for fewer series, a shorter time or a longer step, or aggregate",
+                advice: "query fewer series, a shorter range or a longer step, or aggregate",
             },
             (_, "bad_data") => QueryError::Invalid { reason },
             (_, "execution") => QueryError::Execution { reason },

@@ -214,7 +214,7 @@ impl Backend {
         parameters: &[(&str, &str)],
     ) -> Result<(u16, String), BackendError> {
         let (status, body) = self.server.ask(path, parameters, false, self.time_limit())?;
-        self.read(String::from_utf8(body).map_err(|_| format!("{path} is no UTF-8")))
+        self.read(String::from_utf8(body).map_err(|_| format!("{path} is not UTF-8")))
             .map(|text| (status, text))
     }
 

@@ -74,12 +74,12 @@ fn success<T>(
     }
     match optional(root, "data") {
         Some(data) if status == "success" => Ok((read(data, &allowance)?, gap)),
-        _ => Err(format!("the answer has status {status:.30?} or no data")),
+        _ => Err(format!("the response has status {status:.30?} or no data")),
     }
 }
 
 fn unreadable(reason: impl std::fmt::Display) -> String {
-    format!("the answer cannot be read ({reason})")
+    format!("the response cannot be parsed ({reason})")
 }
 
 fn wrong(what: &str, expected: &str) -> String {
@@ -141,7 +141,7 @@ pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
             }
             "vector" => Answer::Vector(each(result, allowance, |one| instant(one, allowance))?),
             "matrix" => Answer::Matrix(each(result, allowance, |one| range(one, allowance))?),
-            other => return Err(format!("{other:.30?} is no type of a result")),
+            other => return Err(format!("{other:.30?} is not a result type")),
         })
     })
 }
@@ -213,7 +213,7 @@ fn range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String>
     let histograms = each(histograms, allowance, |pair| histogram_point(pair, allowance))?;
     // Evaluation relies on the order.
     if !floats.is_sorted_by(|a, b| a.0 < b.0) || !histograms.is_sorted_by(|a, b| a.0 < b.0) {
-        return Err("the times of a series do not rise".to_owned());
+        return Err("the timestamps of a series do not increase".to_owned());
     }
     Ok(SampleRange { labels, floats, histograms })
 }
@@ -221,7 +221,7 @@ fn range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String>
 /// The API writes values as strings.
 fn number(value: Json<'_>) -> Result<f64, String> {
     let text = string(value, "a value")?;
-    text.parse().map_err(|_| format!("{text:.30?} is no number"))
+    text.parse().map_err(|_| format!("{text:.30?} is not a number"))
 }
 
 /// Label names or values, sorted.

@@ -57,7 +57,9 @@ impl Source for Backend {
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
         if !is_label_name(name) {
-            return Err(QueryError::Invalid { reason: format!("{name:?} is no label's name") });
+            return Err(QueryError::Invalid {
+                reason: format!("{name:?} is not a valid label name"),
+            });
         }
         let path = format!("/api/v1/label/{name}/values");
         self.names(&path, false, matchers, (from_ms, to_ms))
@@ -106,7 +108,7 @@ impl Backend {
         match answer? {
             (answer, None) => Ok(answer),
             (_, Some(gap)) => {
-                let reason = format!("{} answers in part only: {gap}", self.address());
+                let reason = format!("{} returned a partial result: {gap}", self.address());
                 Err(QueryError::Unavailable { reason })
             }
         }
@@ -141,7 +143,9 @@ pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
     for matcher in matchers {
         let (name, op) = (matcher.name(), matcher.op().as_str());
         if !is_label_name(name) {
-            return Err(QueryError::Invalid { reason: format!("{name:?} is no label's name") });
+            return Err(QueryError::Invalid {
+                reason: format!("{name:?} is not a valid label name"),
+            });
         }
         let value = matcher.value().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         all.push(format!("{name}{op}\"{value}\""));

@@ -16,7 +16,7 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         ("[sources.a]\nurl = \"http://h/\"", "`type`"),
         ("[sources.a]\ntype = \"hosts\"", "`host`"),
         ("[sources.a]\ntype = \"page\"", "no `url`"),
-        ("[sources.a]\ntype = \"host\"\nurl = \"http://h/\"", "does not have it"),
+        ("[sources.a]\ntype = \"host\"\nurl = \"http://h/\"", "does not have this key"),
         ("[sources.a]\ntype = \"page\"\nurl = \"h\"", "scheme"),
         ("[sources.a]\ntype = \"page\"\nurl = \"http://h/\"\nuser = \"u\"", "`password`"),
         ("[sources.a]\ntype = \"command\"\ncommand = [\"echo\"]", "absolute"),

@@ -55,7 +55,7 @@ fn what_is_no_page_is_an_error_that_says_why() {
         ),
         (b"no HTTP at all\r\n\r\n".to_vec(), "malformed", "not HTTP"),
         (Vec::new(), "unreachable", "127.0.0.1"),
-        (status("302 Go"), "denied", "another URL"),
+        (status("302 Go"), "denied", "final URL"),
         (status("401 No"), "denied", "credentials"),
         (status("404 No"), "denied", "URL"),
         (status("500 Oops"), "denied", "fault"),

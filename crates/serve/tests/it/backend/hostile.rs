@@ -41,7 +41,7 @@ fn whatever_else_is_answered_is_an_error_of_the_api() {
     let cases = [
         (answer("200 OK", FINE), 200, "", "", "answered"),
         (answer("200 OK", html), 500, "internal", "Bad gateway, says", "malformed"),
-        (answer("200 OK", ""), 500, "internal", "without a word", "malformed"),
+        (answer("200 OK", ""), 500, "internal", "with an empty body", "malformed"),
         (answer("200 OK", list), 500, "internal", "API", "malformed"),
         (answer("200 OK", &error("bad_data")), 500, "internal", "API", "malformed"),
         (answer("200 OK", &FINE[..60]), 500, "internal", "API", "malformed"),
@@ -56,7 +56,7 @@ fn whatever_else_is_answered_is_an_error_of_the_api() {
             "error",
         ),
         (answer("418 No", &error("teapot")), 422, "teapot", "words of its own", "error"),
-        (answer("429 No", "slower"), 503, "unavailable", "too often", "denied"),
+        (answer("429 No", "slower"), 503, "unavailable", "limiting the rate", "denied"),
         (answer("502 Bad", html), 503, "unavailable", "proxy", "denied"),
         (answer("404 No", html), 503, "unavailable", "URL", "denied"),
         (answer("401 No", &error("x")), 503, "unavailable", "credentials", "denied"),

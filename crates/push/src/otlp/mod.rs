@@ -1,6 +1,11 @@
 //! OTLP: one request for each snapshot, and what a receiver says about points that it will not have.
 
+mod environment;
+mod explicit;
+
+use super::gzip;
 use super::protocol::{Answer, Part, Payload, Protocol, Verdict};
+use explicit::Bounds;
 use serde_json::Value as Json;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
@@ -27,13 +32,41 @@ pub struct OtlpProtocol {
     /// Of the last snapshot, which requests were taken, and how many are neither that nor given up.
     taken: Vec<bool>,
     open: usize,
+    bounds: Bounds,
+    /// Whether histograms are sent with explicit buckets.
+    is_explicit: bool,
 }
 
 impl OtlpProtocol {
     /// Creates a protocol that uses `encoder`. The encoder must not have been used for another
     /// receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpProtocol {
-        OtlpProtocol { encoder, taken: Vec::new(), open: 0 }
+        OtlpProtocol {
+            encoder,
+            taken: Vec::new(),
+            open: 0,
+            bounds: Bounds::default(),
+            is_explicit: false,
+        }
+    }
+
+    pub(super) fn use_explicit_buckets(&mut self) {
+        if !std::mem::replace(&mut self.is_explicit, true) {
+            self.encoder.keep_all_buckets();
+        }
+    }
+
+    /// Rejects `payload`, or converts it if the receiver does not accept exponential histograms.
+    fn fall_back(&mut self, payload: &Payload, answer: &Answer<'_>) -> Verdict {
+        if !answer.rejects_native_histograms() {
+            return Verdict::Refused;
+        }
+        self.use_explicit_buckets();
+        let is_json = is_json(payload);
+        let content_type = if is_json { OtlpEncoder::JSON } else { OtlpEncoder::PROTOBUF };
+        let body =
+            gzip::unpack(payload).and_then(|body| self.bounds.convert(&body, is_json, false));
+        body.map_or(Verdict::Refused, |body| Verdict::Instead(Payload::new(body, content_type)))
     }
 
     /// Deltas go on from what was taken. Cumulative ones have only to say again which series ended.
@@ -54,10 +87,17 @@ impl OtlpProtocol {
 impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         // Without a metric there is nothing to say, and no request.
-        let bodies = self.encoder.requests(snapshot, MAX_OTLP_REQUEST_BYTES);
+        // Explicit buckets can take several times as many bytes as exponential ones.
+        let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
+        let bodies = self.encoder.requests(snapshot, limit);
+        self.bounds.update(snapshot);
         (self.taken, self.open) = (vec![false; bodies.len()], bodies.len());
         let content_type = self.encoder.content_type();
-        payloads.extend(bodies.into_iter().map(|body| Payload::new(body, content_type)));
+        for body in bodies {
+            let is_json = content_type == OtlpEncoder::JSON;
+            let explicit = self.is_explicit.then(|| self.bounds.convert(&body, is_json, true));
+            payloads.push(Payload::new(explicit.flatten().unwrap_or(body), content_type));
+        }
     }
 
     fn waits(&self) -> bool {
@@ -73,21 +113,20 @@ impl Protocol for OtlpProtocol {
     fn unavailable(
         &mut self,
         _part: Option<Part>,
-        _payload: &Payload,
+        payload: &Payload,
         answer: &Answer<'_>,
     ) -> Option<Verdict> {
-        (!matches!(answer.status, 429 | 502..=504)).then_some(Verdict::Refused)
+        (!matches!(answer.status, 429 | 502..=504)).then(|| self.fall_back(payload, answer))
     }
 
     fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
         if !answer.is_success() {
-            return Verdict::Refused;
+            return self.fall_back(payload, answer);
         }
         if let Some(part) = part {
             self.acknowledged(part, answer.body);
         }
-        let json = payload.headers.iter().any(|(_, value)| value == OtlpEncoder::JSON);
-        match partial_success(json, answer.body) {
+        match partial_success(is_json(payload), answer.body) {
             Some((0, message)) if message.is_empty() => Verdict::Taken,
             Some((rejected, message)) => Verdict::Partly { rejected, message },
             None => Verdict::Taken,
@@ -97,6 +136,10 @@ impl Protocol for OtlpProtocol {
     fn lost(&mut self, part: Part) {
         self.settle(part, false);
     }
+}
+
+fn is_json(payload: &Payload) -> bool {
+    payload.headers.iter().any(|(_, value)| value == OtlpEncoder::JSON)
 }
 
 /// The points that a receiver rejected, and its message. `None` if there is nothing of it in the answer, or the answer

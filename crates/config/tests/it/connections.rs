@@ -1,0 +1,66 @@
+//! Sources, notifiers, push targets and the query backend have the same connection keys.
+
+use tachometer::config::Config;
+use tachometer::source::PollLimits;
+use test_support::push::fake::{Fake, say};
+
+/// The start of each kind of section with an `https://` URL, and the prefix of its connection keys.
+const SECTIONS: [(&str, &str); 4] = [
+    ("[sources.s]\ntype = 'page'\nurl = 'https://a.invalid/'", ""),
+    ("[notify.n]\ntype = 'webhook'\nurls = ['https://a.invalid/']", ""),
+    ("[targets.t]\ntype = 'otlp'\nurl = 'https://a.invalid/'", ""),
+    ("[history]\nbackend = 'https://a.invalid/'", "backend_"),
+];
+
+fn startup_error(text: &str) -> String {
+    let checked =
+        Config::parse(text).and_then(|config| config.check_for_startup(&Default::default()));
+    checked.unwrap_err().to_string()
+}
+
+#[test]
+fn every_section_applies_its_certificate_and_proxy() {
+    for (section, prefix) in SECTIONS {
+        let with = |keys: &[&str]| {
+            keys.iter().fold(section.to_owned(), |text, key| format!("{text}\n{prefix}{key}"))
+        };
+        let pair = with(&["client_certificate = '/missing.crt'", "client_key = '/missing.key'"]);
+        assert!(startup_error(&pair).contains("/missing.crt"), "{section}");
+        let half = with(&["client_key = '/missing.key'"]);
+        assert!(startup_error(&half).contains("or neither"), "{section}");
+        let error = startup_error(&with(&["proxy = 'socks5://u:hunter2@proxy:1080'"]));
+        assert!(error.contains("only http:// proxies") && !error.contains("hunter2"), "{error}");
+
+        let config = Config::parse(&pair).unwrap();
+        let written = toml::to_string(&config).unwrap();
+        assert_eq!(Config::parse(&written).unwrap(), config);
+    }
+    let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
+    assert!(error.contains("no `url`"), "{error}");
+}
+
+#[test]
+fn a_source_uses_its_proxy_and_rereads_its_token() {
+    let token = test_support::http::tools::folder("config-token").join("token");
+    std::fs::write(&token, "one").unwrap();
+    let proxy = Fake::answering("127.0.0.1:0", |_, stream| {
+        say(
+            stream,
+            "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 4\r\n\r\nx 1\n",
+        );
+    });
+    let text = format!(
+        "[sources.s]\ntype = 'page'\nurl = 'http://a.invalid/metrics'\nproxy = '{}'\nbearer_token.file = {token:?}",
+        proxy.address
+    );
+    let (mut source, _) = Config::parse(&text).unwrap().sources["s"].source("s").unwrap();
+    let mut limits = PollLimits::default();
+    limits.time = test_support::loopback::PATIENCE;
+    for (at, secret) in ["one", "two"].into_iter().enumerate() {
+        std::fs::write(&token, secret).unwrap();
+        assert_eq!(source.poll(&limits).unwrap().len(), 1);
+        let request = &proxy.requests()[at];
+        assert!(request.head.starts_with("GET http://a.invalid/metrics "), "{}", request.head);
+        assert_eq!(request.header("authorization"), Some(&*format!("Bearer {secret}")));
+    }
+}

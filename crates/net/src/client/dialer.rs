@@ -1,0 +1,187 @@
+//! Opens connections to one server, directly or through a proxy.
+
+use super::proxy::Proxy;
+use super::resolve::{Lookup, Resolver};
+use super::socket::{Deadline, Socket, Stream};
+use super::{Failure, Why};
+use crate::settings::Settings;
+#[cfg(feature = "tls")]
+use crate::tls::TlsClient;
+use crate::url::{Authority, Url};
+use std::io::{self, ErrorKind};
+use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use tachometer_engine::Error;
+
+/// Connects to one server.
+pub struct Dialer {
+    target: Authority,
+    pub(super) proxy: Option<Proxy>,
+    /// Whether to open a tunnel through the proxy, instead of sending it the requests.
+    tunnels: bool,
+    /// Resolves the proxy if there is one, and otherwise the server.
+    resolver: Resolver,
+    #[cfg(feature = "tls")]
+    tls: Option<TlsClient>,
+    /// The number of failures. A connection is not reused after one.
+    failures: AtomicU64,
+    latest: Mutex<Weak<TcpStream>>,
+    is_aborted: AtomicBool,
+}
+
+tachometer_engine::debug! { Dialer { target } }
+
+/// The protocol that a connection carries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// HTTP/1.1.
+    Http1,
+    /// HTTP/2.
+    Http2,
+}
+
+impl Dialer {
+    /// Creates a dialer without TLS or a proxy. `lookup` replaces the system resolver.
+    pub fn direct(target: Authority, lookup: Option<Arc<Lookup>>) -> Dialer {
+        Dialer {
+            resolver: Resolver::new(target.clone(), lookup),
+            target,
+            proxy: None,
+            tunnels: false,
+            #[cfg(feature = "tls")]
+            tls: None,
+            failures: AtomicU64::new(0),
+            latest: Mutex::default(),
+            is_aborted: AtomicBool::new(false),
+        }
+    }
+
+    /// Creates a dialer for the server at `url`, and reads the TLS files in `settings`.
+    ///
+    /// With a `lookup`, the environment's proxy is not used, because it would not know those names.
+    ///
+    /// # Errors
+    /// Returns an error if a setting or a file is invalid.
+    pub fn new(
+        url: &Url,
+        settings: &Settings,
+        protocol: Protocol,
+        lookup: Option<Arc<Lookup>>,
+    ) -> Result<Dialer, Error> {
+        Dialer::check(url, settings)?;
+        let proxy = match (&settings.proxy, &lookup) {
+            (None, Some(_)) => None,
+            (setting, _) => Proxy::select(url, setting.as_ref())?,
+        };
+        let first_hop = proxy.as_ref().map_or(&url.authority, |proxy| &proxy.authority);
+        Ok(Dialer {
+            resolver: Resolver::new(first_hop.clone(), lookup),
+            proxy,
+            tunnels: url.encrypted || protocol == Protocol::Http2,
+            #[cfg(feature = "tls")]
+            tls: (url.encrypted)
+                .then(|| TlsClient::new(&url.authority, settings, protocol))
+                .transpose()?,
+            ..Dialer::direct(url.authority.clone(), None)
+        })
+    }
+
+    /// Validates `settings` for `url` without reading a file.
+    ///
+    /// # Errors
+    /// Returns an error if the TLS settings do not fit the URL or the proxy's URL is invalid.
+    pub fn check(url: &Url, settings: &Settings) -> Result<(), Error> {
+        let invalid = |setting, reason: &str| {
+            Err(Error::InvalidSetting { setting, reason: reason.to_owned() })
+        };
+        if url.encrypted && cfg!(not(feature = "tls")) {
+            return invalid("url", "https:// requires the `tls` feature of tachometer");
+        }
+        if let Some(setting) = settings.tls_setting().filter(|_| !url.encrypted) {
+            return invalid(setting, "it requires an https:// URL, but the URL is http://");
+        }
+        settings.proxy.as_ref().map_or(Ok(()), |proxy| Proxy::select(url, Some(proxy)).map(drop))
+    }
+
+    /// Returns the TLS settings, if the connection is encrypted.
+    #[cfg(feature = "tls")]
+    pub fn tls(&self) -> Option<&TlsClient> {
+        self.tls.as_ref()
+    }
+
+    /// Returns the addresses to connect to.
+    ///
+    /// # Errors
+    /// Returns an error if the hostname is not resolved before the deadline.
+    pub fn addresses(&self, deadline: Deadline) -> Result<Vec<SocketAddr>, Failure> {
+        self.resolver.addresses(deadline)
+    }
+
+    /// Connects to the first address that accepts. This does not start TLS.
+    ///
+    /// # Errors
+    /// Returns an error if no address accepts the connection before the deadline.
+    pub fn connect(&self, deadline: Deadline) -> Result<Socket, Failure> {
+        let addresses = self.addresses(deadline)?;
+        let mut last = String::new();
+        for (tried, address) in addresses.iter().enumerate() {
+            // Each address gets a share of the time, so that a silent one leaves some for the rest.
+            let share = deadline.left().map(|left| left / (addresses.len() - tried).min(2) as u32);
+            match share.and_then(|share| TcpStream::connect_timeout(address, share)) {
+                Ok(stream) => return self.prepare(stream, deadline),
+                Err(_) if deadline.left().is_err() => {
+                    return Err(Failure::of_io(&ErrorKind::TimedOut.into(), "while connecting"));
+                }
+                Err(error) => last = format!("{address}: {error}"),
+            }
+        }
+        let whom = if self.proxy.is_some() { "the proxy at " } else { "" };
+        Err(Failure::new(Why::Connect, format!("cannot connect to {whom}{last}")))
+    }
+
+    fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
+        // A failure only adds latency.
+        let _ = stream.set_nodelay(true);
+        let stream = Arc::new(stream);
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&stream);
+        if self.is_aborted() {
+            let error = io::Error::from(ErrorKind::ConnectionAborted);
+            return Err(Failure::of_io(&error, "while connecting"));
+        }
+        let mut socket = Socket { stream: Stream::Tcp(stream), deadline };
+        if let Some(proxy) = self.proxy.as_ref().filter(|_| self.tunnels) {
+            proxy.tunnel(&mut socket, &self.target)?;
+        }
+        Ok(socket)
+    }
+
+    /// Returns the proxy that requests are sent to, if they do not go through a tunnel.
+    pub(super) fn forwarding_proxy(&self) -> Option<&Proxy> {
+        self.proxy.as_ref().filter(|_| !self.tunnels)
+    }
+
+    /// Notes a failed request. The next one resolves the name again and uses a new connection.
+    pub fn failed(&self, timed_out: bool) {
+        self.resolver.forget(timed_out);
+        self.failures.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn failures(&self) -> u64 {
+        self.failures.load(Ordering::Relaxed)
+    }
+
+    /// Shuts down the latest connection, and makes all later ones fail.
+    pub fn abort(&self) {
+        // The lock orders this flag with the registration of a connection in `prepare`.
+        self.is_aborted.store(true, Ordering::Relaxed);
+        if let Some(stream) = self.latest.lock().unwrap_or_else(PoisonError::into_inner).upgrade() {
+            let _ = stream.shutdown(Shutdown::Both);
+        }
+    }
+
+    /// Whether [`abort`](Self::abort) was called.
+    pub fn is_aborted(&self) -> bool {
+        self.is_aborted.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,95 @@
+//! Why a request got no response. Messages contain no path, query or header, which may be secret.
+
+use std::fmt;
+use std::io::{self, ErrorKind};
+
+/// The maximum number of characters of a server's text that an error shows.
+const SHOWN: usize = 512;
+
+/// Why a request got no response.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The kind of failure.
+    pub why: Why,
+    /// A description that does not name the server.
+    pub said: String,
+}
+
+/// The kinds of [`Failure`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Why {
+    /// The hostname could not be resolved.
+    Resolve,
+    /// No address accepted the connection, or the proxy refused it.
+    Connect,
+    /// The TLS handshake or session failed.
+    Tls,
+    /// The timeout expired.
+    Timeout,
+    /// The connection was closed before the response was complete.
+    Closed,
+    /// The response is not HTTP.
+    Malformed,
+    /// The body is larger than allowed.
+    TooLarge,
+}
+
+impl Failure {
+    /// Creates a failure with the description `said`.
+    pub fn new(why: Why, said: impl Into<String>) -> Failure {
+        Failure { why, said: said.into() }
+    }
+
+    /// Classifies the error of a connection. `during` completes "the timeout expired …".
+    pub fn of_io(error: &io::Error, during: &str) -> Failure {
+        let inner = error.get_ref();
+        if let Some(failure) = inner.and_then(|inner| inner.downcast_ref::<Failure>()) {
+            return failure.clone();
+        }
+        #[cfg(feature = "tls")]
+        if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+            return Failure::new(Why::Tls, crate::tls::explain(error));
+        }
+        match error.kind() {
+            ErrorKind::TimedOut | ErrorKind::WouldBlock => {
+                Failure::new(Why::Timeout, format!("the timeout expired {during}"))
+            }
+            ErrorKind::UnexpectedEof => {
+                Failure::new(Why::Closed, format!("the server closed the connection {during}"))
+            }
+            _ => Failure::new(Why::Closed, format!("the connection failed {during}: {error}")),
+        }
+    }
+
+    /// Classifies an error of `ureq`, whose own messages may contain the URL.
+    pub(super) fn of_ureq(error: &ureq::Error) -> Failure {
+        const DURING: &str = "before the response was complete";
+        match error {
+            ureq::Error::Timeout(_) => Failure::of_io(&ErrorKind::TimedOut.into(), DURING),
+            ureq::Error::Io(error) => Failure::of_io(error, DURING),
+            ureq::Error::Protocol(error) => {
+                let said = format!("the response is not HTTP: {}", shown(&error.to_string()));
+                Failure::new(Why::Malformed, said)
+            }
+            ureq::Error::LargeResponseHeader(_, limit) => {
+                let said = format!("the response's headers are larger than {limit} bytes");
+                Failure::new(Why::Malformed, said)
+            }
+            _ => Failure::new(Why::Malformed, "the response is not HTTP"),
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.said)
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// Shortens and escapes a server's text so that it fits on one line of a log.
+pub fn shown(text: &str) -> String {
+    let short: String = text.trim().chars().take(SHOWN).collect();
+    short.escape_debug().to_string()
+}

@@ -1,0 +1,73 @@
+//! The configured headers of a client, with the current values of their secrets.
+
+use crate::reload::Reloading;
+use crate::secret::{Credential, Redactor, Secret, basic_pair};
+use crate::settings::{Header, Scheme};
+use http::{HeaderMap, HeaderName, HeaderValue};
+use tachometer_engine::Error;
+
+/// Validated headers.
+#[derive(Debug)]
+pub struct Headers {
+    values: Vec<(HeaderName, Reloading<Value>)>,
+    /// The secrets that do not come from headers.
+    redactor: Redactor,
+    has_files: bool,
+}
+
+#[derive(Clone)]
+struct Value {
+    header: HeaderValue,
+    secrets: Vec<Secret>,
+}
+
+impl Headers {
+    /// Validates `headers` and reads their files. `redactor` has the other secrets of a request.
+    ///
+    /// # Errors
+    /// Returns an error if a name or value is invalid, or a file cannot be read.
+    pub fn new(headers: &[Header], redactor: Redactor) -> Result<Headers, Error> {
+        let mut values = Vec::new();
+        for Header { name: given, scheme, secret } in headers {
+            let name = HeaderName::try_from(given.as_str()).map_err(|_| {
+                let reason = format!("{given:?}: a name must consist of letters, digits and '-'");
+                Error::InvalidSetting { setting: "header", reason }
+            })?;
+            let (of, scheme) = (name.clone(), scheme.clone());
+            values.push((name, secret.follow("header", move |text| value(&of, &scheme, text))?));
+        }
+        let has_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
+        Ok(Headers { values, redactor, has_files })
+    }
+
+    /// Whether a secret comes from a file, so that a rejected request may succeed later.
+    pub fn can_change(&self) -> bool {
+        self.has_files
+    }
+
+    /// Puts the current values into `request`, and returns a redactor for its response.
+    pub fn apply(&self, request: &mut HeaderMap) -> Redactor {
+        let mut redactor = self.redactor.clone();
+        for (name, value) in &self.values {
+            let Value { header, secrets } = value.get();
+            request.insert(name, header);
+            secrets.iter().for_each(|secret| redactor.add(secret.reveal()));
+        }
+        redactor
+    }
+}
+
+fn value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Value, String> {
+    let mut secrets = vec![Secret::new(secret)];
+    let text = match scheme {
+        Scheme::Plain => secret.to_owned(),
+        Scheme::Token(word) => format!("{word} {secret}"),
+        Scheme::Basic(user) => format!("Basic {}", basic_pair(user, secret)),
+    };
+    // A server may repeat the credentials without the word that precedes them.
+    secrets.extend(text.split_once(' ').map(|(_, credentials)| Secret::new(credentials)));
+    let mut header = HeaderValue::from_str(&text)
+        .map_err(|_| format!("the value of {name} must be one line of text"))?;
+    header.set_sensitive(true);
+    Ok(Value { header, secrets })
+}

@@ -1,0 +1,99 @@
+//! Resolves a hostname within a deadline, and caches the result until it fails or ages.
+//!
+//! The system resolver cannot be interrupted, so it runs on its own thread, at most one per name.
+
+use super::socket::Deadline;
+use super::{Failure, Why};
+use crate::url::Authority;
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long addresses are used without a failure. UDP reports none when a host moves.
+const MAX_AGE: Duration = Duration::from_secs(30);
+
+/// Returns the addresses of a hostname and port.
+pub type Lookup = dyn Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+
+pub(super) struct Resolver {
+    authority: Authority,
+    /// `None` for the system resolver.
+    lookup: Option<Arc<Lookup>>,
+    shared: Arc<(Mutex<State>, Condvar)>,
+}
+
+struct State {
+    result: Result<Vec<SocketAddr>, String>,
+    /// Until when `result` may be reused.
+    expires: Option<Instant>,
+    is_running: bool,
+    /// The index of the address to try first.
+    first: usize,
+}
+
+fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Resolver {
+    pub(super) fn new(authority: Authority, lookup: Option<Arc<Lookup>>) -> Resolver {
+        let state = State { result: Ok(Vec::new()), expires: None, is_running: false, first: 0 };
+        Resolver { authority, lookup, shared: Arc::new((Mutex::new(state), Condvar::new())) }
+    }
+
+    /// Returns at least one address, in the order in which to try them.
+    pub(super) fn addresses(&self, deadline: Deadline) -> Result<Vec<SocketAddr>, Failure> {
+        if let Ok(address) = self.authority.host.parse::<IpAddr>() {
+            return Ok(vec![SocketAddr::new(address, self.authority.port)]);
+        }
+        let failed = |why: &dyn std::fmt::Display| {
+            Failure::new(Why::Resolve, format!("the hostname could not be resolved: {why}"))
+        };
+        let mut state = lock(&self.shared.0);
+        if state.expires.is_none_or(|expires| expires <= Instant::now()) {
+            if !state.is_running {
+                self.spawn().map_err(|error| failed(&error))?;
+                state.is_running = true;
+            }
+            let left = deadline.left().unwrap_or_default();
+            let waited = self.shared.1.wait_timeout_while(state, left, |state| state.is_running);
+            state = waited.unwrap_or_else(PoisonError::into_inner).0;
+            if state.is_running {
+                return Err(failed(&"the timeout expired"));
+            }
+        }
+        let mut addresses = state.result.clone().map_err(|why| failed(&why))?;
+        let first = state.first.checked_rem(addresses.len());
+        addresses.rotate_left(first.ok_or_else(|| failed(&"it has no address"))?);
+        Ok(addresses)
+    }
+
+    /// Makes the next connection resolve the name again. After a timeout, it also starts with
+    /// another address, so that an unresponsive one does not hide the others.
+    pub(super) fn forget(&self, timed_out: bool) {
+        let mut state = lock(&self.shared.0);
+        state.expires = None;
+        state.first += usize::from(timed_out);
+    }
+
+    fn spawn(&self) -> io::Result<()> {
+        let (lookup, shared) = (self.lookup.clone(), self.shared.clone());
+        let Authority { host, port } = self.authority.clone();
+        let resolve = move || {
+            let lookup = || match &lookup {
+                Some(lookup) => lookup(&host, port),
+                None => Ok((&*host, port).to_socket_addrs()?.collect()),
+            };
+            let result = catch_unwind(AssertUnwindSafe(lookup))
+                .unwrap_or_else(|_| Err(io::Error::other("the resolver panicked")));
+            let is_usable = result.as_ref().is_ok_and(|found| !found.is_empty());
+            let mut state = lock(&shared.0);
+            state.expires = is_usable.then(|| Instant::now() + MAX_AGE);
+            (state.result, state.is_running) = (result.map_err(|error| error.to_string()), false);
+            shared.1.notify_all();
+        };
+        std::thread::Builder::new().name("tachometer-dns".to_owned()).spawn(resolve).map(drop)
+    }
+}

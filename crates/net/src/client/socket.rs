@@ -1,0 +1,122 @@
+//! Blocking sockets whose reads and writes share one deadline.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::TcpStream;
+#[cfg(unix)]
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The time at which an operation times out.
+#[derive(Clone, Copy, Debug)]
+pub struct Deadline(Instant);
+
+impl Deadline {
+    /// Returns the deadline `timeout` from now.
+    pub fn after(timeout: Duration) -> Deadline {
+        // Longer timeouts could overflow the clock.
+        Deadline(Instant::now() + timeout.min(Duration::from_secs(1 << 31)))
+    }
+
+    /// Returns the remaining time, which is not zero.
+    ///
+    /// # Errors
+    /// Returns [`ErrorKind::TimedOut`] if the deadline has passed.
+    pub fn left(self) -> io::Result<Duration> {
+        let left = self.0.saturating_duration_since(Instant::now());
+        if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left) }
+    }
+}
+
+/// A connected socket.
+#[derive(Debug)]
+pub struct Socket {
+    pub(super) stream: Stream,
+    pub(super) deadline: Deadline,
+}
+
+#[derive(Debug)]
+pub(super) enum Stream {
+    /// Shared with the dialer, which can abort it.
+    Tcp(Arc<TcpStream>),
+    #[cfg(unix)]
+    Unix(UnixStream),
+}
+
+/// Evaluates `$body` with `$stream` bound to a reference to either kind of stream.
+macro_rules! either {
+    ($socket:expr, |$stream:ident| $body:expr) => {
+        match &$socket.stream {
+            Stream::Tcp(tcp) => {
+                let $stream = &mut &**tcp;
+                $body
+            }
+            #[cfg(unix)]
+            Stream::Unix(unix) => {
+                let $stream = &mut &*unix;
+                $body
+            }
+        }
+    };
+}
+
+impl Socket {
+    /// Returns the TCP stream, unless this is a Unix socket.
+    pub fn tcp(&self) -> Option<&TcpStream> {
+        match &self.stream {
+            Stream::Tcp(tcp) => Some(tcp),
+            #[cfg(unix)]
+            Stream::Unix(_) => None,
+        }
+    }
+
+    /// Whether the peer has neither closed this idle connection nor sent anything on it.
+    pub(super) fn is_idle(&self) -> bool {
+        self.tcp().is_some_and(|tcp| {
+            let peeked = tcp.set_nonblocking(true).and_then(|()| tcp.peek(&mut [0]));
+            peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+                && tcp.set_nonblocking(false).is_ok()
+        })
+    }
+
+    /// Repeats `operation` with the remaining time until it completes or the deadline passes.
+    fn until_deadline(
+        &self,
+        mut operation: impl FnMut(Option<Duration>) -> io::Result<usize>,
+    ) -> io::Result<usize> {
+        use ErrorKind::{Interrupted, WouldBlock};
+        loop {
+            match operation(Some(self.deadline.left()?)) {
+                Err(error) if matches!(error.kind(), Interrupted | WouldBlock) => {}
+                result => return result,
+            }
+        }
+    }
+}
+
+// macOS refuses to set a timeout once the peer has closed the connection, which cannot block then.
+impl Read for Socket {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.until_deadline(|left| {
+            either!(self, |stream| {
+                let _ = stream.set_read_timeout(left);
+                stream.read(buffer)
+            })
+        })
+    }
+}
+
+impl Write for Socket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.until_deadline(|left| {
+            either!(self, |stream| {
+                let _ = stream.set_write_timeout(left);
+                stream.write(bytes)
+            })
+        })
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,199 @@
+//! Gives `ureq` its connections. Its own connectors cannot reload certificates, trust a
+//! self-signed one, use a Unix socket, or send a plain request to a proxy.
+
+use super::Failure;
+use super::dialer::Dialer;
+use super::socket::{Deadline, Socket};
+use std::io::{self, ErrorKind, Read, Write};
+use std::sync::Arc;
+use std::time::Duration;
+use ureq::config::Config;
+use ureq::http::Uri;
+use ureq::unversioned::resolver::{ResolvedSocketAddrs, Resolver};
+use ureq::unversioned::transport::{
+    Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, Transport,
+};
+
+/// Where a client's connections lead.
+#[derive(Clone, Debug)]
+pub(super) enum Route {
+    Tcp(Arc<Dialer>),
+    #[cfg(unix)]
+    Unix(std::path::PathBuf),
+}
+
+impl Route {
+    pub(super) fn dialer(&self) -> Option<&Dialer> {
+        match self {
+            Route::Tcp(dialer) => Some(dialer),
+            #[cfg(unix)]
+            Route::Unix(_) => None,
+        }
+    }
+
+    fn open(&self, deadline: Deadline) -> Result<Box<dyn Wire>, Failure> {
+        match self {
+            Route::Tcp(dialer) => {
+                let socket = dialer.connect(deadline)?;
+                #[cfg(feature = "tls")]
+                if let Some(tls) = dialer.tls() {
+                    return Ok(Box::new(tls.handshake(socket)?));
+                }
+                Ok(Box::new(socket))
+            }
+            #[cfg(unix)]
+            Route::Unix(path) => match std::os::unix::net::UnixStream::connect(path) {
+                Ok(unix) => {
+                    Ok(Box::new(Socket { stream: super::socket::Stream::Unix(unix), deadline }))
+                }
+                Err(error) => Err(Failure::new(super::Why::Connect, error.to_string())),
+            },
+        }
+    }
+}
+
+fn deadline(timeout: NextTimeout) -> Deadline {
+    let is_unlimited = timeout.after.is_not_happening();
+    Deadline::after(if is_unlimited { Duration::MAX } else { *timeout.after })
+}
+
+impl Connector for Route {
+    type Out = Connection;
+
+    fn connect(
+        &self,
+        details: &ConnectionDetails,
+        _: Option<()>,
+    ) -> Result<Option<Connection>, ureq::Error> {
+        let (config, uri) = (details.config, details.uri);
+        let is_forwarded = self.dialer().is_some_and(|dialer| dialer.forwarding_proxy().is_some());
+        Ok(Some(Connection {
+            failures: self.dialer().map_or(0, Dialer::failures),
+            wire: self.open(deadline(details.timeout)).map_err(io::Error::other)?,
+            route: self.clone(),
+            buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
+            is_tls: details.needs_tls(),
+            origin: uri.authority().filter(|_| is_forwarded).map(|host| format!("http://{host}")),
+            is_reusable: !is_forwarded,
+            has_write_failed: false,
+        }))
+    }
+}
+
+/// Does nothing, because the [`Dialer`] resolves names.
+#[derive(Debug)]
+pub(super) struct NoResolver;
+
+impl Resolver for NoResolver {
+    fn resolve(
+        &self,
+        _: &Uri,
+        _: &Config,
+        _: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, ureq::Error> {
+        Ok(self.empty())
+    }
+}
+
+/// A socket, with or without TLS.
+trait Wire: Write + Send + Sync {
+    fn socket(&mut self) -> &mut Socket;
+
+    /// Reads, even if writing has failed.
+    fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize>;
+}
+
+impl Wire for Socket {
+    fn socket(&mut self) -> &mut Socket {
+        self
+    }
+
+    fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.read(buffer)
+    }
+}
+
+#[cfg(feature = "tls")]
+impl Wire for rustls::StreamOwned<rustls::ClientConnection, Socket> {
+    fn socket(&mut self) -> &mut Socket {
+        &mut self.sock
+    }
+
+    fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match self.conn.reader().read(buffer) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                // Many servers close the connection without `close_notify`.
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(0),
+                read => return read,
+            }
+            self.conn.read_tls(&mut self.sock)?;
+            self.conn.process_new_packets().map_err(io::Error::other)?;
+        }
+    }
+}
+
+pub(super) struct Connection {
+    wire: Box<dyn Wire>,
+    route: Route,
+    /// The dialer's number of failures when this connection was opened.
+    failures: u64,
+    buffers: LazyBuffers,
+    is_tls: bool,
+    /// The text to insert before the request's path, because a proxy needs the absolute URL.
+    origin: Option<String>,
+    is_reusable: bool,
+    /// A server may reject a request and close the connection before it has read the body. The
+    /// rest of the request is then discarded, so that the response can still be read.
+    has_write_failed: bool,
+}
+
+tachometer_engine::debug! { Connection { route } }
+
+impl Transport for Connection {
+    fn buffers(&mut self) -> &mut dyn Buffers {
+        &mut self.buffers
+    }
+
+    fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), ureq::Error> {
+        if self.has_write_failed {
+            return Ok(());
+        }
+        self.wire.socket().deadline = deadline(timeout);
+        let output = &self.buffers.output()[..amount];
+        let path = self.origin.take().zip(output.iter().position(|byte| *byte == b'/'));
+        let written = match path {
+            Some((origin, at)) => {
+                self.wire.write_all(&[&output[..at], origin.as_bytes(), &output[at..]].concat())
+            }
+            None => self.wire.write_all(output),
+        };
+        match written.and_then(|()| self.wire.flush()) {
+            Err(error) if error.kind() == ErrorKind::TimedOut => {
+                Err(io::Error::other(Failure::of_io(&error, "while sending the request")).into())
+            }
+            written => {
+                self.has_write_failed = written.is_err();
+                Ok(())
+            }
+        }
+    }
+
+    fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, ureq::Error> {
+        self.wire.socket().deadline = deadline(timeout);
+        let amount = self.wire.receive(self.buffers.input_append_buf())?;
+        self.buffers.input_appended(amount);
+        Ok(amount > 0)
+    }
+
+    fn is_open(&mut self) -> bool {
+        self.is_reusable
+            && !self.has_write_failed
+            && self.route.dialer().is_some_and(|dialer| dialer.failures() == self.failures)
+            && self.wire.socket().is_idle()
+    }
+
+    fn is_tls(&self) -> bool {
+        self.is_tls
+    }
+}

@@ -1,0 +1,27 @@
+//! The labels that distinguish this process from others in pushes and alerts.
+
+/// The name of the label that identifies a process.
+const INSTANCE: &str = "instance";
+
+/// Returns the hostname and the process ID, such as `db-1:4711`.
+pub fn instance() -> String {
+    format!("{}:{}", hostname(), std::process::id())
+}
+
+#[cfg(unix)]
+fn hostname() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+#[cfg(not(unix))]
+fn hostname() -> String {
+    std::env::var("COMPUTERNAME").unwrap_or_default()
+}
+
+/// Adds the `instance` label to `labels`, unless they or the `engine`'s labels set it. Other labels
+/// do not replace it, because several processes may share them.
+pub fn add_instance(labels: &mut Vec<(String, String)>, engine: &[(String, String)]) {
+    if !labels.iter().chain(engine).any(|(name, _)| name == INSTANCE) {
+        labels.push((INSTANCE.to_owned(), instance()));
+    }
+}

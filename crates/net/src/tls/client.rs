@@ -1,0 +1,231 @@
+//! TLS for clients: what to trust, the client certificate, and errors with advice.
+
+use super::{certificates, key, provider, unusable};
+use crate::client::{Failure, Protocol, Socket, Why};
+use crate::reload::Reloading;
+use crate::settings::Settings;
+use crate::url::Authority;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::{
+    AlertDescription, CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct,
+    RootCertStore, SignatureScheme, StreamOwned,
+};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tachometer_engine::Error;
+
+/// The TLS settings for one server. They also hold its sessions, so that those can be resumed.
+#[derive(Debug)]
+pub struct TlsClient {
+    config: Reloading<Arc<ClientConfig>>,
+    server: ServerName<'static>,
+}
+
+impl TlsClient {
+    pub(crate) fn new(
+        server: &Authority,
+        settings: &Settings,
+        protocol: Protocol,
+    ) -> Result<Self, Error> {
+        let server = ServerName::try_from(server.host.clone()).map_err(|_| {
+            let reason = format!("{:?} is not a valid name for a certificate", server.host);
+            Error::InvalidSetting { setting: "url", reason }
+        })?;
+        let (ca, identity) = (settings.ca.clone(), settings.identity.clone());
+        let pair = identity.iter().flat_map(|(certificate, key)| [certificate, key]);
+        let paths = ca.iter().chain(pair).cloned().collect();
+        let load = move || config(ca.as_deref(), identity.as_ref(), protocol).map(Arc::new);
+        Ok(TlsClient { config: Reloading::new(paths, load)?, server })
+    }
+
+    /// Returns the current configuration and the server's name.
+    pub fn current(&self) -> (Arc<ClientConfig>, ServerName<'static>) {
+        (self.config.get(), self.server.clone())
+    }
+
+    pub(crate) fn handshake(
+        &self,
+        mut socket: Socket,
+    ) -> Result<StreamOwned<ClientConnection, Socket>, Failure> {
+        let (config, server) = self.current();
+        let mut session = ClientConnection::new(config, server)
+            .map_err(|error| Failure::new(Why::Tls, explain(&error)))?;
+        while session.is_handshaking() {
+            session.complete_io(&mut socket).map_err(|error| Self::handshake_failure(&error))?;
+        }
+        Ok(StreamOwned::new(session, socket))
+    }
+
+    /// Classifies an error during the handshake.
+    pub fn handshake_failure(error: &io::Error) -> Failure {
+        match Failure::of_io(error, "during the TLS handshake") {
+            Failure { why: Why::Closed, said } => {
+                Failure::new(Why::Tls, format!("{said}; {NOT_TLS}"))
+            }
+            failure => failure,
+        }
+    }
+}
+
+fn config(
+    ca: Option<&Path>,
+    identity: Option<&(PathBuf, PathBuf)>,
+    protocol: Protocol,
+) -> Result<ClientConfig, Error> {
+    let invalid = |error: &dyn std::error::Error| Error::InvalidSetting {
+        setting: "tls",
+        reason: error.to_string(),
+    };
+    let listed = ca.map(certificates).transpose()?.unwrap_or_default();
+    let roots = ca.map_or_else(system_roots, |path| listed_roots(&listed, path))?;
+    let chains = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
+    let verifier = Verifier { chains: chains.map_err(|error| invalid(&error))?, listed };
+    let builder = ClientConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(|error| invalid(&error))?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier));
+    let mut config = match identity {
+        None => builder.with_no_client_auth(),
+        Some((certificate, secret)) => builder
+            .with_client_auth_cert(certificates(certificate)?, key(secret)?)
+            .map_err(|error| unusable(certificate, secret, &error))?,
+    };
+    let name = if protocol == Protocol::Http2 { "h2" } else { "http/1.1" };
+    config.alpn_protocols = vec![name.into()];
+    Ok(config)
+}
+
+fn system_roots() -> Result<RootCertStore, Error> {
+    let found = rustls_native_certs::load_native_certs();
+    let mut roots = RootCertStore::empty();
+    // Systems include old certificates that cannot be parsed.
+    roots.add_parsable_certificates(found.certs);
+    if roots.is_empty() {
+        let why = found.errors.first().map_or(String::new(), |error| format!(" ({error})"));
+        let reason = format!(
+            "this system has no certificate authorities{why}; install them (on Debian, the package \
+             ca-certificates), or set `ca_file`"
+        );
+        return Err(Error::InvalidSetting { setting: "ca_file", reason });
+    }
+    Ok(roots)
+}
+
+fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootCertStore, Error> {
+    let mut roots = RootCertStore::empty();
+    for certificate in listed {
+        roots.add(certificate.clone()).map_err(|error| Error::InvalidSetting {
+            setting: "ca_file",
+            reason: format!("{} has a certificate that cannot be used: {error}", path.display()),
+        })?;
+    }
+    Ok(roots)
+}
+
+/// Verifies like rustls, but also accepts a certificate that is listed in `ca_file` and marked as an
+/// authority, which is what `openssl req -x509` creates.
+#[derive(Debug)]
+struct Verifier {
+    chains: Arc<WebPkiServerVerifier>,
+    listed: Vec<CertificateDer<'static>>,
+}
+
+fn is_authority(error: &rustls::Error) -> bool {
+    matches!(error, rustls::Error::InvalidCertificate(CertificateError::Other(other))
+        if format!("{other:?}").contains("CaUsedAsEndEntity"))
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        match self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+            // The validity period is checked before this error can occur; the name is not.
+            Err(error) if is_authority(&error) && self.listed.contains(certificate) => {
+                verify_server_name(&certificate.try_into()?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            verified => verified,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.chains.verify_tls12_signature(message, certificate, signed)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.chains.verify_tls13_signature(message, certificate, signed)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.chains.supported_verify_schemes()
+    }
+}
+
+const NOT_TLS: &str = "check that the server uses TLS on this port, or use http://";
+
+/// Describes a TLS error and what to do about it.
+pub fn explain(error: &rustls::Error) -> String {
+    use AlertDescription as Alert;
+    use CertificateError as Bad;
+    use rustls::Error::{self as Tls, AlertReceived, InvalidCertificate};
+    let advice = match error {
+        _ if is_authority(error) => "to trust this self-signed certificate, add it to `ca_file`",
+        InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature) => {
+            "no trusted authority signed it; set `ca_file` to the one that did"
+        }
+        InvalidCertificate(Bad::Expired | Bad::ExpiredContext { .. }) => {
+            "the server needs a new one"
+        }
+        InvalidCertificate(Bad::NotValidYet | Bad::NotValidYetContext { .. }) => {
+            "check the clocks of both machines"
+        }
+        InvalidCertificate(Bad::NotValidForName | Bad::NotValidForNameContext { .. }) => {
+            "use a name in the URL that the certificate lists as a subject alternative name"
+        }
+        InvalidCertificate(_) => "the server needs a different certificate",
+        Tls::InvalidMessage(_) | Tls::InappropriateMessage { .. } => NOT_TLS,
+        AlertReceived(Alert::CertificateRequired) => {
+            "the server requires a client certificate; set `client_certificate`"
+        }
+        AlertReceived(
+            Alert::UnknownCA
+            | Alert::BadCertificate
+            | Alert::CertificateExpired
+            | Alert::CertificateUnknown
+            | Alert::AccessDenied,
+        ) => {
+            "the server rejected the client certificate or requires one; check `client_certificate`"
+        }
+        AlertReceived(Alert::NoApplicationProtocol) => {
+            "the server does not offer this protocol on this port"
+        }
+        Tls::PeerIncompatible(_)
+        | AlertReceived(Alert::HandshakeFailure | Alert::ProtocolVersion) => {
+            "the server must support TLS 1.2 or 1.3 with a secure cipher"
+        }
+        AlertReceived(_) => "the server ended the TLS session",
+        _ => "the server violated the TLS protocol",
+    };
+    let error: String = error.to_string().chars().take(300).collect();
+    format!("{}; {advice}", error.escape_debug())
+}

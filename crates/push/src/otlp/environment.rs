@@ -1,0 +1,140 @@
+//! Defaults for OTLP targets from the standard OpenTelemetry environment variables
+//! (<https://opentelemetry.io/docs/specs/otel/protocol/exporter/>).
+
+use crate::target::{Address, Method, Place, Target};
+use percent_encoding::percent_decode_str;
+use std::time::Duration;
+use tachometer_engine::inside::{Level, tell};
+use tachometer_export::Temporality;
+use tachometer_limits::MIN_PUSH_INTERVAL;
+
+impl Target {
+    /// Creates an OTLP target from the standard OpenTelemetry environment variables.
+    ///
+    /// `OTEL_EXPORTER_OTLP_PROTOCOL` selects `http/protobuf` (the default), `http/json` or `grpc`.
+    /// `OTEL_EXPORTER_OTLP_ENDPOINT` is the receiver, by default port 4318 on `localhost`, or 4317
+    /// for gRPC. An empty `url` in [`Target::otlp`] or `Target::otlp_grpc` selects the same endpoint.
+    ///
+    /// All OTLP targets take their defaults from these variables. Methods of `Target` override them:
+    ///
+    /// - `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES`;
+    /// - `OTEL_METRIC_EXPORT_INTERVAL` and `OTEL_METRIC_EXPORT_TIMEOUT`;
+    /// - `OTEL_EXPORTER_OTLP_` followed by `HEADERS`, `TIMEOUT`, `COMPRESSION`, `CERTIFICATE`,
+    ///   `CLIENT_CERTIFICATE` or `CLIENT_KEY`;
+    /// - `OTEL_EXPORTER_OTLP_METRICS_` followed by `TEMPORALITY_PREFERENCE` or
+    ///   `DEFAULT_HISTOGRAM_AGGREGATION`.
+    ///
+    /// A variable that starts with `OTEL_EXPORTER_OTLP_METRICS_` takes precedence over the general
+    /// one. As the specification requires, an invalid value is ignored, and a warning is logged.
+    pub fn otlp_from_env() -> Target {
+        let known = |name: &str| {
+            ["grpc", "http/json", "http/protobuf"].into_iter().find(|known| *known == name)
+        };
+        match parsed(&exporter("PROTOCOL"), known) {
+            #[cfg(feature = "grpc")]
+            Some("grpc") => Target::otlp_grpc(""),
+            #[cfg(not(feature = "grpc"))]
+            Some("grpc") => {
+                let reason = "grpc requires the `grpc` feature of tachometer";
+                Target {
+                    misused: Some(("OTEL_EXPORTER_OTLP_PROTOCOL", reason)),
+                    ..Target::otlp("")
+                }
+            }
+            protocol => Target::otlp("").json(protocol == Some("http/json")),
+        }
+    }
+
+    pub(crate) fn with_otel_defaults(mut self) -> Target {
+        let Address::Web(url, place) = &mut self.at else { return self };
+        if url.reveal().is_empty() {
+            *url = tachometer_net::secret::Secret::new(endpoint(place));
+        }
+        if url.reveal().to_ascii_lowercase().starts_with("https://") {
+            let path = |key| parsed(&exporter(key), |path| Some(path.into()));
+            self.http.ca = path("CERTIFICATE");
+            self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
+        }
+        for (name, value) in parsed(&exporter("HEADERS"), pairs).unwrap_or_default() {
+            self = self.header(name, value);
+        }
+        for (key, value) in parsed("OTEL_RESOURCE_ATTRIBUTES", pairs).unwrap_or_default() {
+            self = self.resource(key, value);
+        }
+        if let Some(name) = variable("OTEL_SERVICE_NAME") {
+            self = self.resource("service.name", name);
+        }
+        let settings = &mut self.settings;
+        settings.every = milliseconds("OTEL_METRIC_EXPORT_INTERVAL").unwrap_or(settings.every);
+        let timeouts = [&exporter("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(milliseconds);
+        settings.time_limit = timeouts.into_iter().flatten().min().unwrap_or(settings.time_limit);
+        let temporality =
+            match choice("TEMPORALITY_PREFERENCE", &["cumulative"], &["delta", "lowmemory"]) {
+                true => Temporality::Delta,
+                false => Temporality::Cumulative,
+            };
+        let exponential = ["base2_exponential_bucket_histogram"];
+        let explicit =
+            choice("DEFAULT_HISTOGRAM_AGGREGATION", &exponential, &["explicit_bucket_histogram"]);
+        let gzip = choice("COMPRESSION", &["none"], &["gzip"]);
+        self.gzip(gzip).temporality(temporality).classic_histograms(explicit)
+    }
+}
+
+/// Returns the receiver's URL. The variable for metrics has the full URL, so it changes `place`.
+fn endpoint(place: &mut Place) -> String {
+    let is_http = matches!(place, Place::Endpoint(_));
+    if let Some(url) = variable("OTEL_EXPORTER_OTLP_METRICS_ENDPOINT") {
+        if is_http {
+            *place = Place::Page(Method::Post);
+        }
+        return url;
+    }
+    let default = if is_http { "http://localhost:4318" } else { "http://localhost:4317" };
+    variable("OTEL_EXPORTER_OTLP_ENDPOINT").unwrap_or_else(|| default.to_owned())
+}
+
+fn variable(name: &str) -> Option<String> {
+    let value = std::env::var(name).ok()?.trim().to_owned();
+    (!value.is_empty()).then_some(value)
+}
+
+/// Returns the name of the exporter's variable for metrics if that is set, or else the general one.
+fn exporter(key: &str) -> String {
+    let specific = format!("OTEL_EXPORTER_OTLP_METRICS_{key}");
+    variable(&specific).map_or_else(|| format!("OTEL_EXPORTER_OTLP_{key}"), |_| specific)
+}
+
+/// Parses a variable. The warning omits its value, which may be secret.
+fn parsed<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+    let value = parse(&variable(name)?);
+    if value.is_none() {
+        tell(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
+    }
+    value
+}
+
+fn milliseconds(name: &str) -> Option<Duration> {
+    let parse = |text: &str| text.parse().ok().map(Duration::from_millis);
+    parsed(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))
+}
+
+/// Returns whether an exporter's variable is one of `on`, instead of `off` or unset.
+fn choice(key: &str, off: &[&str], on: &[&str]) -> bool {
+    let parse = |text: &str| {
+        let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(text));
+        (is_in(on) || is_in(off)).then(|| is_in(on))
+    };
+    parsed(&exporter(key), parse).unwrap_or(false)
+}
+
+/// Parses `key=value,key=value`, whose parts are percent-encoded.
+fn pairs(text: &str) -> Option<Vec<(String, String)>> {
+    let decoded =
+        |part: &str| Some(percent_decode_str(part.trim()).decode_utf8().ok()?.into_owned());
+    let pair = |pair: &str| {
+        let (key, value) = pair.split_once('=')?;
+        Some((decoded(key).filter(|key| !key.is_empty())?, decoded(value)?))
+    };
+    text.split(',').filter(|pair| !pair.trim().is_empty()).map(pair).collect()
+}

@@ -1,0 +1,188 @@
+//! Converts the exponential histograms of an encoded OTLP request to explicit buckets.
+//!
+//! Converting the request instead of the snapshot also covers payloads that are already queued.
+
+use serde_json::{Value as Json, json};
+use std::collections::HashMap;
+use tachometer_engine::{Buckets, Kind, Snapshot, Unit};
+use tachometer_export::inside::{Fields, Wire as _, varint};
+
+/// The bounds of each histogram, by name.
+#[derive(Debug, Default)]
+pub(super) struct Bounds {
+    layout: u64,
+    by_name: HashMap<String, &'static [f64]>,
+}
+
+/// The buckets of an exponential histogram's data point.
+#[derive(Default)]
+struct Exponential {
+    scale: i64,
+    zero_count: u64,
+    offset: i64,
+    counts: Vec<u64>,
+}
+
+impl Bounds {
+    pub(super) fn update(&mut self, snapshot: &Snapshot) {
+        let layout = &snapshot.columns().layout;
+        if std::mem::replace(&mut self.layout, layout.id) != layout.id {
+            let all = layout.families.iter().map(|family| &family.definition);
+            let histograms = all.filter(|definition| definition.kind == Kind::Histogram);
+            self.by_name =
+                histograms.map(|it| (it.name.clone(), it.buckets.bounds(it.unit))).collect();
+        }
+    }
+
+    /// Returns the converted request, or `None` if it is invalid. `is_exact` is whether its buckets
+    /// are as fine as those that were recorded.
+    pub(super) fn convert(&self, request: &[u8], is_json: bool, is_exact: bool) -> Option<Vec<u8>> {
+        let converter = Converter { bounds: self, is_exact };
+        if is_json {
+            let mut request = serde_json::from_slice(request).ok()?;
+            converter.json(&mut request)?;
+            return serde_json::to_vec(&request).ok();
+        }
+        // Resource metrics, scope metrics, metrics.
+        let in_scope = |scope: &[u8]| map_field(scope, 2, |metric| converter.metric(metric));
+        map_field(request, 1, |resource| map_field(resource, 2, in_scope))
+    }
+}
+
+struct Converter<'a> {
+    bounds: &'a Bounds,
+    is_exact: bool,
+}
+
+impl Converter<'_> {
+    /// A histogram that no longer exists gets the default bounds of its unit.
+    fn bounds(&self, name: &str, unit: &str) -> &'static [f64] {
+        self.bounds.by_name.get(name).copied().unwrap_or_else(|| {
+            Buckets::Auto.bounds(match unit {
+                "s" => Unit::Nanoseconds,
+                "By" => Unit::Bytes,
+                _ => Unit::None,
+            })
+        })
+    }
+
+    /// Returns one count for each bound, and one for larger values.
+    ///
+    /// A fine bucket that contains a bound counts below it, so that a value equal to the bound does.
+    /// A coarse one counts above it, so that no cumulative count falls when the buckets get finer.
+    fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
+        let mut counts = vec![0; bounds.len() + 1];
+        counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
+        let edge = |index: i64| (index as f64 * (-point.scale as f64).exp2()).exp2();
+        for (index, count) in (point.offset..).zip(&point.counts).filter(|(_, count)| **count > 0) {
+            let value = if self.is_exact { edge(index).next_up() } else { edge(index + 1) };
+            counts[bounds.partition_point(|bound| *bound < value)] += count;
+        }
+        counts
+    }
+
+    fn metric(&self, metric: &[u8]) -> Option<Vec<u8>> {
+        let text = |number| {
+            let bytes = Fields::of(metric).find_map(|field| field.bytes(number));
+            std::str::from_utf8(bytes.unwrap_or_default()).ok()
+        };
+        let mut out = Vec::new();
+        for field in Fields::of(metric) {
+            let Some(histogram) = field.bytes(10) else {
+                out.extend_from_slice(field.raw);
+                continue;
+            };
+            let bounds = self.bounds(text(1)?, text(3)?);
+            embed(&mut out, 9, &map_field(histogram, 1, |point| self.point(point, bounds))?);
+        }
+        Some(out)
+    }
+
+    /// Converts an `ExponentialHistogramDataPoint` to a `HistogramDataPoint`.
+    fn point(&self, point: &[u8], bounds: &[f64]) -> Option<Vec<u8>> {
+        let (mut out, mut buckets) = (Vec::new(), Exponential::default());
+        for field in Fields::of(point) {
+            let value = field.value;
+            match field.number {
+                1 => embed(&mut out, 9, value.bytes().ok()?),
+                6 => buckets.scale = value.sint().ok()?,
+                7 => buckets.zero_count = value.double().ok()?.to_bits(),
+                8 => {
+                    for field in Fields::of(value.bytes().ok()?) {
+                        if field.number == 1 {
+                            buckets.offset = field.value.sint().ok()?;
+                        }
+                        let mut packed = field.bytes(2).unwrap_or_default();
+                        while !packed.is_empty() {
+                            buckets.counts.push(varint(&mut packed).ok()?);
+                        }
+                    }
+                }
+                11 => embed(&mut out, 8, value.bytes().ok()?),
+                12 => out.double(11, value.double().ok()?),
+                13 => out.double(12, value.double().ok()?),
+                // Times, count, sum and flags have the same numbers in both messages.
+                _ => out.extend_from_slice(field.raw),
+            }
+        }
+        let counts = self.counts(&buckets, bounds);
+        out.bytes(6, &counts.iter().flat_map(|count| count.to_le_bytes()).collect::<Vec<_>>());
+        out.bytes(7, &bounds.iter().flat_map(|bound| bound.to_le_bytes()).collect::<Vec<_>>());
+        Some(out)
+    }
+
+    fn json(&self, request: &mut Json) -> Option<()> {
+        let scopes = list(request, "resourceMetrics").flat_map(|it| list(it, "scopeMetrics"));
+        for metric in scopes.flat_map(|scope| list(scope, "metrics")) {
+            let Some(mut histogram) = metric.as_object_mut()?.remove("exponentialHistogram") else {
+                continue;
+            };
+            let bounds =
+                self.bounds(metric["name"].as_str()?, metric["unit"].as_str().unwrap_or(""));
+            for point in list(&mut histogram, "dataPoints") {
+                let fields = point.as_object_mut()?;
+                let mut take = |key| fields.remove(key).unwrap_or_default();
+                let count =
+                    |count: &Json| count.as_str().and_then(|text| text.parse().ok()).unwrap_or(0);
+                let mut positive = take("positive");
+                let buckets = Exponential {
+                    scale: take("scale").as_i64().unwrap_or(0),
+                    zero_count: count(&take("zeroCount")),
+                    offset: positive["offset"].as_i64().unwrap_or(0),
+                    counts: list(&mut positive, "bucketCounts").map(|it| count(it)).collect(),
+                };
+                point["bucketCounts"] =
+                    self.counts(&buckets, bounds).iter().map(u64::to_string).collect();
+                point["explicitBounds"] = json!(bounds);
+            }
+            metric["histogram"] = histogram;
+        }
+        Some(())
+    }
+}
+
+fn list<'a>(object: &'a mut Json, key: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+    object.get_mut(key).and_then(Json::as_array_mut).into_iter().flatten()
+}
+
+/// Appends a nested message, even if it is empty.
+fn embed(out: &mut Vec<u8>, number: u32, message: &[u8]) {
+    out.length(number, message.len());
+    out.extend_from_slice(message);
+}
+
+/// Copies `message`, with `convert` applied to each nested message in field `number`.
+fn map_field(
+    message: &[u8],
+    number: u32,
+    convert: impl Fn(&[u8]) -> Option<Vec<u8>>,
+) -> Option<Vec<u8>> {
+    let (mut out, mut fields) = (Vec::new(), Fields::of(message));
+    for field in &mut fields {
+        match field.bytes(number.into()) {
+            Some(nested) => embed(&mut out, number, &convert(nested)?),
+            None => out.extend_from_slice(field.raw),
+        }
+    }
+    fields.end().ok().map(|()| out)
+}

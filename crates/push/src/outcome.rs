@@ -1,0 +1,63 @@
+//! The result of one attempt to deliver a payload.
+
+use super::own::Failure;
+use super::protocol::Answer;
+use std::time::Duration;
+use tachometer_net::client::{self, Why};
+use tachometer_net::secret::Redactor;
+
+/// How an attempt ended.
+#[derive(Debug)]
+pub(super) enum Outcome {
+    /// The server responded with a status.
+    Answered(Response),
+    /// The server may accept the payload later. Holds the reason and the requested delay.
+    Later(String, Option<Duration>),
+    /// The server will never accept the payload.
+    #[cfg(feature = "grpc")]
+    Refused(String),
+    Failed(Failure, String),
+    /// The attempt failed after this many bytes had been sent as datagrams.
+    CutOff(usize, Box<Outcome>),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Response {
+    pub(super) status: u16,
+    pub(super) headers: Vec<(String, String)>,
+    /// The start of the body.
+    pub(super) body: Vec<u8>,
+    /// The secrets that the request contained.
+    pub(super) redactor: Redactor,
+}
+
+impl Response {
+    pub(super) fn answer(&self) -> Answer<'_> {
+        Answer { status: self.status, headers: &self.headers, body: &self.body }
+    }
+}
+
+impl Outcome {
+    /// Delivery to a target that has no status codes.
+    pub(super) fn delivered() -> Outcome {
+        Outcome::Answered(Response { status: 200, ..Response::default() })
+    }
+
+    pub(super) fn is_success(&self) -> bool {
+        matches!(self, Outcome::Answered(response) if response.answer().is_success())
+    }
+}
+
+impl From<client::Failure> for Outcome {
+    fn from(client::Failure { why, said }: client::Failure) -> Outcome {
+        let failure = match why {
+            Why::Resolve => Failure::Resolve,
+            Why::Connect => Failure::Connect,
+            Why::Tls => Failure::Tls,
+            Why::Timeout => Failure::Timeout,
+            Why::Closed => Failure::Closed,
+            Why::Malformed | Why::TooLarge => Failure::Malformed,
+        };
+        Outcome::Failed(failure, said)
+    }
+}

@@ -1,0 +1,168 @@
+//! Delivers one target's payloads on a dedicated thread, so that a slow target delays no other.
+
+use super::checked::{Destination, Way};
+#[cfg(feature = "grpc")]
+use super::grpc;
+use super::outcome::{Outcome, Response};
+use super::own::Failure;
+use super::protocol::Payload;
+use super::target::Method;
+use super::worker::Event;
+use super::{datagrams, lines};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+use tachometer_engine::Error;
+use tachometer_engine::inside::{Work, Working};
+use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
+
+/// A target's client.
+pub(super) enum Transport {
+    Http {
+        client: Client,
+        method: client::Method,
+        /// The character that joins a payload's query to the URL.
+        separator: char,
+    },
+    #[cfg(feature = "grpc")]
+    Grpc(grpc::Client),
+    Lines(Dialer),
+    /// With the maximum size of a datagram.
+    Datagrams(Dialer, usize),
+}
+
+impl Transport {
+    /// Creates the client and reads its files. This does not connect.
+    pub(super) fn new(to: &Destination, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
+        Ok(match &to.way {
+            Way::Http(method, url) => {
+                let mut options = Options { lookup, ..Options::default() };
+                options.secrets.add_query(&to.secret_query);
+                Transport::Http {
+                    client: Client::new(url, &to.http, options)?,
+                    method: match method {
+                        Method::Post => client::Method::POST,
+                        Method::Put => client::Method::PUT,
+                    },
+                    separator: if url.query.is_some() { '&' } else { '?' },
+                }
+            }
+            #[cfg(feature = "grpc")]
+            Way::Grpc(url) => Transport::Grpc(grpc::Client::new(url, &to.http, lookup)?),
+            Way::Lines(address) => Transport::Lines(Dialer::direct(address.clone(), lookup)),
+            Way::Datagrams(address, bytes) => {
+                Transport::Datagrams(Dialer::direct(address.clone(), lookup), *bytes)
+            }
+        })
+    }
+
+    fn dialer(&self) -> Option<&Dialer> {
+        match self {
+            Transport::Http { client, .. } => client.dialer(),
+            #[cfg(feature = "grpc")]
+            Transport::Grpc(client) => Some(&client.dialer),
+            Transport::Lines(dialer) | Transport::Datagrams(dialer, _) => Some(dialer),
+        }
+    }
+
+    fn send(&self, payload: &Arc<Payload>, timeout: Duration) -> Outcome {
+        let deadline = Deadline::after(timeout);
+        let (dialer, result) = match self {
+            Transport::Http { client, method, separator } => {
+                let result = post(client, method.clone(), *separator, payload, timeout);
+                return result.unwrap_or_else(Outcome::from);
+            }
+            #[cfg(feature = "grpc")]
+            Transport::Grpc(client) => (&client.dialer, client.export(payload, deadline)),
+            Transport::Lines(dialer) => (dialer, lines::send(dialer, &payload.body, deadline)),
+            Transport::Datagrams(dialer, bytes) => {
+                (dialer, datagrams::send(dialer, &payload.body, *bytes, deadline))
+            }
+        };
+        let outcome = result.unwrap_or_else(Outcome::from);
+        if !outcome.is_success() {
+            dialer.failed(matches!(outcome, Outcome::Failed(Failure::Timeout, _)));
+        }
+        outcome
+    }
+}
+
+fn post(
+    client: &Client,
+    method: client::Method,
+    separator: char,
+    payload: &Payload,
+    timeout: Duration,
+) -> Result<Outcome, client::Failure> {
+    let query = match payload.query.as_str() {
+        "" => String::new(),
+        query => format!("{separator}{query}"),
+    };
+    let headers: Vec<_> = payload.headers.iter().map(|(name, value)| (&**name, &**value)).collect();
+    let mut answer = client.send(method, &query, &headers, &payload.body, timeout)?;
+    let status = answer.status();
+    if answer.awaits_credentials() {
+        let why = format!("the server answered {status}: {}", answer.message());
+        return Ok(Outcome::Later(format!("{why}; check the target's credentials"), None));
+    }
+    if !(200..600).contains(&status) {
+        let why = format!("the server responded with the unexpected status {status}");
+        return Ok(Outcome::Failed(Failure::Malformed, why));
+    }
+    // The status decides, whatever happens to the rest of the response.
+    let body = answer.partial_body();
+    let headers = answer.headers().map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let (headers, redactor) = (headers.collect(), answer.redactor().clone());
+    Ok(Outcome::Answered(Response { status, headers, body, redactor }))
+}
+
+/// The handle of a target's thread. Dropping it aborts the attempt in progress.
+pub(super) struct Sender {
+    payloads: mpsc::Sender<Arc<Payload>>,
+    transport: Arc<Transport>,
+}
+
+impl Sender {
+    /// Starts the thread, which reports each attempt to `events` as one of target number `lane`.
+    pub(super) fn start(
+        transport: Transport,
+        timeout: Duration,
+        lane: usize,
+        events: mpsc::Sender<Event>,
+    ) -> Result<Sender, Error> {
+        let (payloads, queue) = mpsc::channel();
+        let sender = Sender { payloads, transport: Arc::new(transport) };
+        let transport = sender.transport.clone();
+        let run = move || {
+            for payload in queue {
+                let _working = Working::begin(Work::Pushes);
+                let outcome = catch_unwind(AssertUnwindSafe(|| transport.send(&payload, timeout)))
+                    .unwrap_or_else(|_| {
+                        Outcome::Failed(Failure::Panic, "the client panicked".to_owned())
+                    });
+                // This only fails once the pusher has stopped.
+                let _ = events.send(Event::Finished(lane, outcome));
+            }
+        };
+        // The thread is not joined, because connecting cannot be interrupted.
+        let thread = std::thread::Builder::new().name("tachometer-send".to_owned());
+        thread.spawn(run).map_err(|error| Error::Io {
+            attempt: "start the thread of a push target".to_owned(),
+            kind: error.kind(),
+            reason: format!("{error}; raise the limit on threads (ulimit -u)"),
+        })?;
+        Ok(sender)
+    }
+
+    /// Starts an attempt.
+    pub(super) fn send(&self, payload: Arc<Payload>) {
+        // The thread runs for as long as this handle exists.
+        let _ = self.payloads.send(payload);
+    }
+}
+
+impl Drop for Sender {
+    fn drop(&mut self) {
+        self.transport.dialer().inspect(|dialer| dialer.abort());
+    }
+}

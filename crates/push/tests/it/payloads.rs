@@ -1,0 +1,163 @@
+//! Receivers get payloads that they can use.
+
+use crate::node::{Node, OK, quick, start};
+use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
+use opentelemetry_proto::tonic::metrics::v1::{HistogramDataPoint, metric::Data};
+use prost::Message as _;
+use std::io::Read as _;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tachometer::limits::MAX_PUSH_LINES_BYTES;
+use tachometer::push::{Page, Protocol as _};
+use tachometer::{
+    Buckets, Encoder, Engine, GraphiteEncoder, InfluxEncoder, Pusher, Registry, Target, Unit,
+};
+use test_support::push::fake::{Fake, Request, say, wait_until};
+
+#[test]
+fn a_shared_label_does_not_remove_the_instance() {
+    let instance_of = |engine_label: (&str, &str), target: fn(Target) -> Target| {
+        let registry = Registry::new();
+        registry.counter("n_total", "Counted.").unwrap().inc();
+        let engine = Engine::builder().registry(&registry).label(engine_label.0, engine_label.1);
+        let (engine, server) = (engine.start().unwrap(), Fake::good("127.0.0.1:0"));
+        let target = target(Target::victoria_metrics(server.url()));
+        assert!(Pusher::builder(&engine).target("t", target).start().unwrap().stop().is_complete());
+        let body = server.requests().remove(0).body;
+        let line = body.lines().find(|line| line.starts_with("n_total")).unwrap();
+        line.split_once("instance=\"").map(|(_, rest)| rest.split('"').next().unwrap().to_owned())
+    };
+    let shared = ("cluster", "production");
+    assert!(instance_of(shared, |it| it).unwrap().ends_with(&format!(":{}", std::process::id())));
+    assert_eq!(instance_of(("instance", "n1"), |it| it).as_deref(), Some("n1"));
+    assert_eq!(instance_of(shared, |it| it.grouping("instance", "n2")).as_deref(), Some("n2"));
+    assert_eq!(instance_of(shared, |it| it.grouping("instance", "")), None);
+}
+
+/// The p99 and the count of three pushes: after many fast values, after a few slow ones, and after none.
+fn pushed_statistics(encoder: impl Encoder, field: fn(&str) -> String) -> Vec<(Option<f64>, f64)> {
+    let registry = Registry::new();
+    let took =
+        registry.metric("took_seconds", "Took.").unit(Unit::Nanoseconds).histogram().unwrap();
+    let (engine, mut page) = (test_support::by_hand(&registry), Page::new(encoder));
+    let push = |(nanoseconds, count)| {
+        took.record_n(nanoseconds, count);
+        // A new series changes the layout, which must not reset the interval.
+        registry.histogram(&format!("a{count}"), "Other.").unwrap();
+        let mut payloads = Vec::new();
+        page.prepare(&engine.refresh(), &mut payloads);
+        let body = String::from_utf8(payloads.remove(0).body).unwrap();
+        let body = &body[body.find("took_seconds").unwrap()..];
+        let value = |name| {
+            body.split_once(&field(name))?.1.split([' ', ',', 'i']).next()?.parse::<f64>().ok()
+        };
+        (value("p99").map(|p99| (p99 * 10.0).round() / 10.0), value("count").unwrap())
+    };
+    [(100_000_000, 1_000_000), (2_000_000_000, 100), (0, 0)].map(push).to_vec()
+}
+
+#[test]
+fn graphite_and_influx_quantiles_cover_the_push_interval() {
+    let expected = [(Some(0.1), 1_000_000.0), (Some(2.0), 1_000_100.0), (None, 1_000_100.0)];
+    assert_eq!(pushed_statistics(GraphiteEncoder::new(), |name| format!(".{name} ")), expected);
+    assert_eq!(pushed_statistics(InfluxEncoder::new(), |name| format!("{name}=")), expected);
+}
+
+#[test]
+fn large_snapshots_are_split_at_lines() {
+    const SERIES: usize = 5_000;
+    let registry = Registry::new();
+    for at in 0..SERIES {
+        registry
+            .metric("n_total", "Counted.")
+            .label("key", format!("{at:0>500}"))
+            .counter()
+            .unwrap()
+            .inc();
+    }
+    let engine = test_support::by_hand(&registry);
+    for target in
+        [|url| Target::influx(url, "db").gzip(false), |url: String| Target::victoria_metrics(url)]
+    {
+        let server = Fake::good("127.0.0.1:0");
+        let builder = Pusher::builder(&engine).target("t", target(server.url()));
+        assert!(
+            builder
+                .flush_within(test_support::loopback::PATIENCE)
+                .start()
+                .unwrap()
+                .stop()
+                .is_complete()
+        );
+        let requests = server.requests();
+        assert_eq!(requests.len(), 3);
+        assert!(
+            requests
+                .iter()
+                .all(|it| it.bytes.len() <= MAX_PUSH_LINES_BYTES && it.body.ends_with('\n'))
+        );
+        let lines = requests.iter().flat_map(|request| request.body.lines());
+        assert_eq!(lines.filter(|line| line.starts_with("n_total")).count(), SERIES);
+    }
+}
+
+/// The data point of the histogram `size`, unless it is exponential.
+fn explicit_point(request: &Request) -> Option<HistogramDataPoint> {
+    let mut body = request.bytes.clone();
+    if request.header("content-encoding").is_some() {
+        body.clear();
+        flate2::read::GzDecoder::new(&request.bytes[..]).read_to_end(&mut body).unwrap();
+    }
+    let request: ExportMetricsServiceRequest = match request.header("content-type") {
+        Some("application/json") => serde_json::from_slice(&body).unwrap(),
+        _ => ExportMetricsServiceRequest::decode(&body[..]).unwrap(),
+    };
+    let scopes = request.resource_metrics.into_iter().flat_map(|resource| resource.scope_metrics);
+    match scopes.flat_map(|scope| scope.metrics).find(|metric| metric.name == "size")?.data? {
+        Data::Histogram(mut histogram) => histogram.data_points.pop(),
+        _ => None,
+    }
+}
+
+#[test]
+fn otlp_falls_back_to_explicit_buckets_and_converts_what_is_queued() {
+    for (json, gzip) in [(false, false), (false, true), (true, false)] {
+        let node = Node::new();
+        let size = node.engine.registry().metric("size", "Size.").label("a", "b");
+        let size = size.buckets(Buckets::Fixed(&[10.0, 300.0])).histogram().unwrap();
+        let is_up = Arc::new(AtomicBool::new(false));
+        let (up, seen) =
+            (is_up.clone(), Arc::new(std::sync::OnceLock::<std::sync::Weak<Fake>>::new()));
+        let own = seen.clone();
+        let server = Arc::new(Fake::answering("127.0.0.1:0", move |number, stream| {
+            let Some(server) = own.wait().upgrade() else { return };
+            match explicit_point(&server.requests()[number]) {
+                _ if !up.load(Ordering::SeqCst) => say(stream, "HTTP/1.1 503 Starting\r\n\r\n"),
+                None => say(stream, "HTTP/1.1 500 Error\r\n\r\nnative histograms are disabled"),
+                Some(_) => say(stream, OK),
+            }
+        }));
+        seen.set(Arc::downgrade(&server)).unwrap();
+        let pusher = start(&node, quick(Target::otlp(server.url()).json(json).gzip(gzip)));
+        for value in [0, 100] {
+            size.record(value);
+            node.step(&pusher);
+        }
+        is_up.store(true, Ordering::SeqCst);
+        wait_until("the queued payloads", || pusher.status()[0].sent == 2);
+        [10, 11, 300, 5_000].into_iter().for_each(|value| size.record(value));
+        node.step(&pusher);
+        wait_until("the next payload", || pusher.status()[0].sent == 3);
+
+        let points: Vec<_> = server.requests().iter().filter_map(explicit_point).collect();
+        let counts: Vec<_> = points.iter().map(|point| point.bucket_counts.clone()).collect();
+        assert_eq!(counts, [[1, 0, 0], [1, 1, 0], [2, 3, 1]], "json: {json}");
+        let last = &points[2];
+        assert_eq!(last.explicit_bounds, [10.0, 300.0]);
+        assert_eq!(
+            (last.count, last.sum, last.min, last.max),
+            (6, Some(5_421.0), Some(0.0), Some(5_000.0))
+        );
+        assert_eq!((&*last.attributes[0].key, pusher.status()[0].dropped), ("a", 0));
+    }
+}
