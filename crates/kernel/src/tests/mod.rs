@@ -3,11 +3,13 @@
 mod bank;
 mod gauges;
 mod groups;
+#[cfg(target_os = "linux")]
 mod memory;
 mod model;
+#[cfg(target_os = "linux")]
 mod process;
 mod recording;
-#[cfg(target_arch = "x86_64")]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod signals;
 mod slots;
 mod stuck;
@@ -36,10 +38,15 @@ const FOREVER: Duration = Duration::from_secs(3_600);
 fn fresh(test: fn()) {
     const IS_FRESH: &str = "TACHOMETER_KERNEL_TEST_IS_FRESH";
     if std::env::var_os(IS_FRESH).is_some() {
+        #[cfg(target_os = "linux")]
         end_with_parent();
         return test();
     }
-    let output = Command::new(std::env::current_exe().unwrap())
+    // An emulated program cannot start another one without the emulator.
+    let emulator = std::env::var_os("TACHOMETER_KERNEL_TEST_EMULATOR");
+    let mut command = emulator.into_iter().chain([std::env::current_exe().unwrap().into()]);
+    let output = Command::new(command.next().unwrap())
+        .args(command)
         .args(["--exact", "--nocapture", thread::current().name().unwrap()])
         .env(IS_FRESH, "1")
         .output()
@@ -49,6 +56,7 @@ fn fresh(test: fn()) {
 }
 
 /// Keeps a test that hangs from outliving the test run.
+#[cfg(target_os = "linux")]
 fn end_with_parent() {
     // SAFETY: takes no pointers.
     unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as libc::c_ulong) };

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use anyhow::Context;
 use parking_lot::RwLock;
-use rustix::process::{Resource, getrlimit, setrlimit};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
@@ -240,7 +239,11 @@ where
 /// Raises the soft limit on open files to the hard limit, because each replica keeps its log open.
 /// If that is not enough, the group that cannot open its log reports it.
 fn allow_more_open_files() {
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    let _ = setrlimit(Resource::Nofile, limit);
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::process::{Resource, getrlimit, setrlimit};
+        let mut limit = getrlimit(Resource::Nofile);
+        limit.current = limit.maximum;
+        let _ = setrlimit(Resource::Nofile, limit);
+    }
 }
