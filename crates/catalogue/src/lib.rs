@@ -8,6 +8,8 @@
 //! The functions in this crate are `#[inline]`, so they are compiled in the calling crate and an
 //! application pays only for the bundles that it uses.
 
+#![warn(missing_docs)]
+
 pub mod deployment;
 pub mod event_store;
 pub mod fleet;

@@ -14,6 +14,7 @@
 //! | `raft` | The `Ready` loop of a node of tikv's `raft` |
 //! | `tokio` | The workers and tasks of a tokio runtime |
 
+#![warn(missing_docs)]
 #![deny(unsafe_code)]
 
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]

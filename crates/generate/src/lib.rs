@@ -17,6 +17,8 @@
 //! custom dashboards. The `tacho generate` command writes the files for the bundles in the
 //! [`catalogue`](tachometer_catalogue).
 
+#![warn(missing_docs)]
+
 mod dashboard;
 mod filter;
 mod name;

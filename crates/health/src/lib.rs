@@ -133,6 +133,7 @@
 //! failing, as for a stopped engine, and `metrics` is its only component.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 #[cfg(feature = "rules")]
 mod alerts;

@@ -149,6 +149,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
+#![warn(missing_docs)]
+
 mod column;
 mod conditions;
 mod held;

@@ -7,6 +7,7 @@
 //! 3. An [`Allowance`] bounds what the reader builds from the result.
 
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 
 mod allowance;
 #[cfg(feature = "json")]

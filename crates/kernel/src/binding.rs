@@ -70,14 +70,17 @@ impl Route {
         self.0 & (SINK | DIVERTED) == 0
     }
 
+    /// Whether the handle has been registered.
     pub const fn is_bound(self) -> bool {
         self.0 != UNBOUND
     }
 
+    /// Whether updates go to the shared slot of refused metrics.
     pub const fn is_sink(self) -> bool {
         self.0 & SINK != 0 && self.is_bound()
     }
 
+    /// Whether updates must take the slow path.
     pub const fn is_diverted(self) -> bool {
         self.0 & DIVERTED != 0
     }
@@ -93,6 +96,7 @@ impl Route {
         Route(self.0 & !DIVERTED)
     }
 
+    /// Returns the tag that is stored with the slot.
     #[inline(always)]
     pub const fn tag(self) -> u8 {
         (self.0 >> TAG_SHIFT) as u8
@@ -104,6 +108,7 @@ impl Route {
 pub struct Binding(AtomicU32);
 
 impl Binding {
+    /// Creates a binding to `route`.
     #[cfg(not(tachometer_loom))]
     pub const fn new(route: Route) -> Binding {
         Binding(AtomicU32::new(route.0))
@@ -114,6 +119,7 @@ impl Binding {
         Binding(AtomicU32::new(route.0))
     }
 
+    /// Returns the current route.
     #[inline(always)]
     pub fn load(&self) -> Route {
         Route(self.0.load(order(Site::BindingLoad, Ordering::Acquire)))

@@ -184,6 +184,7 @@ pub fn has_recorded() -> bool {
 /// The shards of the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
+    /// The number of shards.
     pub shards: usize,
     /// The shards that a thread owns now.
     pub owned: usize,
@@ -192,6 +193,7 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// Measures the current usage.
     pub fn now() -> Usage {
         domain().shards.iter().fold(Usage::default(), |usage, shard| Usage {
             shards: usage.shards + 1,

@@ -21,10 +21,12 @@ use crate::sync::{AtomicU32, Ordering};
 const REVOKED: u32 = 1 << 24;
 const ENDED: u32 = 1 << 25;
 
+/// A series' slot, which the aggregator can revoke in order to expire the series.
 #[derive(Debug)]
 pub struct Lease(AtomicU32);
 
 impl Lease {
+    /// Creates a lease for `slot`.
     pub fn new(slot: u32) -> Self {
         Lease(AtomicU32::new(slot))
     }

@@ -46,6 +46,7 @@
 //! whole groups is closed under causality, and a recorder that never blocks cannot create a gap. The cut looks for a gap until its
 //! timeout, and then settles for claim 5.
 
+#![warn(missing_docs)]
 #![cfg_attr(tachometer_loom, allow(dead_code, unused_imports, improper_ctypes_definitions))]
 #![allow(
     clippy::len_without_is_empty,

@@ -17,10 +17,12 @@ pub struct Publisher<T> {
 }
 
 impl<T> Publisher<T> {
+    /// Starts with the value `first`.
     pub fn new(first: Arc<T>) -> Self {
         Publisher { latest: ArcSwap::new(first), bell: Mutex::new(()), rung: Condvar::new() }
     }
 
+    /// Returns the most recently published value.
     pub fn latest(&self) -> Arc<T> {
         self.latest.load_full()
     }

@@ -26,6 +26,7 @@ const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 /// What a slot holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
+    /// A counter or a gauge.
     Scalar,
     /// A histogram with 1 to 3 significant figures.
     Histogram(u8),
@@ -34,8 +35,11 @@ pub enum Class {
 /// Neighbouring slots of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
+    /// What the slots hold.
     pub class: Class,
+    /// The first slot.
     pub slot: usize,
+    /// The number of slots.
     pub len: usize,
 }
 
@@ -43,7 +47,12 @@ pub struct Range {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Full {
     /// All slots of a class are taken.
-    TooMany { what: &'static str, limit: usize },
+    TooMany {
+        /// What was requested.
+        what: &'static str,
+        /// How many there can be.
+        limit: usize,
+    },
     /// The system has no memory or address space.
     NoMemory,
 }

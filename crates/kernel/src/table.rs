@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 
 /// An entry of a [`Table`].
 pub trait Hashed: Send + Sync + 'static {
+    /// Returns the hash of the entry's key.
     fn hash(&self) -> u64;
 }
 
@@ -25,6 +26,7 @@ fn removed<V>() -> *mut V {
     std::ptr::without_provenance_mut(1)
 }
 
+/// A hash table whose lookups take no lock.
 #[derive(Debug)]
 pub struct Table<V> {
     array: AtomicPtr<Array<V>>,
@@ -34,6 +36,7 @@ pub struct Table<V> {
 }
 
 impl<V> Table<V> {
+    /// Creates an empty table.
     pub fn new() -> Self {
         Table { array: AtomicPtr::new(null_mut()), used: Mutex::new(0), entries: PhantomData }
     }

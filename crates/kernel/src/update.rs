@@ -4,6 +4,7 @@ pub use crate::bank::exemplars::Traced;
 
 /// What to do to the series in a slot.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Update {
     /// Adds to a counter, wrapping.
     Add { slot: u32, n: u64 },
@@ -20,6 +21,7 @@ pub enum Update {
 /// A change to the 64 bits of a gauge.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum GaugeChange {
+    /// Replaces the value with these bits.
     Set(u64),
     /// Adds to the bits of an `f64`.
     Add(f64),

@@ -4,6 +4,8 @@
 //! The table in `tachometer::limits` describes what happens when each limit is reached and where
 //! that is reported. The engine's own limits are in `tachometer_engine::limits`.
 
+#![warn(missing_docs)]
+
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -200,8 +202,7 @@ pub const MAX_ARTIFACT_READINGS: usize = 4_096;
 pub const MAX_ARTIFACT_FACTS: usize = 256;
 /// The maximum size of one string in a run artifact.
 pub const MAX_ARTIFACT_TEXT_BYTES: usize = 1_024;
-/// The maximum number of targets per pusher. Each may need a file descriptor, and a thread while
-/// its host name is resolved.
+/// The maximum number of targets per pusher. Each has a thread and may need a file descriptor.
 pub const MAX_PUSH_TARGETS: usize = 32;
 /// The maximum number of removed series whose final values are waiting to be sent to a target.
 pub const MAX_PUSH_GONE_SERIES: usize = 10_000;
@@ -238,11 +239,14 @@ pub const PUSH_DATAGRAMS_AT_ONCE: usize = 16;
 /// The delay between bursts of datagrams. A single-threaded StatsD server processes a burst in a
 /// few milliseconds.
 pub const PUSH_DATAGRAMS_PAUSE: Duration = Duration::from_millis(10);
-/// The maximum number of bytes read from one target before the pusher serves the others.
+/// The maximum size of a request in a line-based format before compression. It fits the default
+/// limits of nginx (1 MiB) and InfluxDB 3 (10 MiB).
+pub const MAX_PUSH_LINES_BYTES: usize = 1_000_000;
+/// Has no effect, because each push target has its own thread.
 pub const PUSH_TURN_BYTES: usize = 256 << 10;
 /// The maximum size of the status line and headers of a push response.
 pub const MAX_PUSH_RESPONSE_HEAD_BYTES: usize = 16 << 10;
-/// The maximum number of headers in a push response.
+/// The maximum number of headers in a proxy's response to a request for a tunnel.
 pub const MAX_PUSH_RESPONSE_HEADERS: usize = 64;
 /// The maximum number of bytes of a push response's body that are kept for inspection.
 pub const MAX_PUSH_RESPONSE_BYTES: usize = 64 << 10;

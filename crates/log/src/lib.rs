@@ -13,6 +13,8 @@
 //!
 //! Files that are replaced as a whole are written through a [`StagedFile`].
 
+#![warn(missing_docs)]
+
 mod file;
 mod owner;
 mod record;

@@ -88,6 +88,8 @@
 //! results. A query that exceeds a limit fails with an error that suggests how to change the query.
 //! The error is returned to the caller and is not counted in any metric.
 
+#![warn(missing_docs)]
+
 mod aggregate;
 mod answer;
 mod binary;
@@ -103,6 +105,7 @@ mod language;
 mod matcher;
 mod notes;
 mod parse;
+#[allow(missing_docs, reason = "the nodes mirror the grammar of PromQL")]
 mod plan;
 mod request;
 mod results;

@@ -31,6 +31,8 @@
 //! A failed assertion panics at the caller's location. Other failures are returned as errors,
 //! except where a function documents a panic.
 
+#![warn(missing_docs)]
+
 mod accuracy;
 #[cfg(feature = "json")]
 pub mod artifact;

@@ -54,11 +54,17 @@ pub struct Json<'a>(&'a [u8]);
 /// The content of a [`Json`] value.
 #[derive(Clone, Debug)]
 pub enum Value<'a> {
+    /// `null`.
     Null,
+    /// `true` or `false`.
     Bool(bool),
+    /// A number.
     Number(Number),
+    /// A string.
     String(&'a str),
+    /// An array.
     Array(Items<'a>),
+    /// An object.
     Object(Object<'a>),
 }
 
@@ -131,22 +137,27 @@ impl<'a> Json<'a> {
         std::ptr::eq(self.0, other.0)
     }
 
+    /// Returns the value if it is a boolean.
     pub fn as_bool(self) -> Option<bool> {
         matches!(self.0[0], FALSE | TRUE).then_some(self.0[0] == TRUE)
     }
 
+    /// Returns the value if it is a number.
     pub fn as_number(self) -> Option<Number> {
         if let Value::Number(number) = self.value() { Some(number) } else { None }
     }
 
+    /// Returns the value if it is a string.
     pub fn as_str(self) -> Option<&'a str> {
         if let Value::String(text) = self.value() { Some(text) } else { None }
     }
 
+    /// Returns the elements if it is an array.
     pub fn as_array(self) -> Option<Items<'a>> {
         (self.0[0] == ARRAY).then(|| Items(&self.0[5..]))
     }
 
+    /// Returns the members if it is an object.
     pub fn as_object(self) -> Option<Object<'a>> {
         (self.0[0] == OBJECT).then(|| Object(&self.0[5..]))
     }

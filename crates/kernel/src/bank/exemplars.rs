@@ -16,12 +16,16 @@ const BYTES: usize = 40;
 /// A value and the trace that it came from. The IDs are big-endian.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Traced {
+    /// The recorded value.
     pub value: u64,
+    /// The trace ID.
     pub trace: [u64; 2],
+    /// The span ID.
     pub span: u64,
 }
 
 impl Traced {
+    /// Creates a value with the IDs of its trace and span.
     pub fn new(value: u64, trace: [u8; 16], span: [u8; 8]) -> Self {
         let trace = u128::from_be_bytes(trace);
         Traced {

@@ -37,9 +37,13 @@ impl Cell for u64 {}
 /// The counts of the buckets of one octave.
 #[derive(Clone, Copy, Debug)]
 pub enum Cells<'a> {
+    /// 8-bit counts.
     U8(&'a [u8]),
+    /// 16-bit counts.
     U16(&'a [u16]),
+    /// 32-bit counts.
     U32(&'a [u32]),
+    /// 64-bit counts.
     U64(&'a [u64]),
 }
 

@@ -28,6 +28,7 @@ impl Shape {
         Shape { half_bits, linear_max: (2 << half_bits) - 1 }
     }
 
+    /// The base-2 logarithm of the number of buckets in an octave after the first.
     #[inline]
     pub const fn half_bits(self) -> u32 {
         self.half_bits

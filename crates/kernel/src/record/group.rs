@@ -31,6 +31,7 @@ pub struct Group {
 }
 
 impl Group {
+    /// Opens a group on the calling thread.
     #[inline(always)]
     pub fn open() -> Group {
         let bank = current_bank();
