@@ -57,6 +57,53 @@ fn links_lead_somewhere() {
     assert!(followed > 40, "{followed} links");
 }
 
+/// The median time of a step in nanoseconds, without the timing overhead, from a file of raw results.
+fn median_step(file: &str, scenario: &str, library: &str) -> u64 {
+    let results = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/results").join(file));
+    let median = |library: &str| {
+        let row = results.lines().find_map(|line| {
+            line.strip_prefix(scenario)?.trim_start().strip_prefix(&format!("{library}  "))
+        });
+        row.unwrap().split_whitespace().nth(1).unwrap().parse::<u64>().unwrap()
+    };
+    median(library) - median("nothing")
+}
+
+#[test]
+fn the_chart_shows_the_raw_results() {
+    const LIBRARIES: [(&str, &str, &str); 4] = [
+        ("tachometer", "application.txt", "tachometer"),
+        ("prometheus", "application.txt", "prometheus"),
+        ("metrics", "application-others.txt", "metrics"),
+        ("OpenTelemetry", "application-others.txt", "opentelemetry_sdk, bound"),
+    ];
+    let scenarios = [("warm", "Warm caches"), ("cold", "Cold caches")].map(|(scenario, title)| {
+        (title, LIBRARIES.map(|(name, file, library)| (name, median_step(file, scenario, library))))
+    });
+    let longest = scenarios.iter().flat_map(|(_, bars)| bars).map(|bar| bar.1).max().unwrap();
+    let mut lines = vec![
+        r#"<svg xmlns="http://www.w3.org/2000/svg" width="680" height="296" font-family="sans-serif" font-size="14">"#.to_owned(),
+        r#"<rect width="680" height="296" fill="white"/>"#.to_owned(),
+    ];
+    for (top, (title, bars)) in [24, 168].into_iter().zip(scenarios) {
+        lines.push(format!(r#"<text x="12" y="{top}" font-weight="bold">{title}: median time per step (lower is better)</text>"#));
+        for (y, (name, nanoseconds)) in (top + 12..).step_by(26).zip(bars) {
+            let (width, baseline) = (nanoseconds * 460 / longest, y + 15);
+            let (color, end) =
+                (if name == "tachometer" { "#1f6feb" } else { "#9aa4b1" }, width + 136);
+            lines.push(format!(r#"<text x="120" y="{baseline}" text-anchor="end">{name}</text>"#));
+            lines.push(format!(
+                r#"<rect x="130" y="{y}" width="{width}" height="20" fill="{color}"/>"#
+            ));
+            lines.push(format!(r#"<text x="{end}" y="{baseline}">{nanoseconds} ns</text>"#));
+        }
+    }
+    test_support::generated::assert_current(
+        "docs/comparison.svg",
+        &(lines.join("\n") + "\n</svg>\n"),
+    );
+}
+
 /// The README and all pages under docs/, with where they are.
 fn pages(root: &Path) -> Vec<(PathBuf, String)> {
     let mut pages = vec![root.join("README.md")];

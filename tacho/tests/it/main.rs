@@ -15,6 +15,7 @@ mod open;
 mod profiles;
 mod prometheus;
 mod query;
+mod reference;
 mod released;
 mod soak;
 mod top;

@@ -14,6 +14,7 @@ pub mod counting;
 pub mod disks;
 pub mod folders;
 pub mod forked;
+pub mod generated;
 pub mod http;
 pub mod loopback;
 #[cfg(feature = "otlp")]
