@@ -84,8 +84,8 @@
 //! | [`DEFAULT_PUSH_TIME_LIMIT`] for an attempt | it ends, and is made again after a pause of [`DEFAULT_PUSH_RETRY_FIRST`] to [`DEFAULT_PUSH_RETRY_LONGEST`] | `tachometer_push_failures_total{reason="timeout"}` |
 //! | [`PUSH_DATAGRAMS_AT_ONCE`] | the next ones follow after [`PUSH_DATAGRAMS_PAUSE`] | `tachometer_push_duration_seconds` |
 //! | [`MAX_PUSH_RETRY_AFTER`] that a server asks for | the pause is this long and no longer | `tachometer_push_failures_total{reason="status"}` |
-//! | [`MAX_PUSH_RESPONSE_HEAD_BYTES`], [`MAX_PUSH_RESPONSE_HEADERS`] of a response | the attempt ends, and is made again | `tachometer_push_failures_total{reason="malformed"}` |
-//! | [`PUSH_TURN_BYTES`] read from a target at once | the other targets have their turn, then it goes on | nowhere: nothing is lost |
+//! | [`MAX_PUSH_RESPONSE_HEAD_BYTES`] of a response's headers, [`MAX_PUSH_RESPONSE_HEADERS`] of a proxy's | the attempt ends, and is made again | `tachometer_push_failures_total{reason="malformed"}` |
+//! | [`MAX_PUSH_LINES_BYTES`] of a request in a line-based format | the rest goes into another request | `tachometer_push_sent_total` |
 //! | [`MAX_PUSH_RESPONSE_BYTES`] of a response's body | the rest is not read; the status stands | nowhere: nothing is lost |
 //! | [`MAX_PUSH_MESSAGE_BYTES`] of what a server says about points that it rejects | the rest of the message is cut off | nowhere: the points are counted |
 //! | [`DEFAULT_PUSH_FLUSH_LIMIT`] for the last flush | what is left is dropped, or stays in the spool's file | `tachometer_push_dropped_total{reason="shutdown"}`, and `Flush` |

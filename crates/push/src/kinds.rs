@@ -230,6 +230,7 @@ impl Target {
     ///   the request is retried, no sooner than the receiver specifies.
     /// - `RESOURCE_EXHAUSTED`: the request is retried only if the receiver specifies a delay in
     ///   `RetryInfo`.
+    /// - `UNAUTHENTICATED` or `PERMISSION_DENIED`: the request is retried only if credentials come from a file.
     /// - Any other status: the request is dropped.
     ///
     /// [Headers](Target::header) are sent as metadata, and [`gzip`](Target::gzip) enables message

@@ -241,7 +241,7 @@ impl PusherBuilder {
     /// application's service discovery.
     ///
     /// `find` may block. It runs on a separate thread, with at most one call in progress per
-    /// target. It is called again after any failure, and every 30 s. Proxy environment variables
+    /// target. It is called again after any failure, or when its result is 30 s old. Proxy environment variables
     /// are ignored if a resolver is set.
     pub fn resolver(
         mut self,
