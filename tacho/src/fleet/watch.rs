@@ -15,6 +15,7 @@ use tachometer::config::Config;
 use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
+use tachometer::rules::{AlertState, Rules};
 use tachometer::source::SourceStatus;
 use tachometer_input::read_file;
 
@@ -27,6 +28,8 @@ const TICK: Duration = Duration::from_secs(1);
 /// For so long after a target went or came, each look makes a snapshot: rules see it at once, and fire when they should, not with the
 /// next polls.
 const NEWS: Duration = Duration::from_secs(5);
+/// The fleet bundle's alert for a dead target.
+const TARGET_DOWN: &str = "FleetTargetDown";
 /// How often it ranks peers, which takes queries.
 const RANKS: Duration = Duration::from_secs(5);
 
@@ -47,7 +50,7 @@ impl Watch {
             let engine = monitor.engine();
             loop {
                 watcher.look(&engine.snapshot());
-                if watcher.changed.is_some_and(|at| at.elapsed() < NEWS) {
+                if watcher.needs_snapshot() {
                     engine.refresh();
                 }
                 match stopped.recv_timeout(TICK) {
@@ -76,8 +79,8 @@ struct Watcher {
     unseen: Vec<Bundle>,
     /// Bundles that nothing is recorded of yet, by targets or by the fleet: their rules could only miss it.
     unruled: Vec<Bundle>,
-    /// The targets that are up, and when that changed.
-    up: BTreeSet<String>,
+    /// Whether each polled target is up, and when that last changed.
+    up: BTreeMap<String, bool>,
     changed: Option<Instant>,
     /// The generation in which bundles were looked for last.
     generation: u64,
@@ -98,7 +101,7 @@ impl Watcher {
             text,
             unseen: catalogue::declarations(),
             unruled: catalogue::declarations(),
-            up: BTreeSet::new(),
+            up: BTreeMap::new(),
             changed: None,
             generation: 0,
             ranked: None,
@@ -115,8 +118,8 @@ impl Watcher {
             self.tell(&status);
         }
         self.following.own.show_targets(&status, &self.following.now);
-        let up: BTreeSet<_> =
-            status.iter().filter(|one| one.up).map(|one| one.name.clone()).collect();
+        let polled = status.iter().filter(|one| one.polls > 0);
+        let up: BTreeMap<_, _> = polled.map(|one| (one.name.clone(), one.up)).collect();
         if up != self.up {
             (self.up, self.changed) = (up, Some(Instant::now()));
         }
@@ -133,6 +136,18 @@ impl Watcher {
             let ranks = peers::rank(&*self.shared.source, dashboard::now_ms(), &self.settings);
             self.following.own.show_peers(&ranks.unwrap_or_default());
         }
+    }
+
+    /// Whether rules should be evaluated before the next poll. On a busy machine, the alert for a dead target can still be pending
+    /// after [`NEWS`].
+    fn needs_snapshot(&self) -> bool {
+        let is_pending = |rules: &Rules| {
+            let mut alerts = rules.alerts();
+            alerts.any(|(_, rule, alert)| rule == TARGET_DOWN && alert.state == AlertState::Pending)
+        };
+        self.changed.is_some_and(|at| at.elapsed() < NEWS)
+            || (self.up.values().any(|up| !up)
+                && self.following.monitor.rules().is_some_and(|rules| rules.read(is_pending)))
     }
 
     /// Prints what is wrong with targets, when it changes.

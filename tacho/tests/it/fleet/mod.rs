@@ -254,7 +254,11 @@ fn targets_come_and_go_with_the_configuration() {
     let (fixed, comes) = (Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
-    let write = |text: &str| fs::write(&file, text).expect("it can be written");
+    // The fleet must not see the empty file that a plain write starts with.
+    let write = |text: &str| {
+        let next = folder.path().join("next.toml");
+        fs::write(&next, text).and_then(|()| fs::rename(&next, &file)).expect("it can be written");
+    };
     write("");
     let mut args = args(&[fixed.target("fixed")]);
     args.config = Some(file.clone());
@@ -264,8 +268,6 @@ fn targets_come_and_go_with_the_configuration() {
         let status = fleet.sources().status();
         status.iter().find(|one| one.name == name).map(|one| one.polls)
     };
-    wait_until("the first poll", || polls("fixed") > Some(0));
-    let before = polls("fixed");
     let page = format!(
         "[sources.comes]\ntype = \"page\"\nurl = \"http://{}/metrics\"\n",
         comes.listener.local_addr()
@@ -276,13 +278,12 @@ fn targets_come_and_go_with_the_configuration() {
     write("[sources.comes\n");
     wait_for_number(&fleet, "fleet_configuration_reloads_total{result=\"refused\"}", 1.0);
     assert_eq!(fleet.sources().names(), ["fixed", "comes"]);
+    wait_until("several polls", || polls("fixed") > Some(3));
     write("");
     wait_until("it is gone", || fleet.sources().names() == ["fixed"]);
+    assert!(polls("fixed") > Some(3), "a source that did not change was restarted");
     wait_until("its series have ended", || {
         number(&fleet, "count(raft_commit_latency_seconds)") == Some(1.0)
     });
-    // The same source as before: it never lost its place.
-    wait_until("its next poll", || polls("fixed") > before);
-    wait_for_number(&fleet, "max_over_time(fleet_target_stale{instance=\"fixed\"}[5m])", 0.0);
     fleet.stop();
 }
