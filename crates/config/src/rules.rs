@@ -80,7 +80,8 @@ impl RulesConfig {
                 .and_then(|text| decoded(&text))
                 .map_err(|error| wrong(format!("{name} cannot be read: {error}")))?;
             RuleFile::parse(&name, &text).map_err(|errors| {
-                let odd = typographic(&text).filter(|_| errors.to_string().contains("invalid YAML"));
+                let odd =
+                    typographic(&text).filter(|_| errors.to_string().contains("invalid YAML"));
                 let hint = odd.map(|(line, odd)| {
                     format!("; line {line} has {odd:?}: replace it with the ASCII character")
                 });

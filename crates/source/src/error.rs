@@ -85,7 +85,9 @@ impl SourceError {
 impl fmt::Display for SourceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            SourceError::TimedOut { limit } => write!(f, "it did not answer within {limit:?}"),
+            SourceError::TimedOut { limit } => {
+                write!(f, "the source did not respond within {limit:?}")
+            }
             SourceError::Unreachable { reason }
             | SourceError::Failed { reason }
             | SourceError::Malformed { line: None, reason } => f.write_str(reason),
@@ -93,17 +95,17 @@ impl fmt::Display for SourceError {
                 write!(f, "line {line}: {reason}")
             }
             SourceError::Denied { status, advice } => {
-                write!(f, "it answers with status {status}: {advice}")
+                write!(f, "the server responded with status {status}: {advice}")
             }
             SourceError::TooLarge { limit } => write!(
                 f,
-                "it gives more than {limit} bytes; have it give less, or raise `max_bytes`"
+                "the response is larger than {limit} bytes; reduce it, or raise `max_bytes`"
             ),
             SourceError::TooManySeries { series, limit } => write!(
                 f,
-                "it gives {series} series, and may give {limit}; have it give fewer, or raise `max_series`"
+                "the source returned {series} series, but the limit is {limit}; reduce them, or raise `max_series`"
             ),
-            SourceError::Panicked => write!(f, "it panicked; the panic's own message was printed"),
+            SourceError::Panicked => write!(f, "the source panicked; see the panic message"),
         }
     }
 }

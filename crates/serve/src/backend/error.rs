@@ -100,7 +100,7 @@ impl fmt::Display for BackendError {
                 write!(f, "{address} did not send a Prometheus API response: {reason}")
             }
             BackendError::Denied { address, status, advice } => {
-                write!(f, "{address} answers with status {status}: {advice}")
+                write!(f, "{address} responded with status {status}: {advice}")
             }
             BackendError::Answered { status, kind, reason } if reason.is_empty() => {
                 write!(f, "status {status}, {kind}")
