@@ -29,6 +29,7 @@ mod gzip;
 mod kinds;
 mod lane;
 mod lines;
+mod order;
 mod otlp;
 mod outcome;
 mod own;
@@ -57,6 +58,7 @@ pub use target::{Method, Target};
 use lane::Lane;
 use sender::Sender;
 use spool::Spool;
+use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
@@ -294,6 +296,7 @@ impl PusherBuilder {
         let now = Instant::now();
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
         let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
+        let mut orders = HashMap::<_, order::Order>::new();
         for (number, (name, target)) in self.targets.into_iter().enumerate() {
             let plan = target.plan(&name)?;
             let transport = plan.transport(self.lookup.clone())?;
@@ -310,8 +313,15 @@ impl PusherBuilder {
                 .registry
                 .own_metrics(|own| own::Target::register(&own.scope([("target", &*name)])?))?;
             let outgoing = Outgoing::new(plan.labels(&labels));
+            let order = match &plan.destination.way {
+                checked::Way::Http(_, url) => {
+                    let server = (url.authority.host.clone(), url.authority.port);
+                    orders.entry(server).or_default().clone()
+                }
+                _ => order::Order::default(),
+            };
             lanes.push(Lane::new(
-                Sender::start(transport, plan.settings.time_limit, number, events.clone())?,
+                Sender::start(transport, order, plan.settings.time_limit, number, events.clone())?,
                 plan,
                 (spool, own),
                 (outgoing, latest.generation()),

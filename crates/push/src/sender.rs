@@ -1,8 +1,9 @@
-//! Delivers one target's payloads on a dedicated thread, so that a slow target delays no other.
+//! Delivers one target's payloads on a dedicated thread, so that a slow server delays no other.
 
 use super::checked::{Destination, Way};
 #[cfg(feature = "grpc")]
 use super::grpc;
+use super::order::{Order, Ticket};
 use super::outcome::{Outcome, Response};
 use super::own::Failure;
 use super::protocol::Payload;
@@ -118,7 +119,8 @@ fn post(
 
 /// The handle of a target's thread. Dropping it aborts the attempt in progress.
 pub(super) struct Sender {
-    payloads: mpsc::Sender<Arc<Payload>>,
+    payloads: mpsc::Sender<(Arc<Payload>, Ticket)>,
+    order: Order,
     transport: Arc<Transport>,
 }
 
@@ -126,15 +128,17 @@ impl Sender {
     /// Starts the thread, which reports each attempt to `events` as one of target number `lane`.
     pub(super) fn start(
         transport: Transport,
+        order: Order,
         timeout: Duration,
         lane: usize,
         events: mpsc::Sender<Event>,
     ) -> Result<Sender, Error> {
         let (payloads, queue) = mpsc::channel();
-        let sender = Sender { payloads, transport: Arc::new(transport) };
+        let sender = Sender { payloads, order, transport: Arc::new(transport) };
         let transport = sender.transport.clone();
         let run = move || {
-            for payload in queue {
+            for (payload, ticket) in queue {
+                ticket.wait();
                 let _working = Working::begin(Work::Pushes);
                 let outcome = catch_unwind(AssertUnwindSafe(|| transport.send(&payload, timeout)))
                     .unwrap_or_else(|_| {
@@ -157,7 +161,7 @@ impl Sender {
     /// Starts an attempt.
     pub(super) fn send(&self, payload: Arc<Payload>) {
         // The thread runs for as long as this handle exists.
-        let _ = self.payloads.send(payload);
+        let _ = self.payloads.send((payload, self.order.ticket()));
     }
 }
 
