@@ -14,8 +14,9 @@ use toml::{Table, Value};
 
 const PREFIX: &str = "TACHOMETER_";
 
-/// Variables with the prefix that are not settings, but belong to tests and tools of this project.
-const OTHERS: [&str; 2] = ["TACHOMETER_STRESS_SECONDS", "TACHOMETER_NO_SKIP"];
+/// Variables with the prefix that do not override a key.
+const OTHERS: [&str; 3] =
+    ["TACHOMETER_INSTANCE", "TACHOMETER_STRESS_SECONDS", "TACHOMETER_NO_SKIP"];
 
 #[derive(Debug)]
 struct Override {

@@ -3,9 +3,13 @@
 /// The name of the label that identifies a process.
 const INSTANCE: &str = "instance";
 
-/// Returns the hostname and the process ID, such as `db-1:4711`.
+/// Returns the value of `TACHOMETER_INSTANCE` if it is set, and otherwise the hostname and the
+/// process ID, such as `db-1:4711`. An empty value means that the process is not identified.
 pub fn instance() -> String {
-    format!("{}:{}", hostname(), std::process::id())
+    match std::env::var_os("TACHOMETER_INSTANCE") {
+        Some(instance) => instance.to_string_lossy().into_owned(),
+        None => format!("{}:{}", hostname(), std::process::id()),
+    }
 }
 
 #[cfg(unix)]

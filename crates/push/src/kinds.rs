@@ -101,7 +101,10 @@ impl Otlp {
         let wrong = |error: Error| ("resource", error.to_string());
         let encoder = if self.json { OtlpEncoder::json() } else { OtlpEncoder::protobuf() };
         let mut encoder = encoder.temporality(self.temporality);
-        encoder = encoder.resource("service.instance.id", &instance()).map_err(wrong)?;
+        let instance = instance();
+        if !instance.is_empty() {
+            encoder = encoder.resource("service.instance.id", &instance).map_err(wrong)?;
+        }
         for (key, value) in self.resource {
             encoder = encoder.resource(&key, &value).map_err(wrong)?;
         }

@@ -53,7 +53,8 @@ fn reads_data(program: &str, folders: &[&str]) -> Result {
         succeeds(command(program)?.arg(root().join(folder)))?;
     }
     let folder = tempfile::tempdir()?;
-    succeeds(command(program)?.arg("write").arg(folder.path()))?;
+    // The programs expect pushed series without `instance`: see the README.
+    succeeds(command(program)?.arg("write").arg(folder.path()).env("TACHOMETER_INSTANCE", ""))?;
     succeeds(command(program)?.arg(folder.path()))
 }
 

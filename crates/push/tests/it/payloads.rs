@@ -12,7 +12,32 @@ use tachometer::push::{Page, Protocol as _};
 use tachometer::{
     Buckets, Encoder, Engine, GraphiteEncoder, InfluxEncoder, Pusher, Registry, Target, Unit,
 };
+use test_support::process::{run_in, this_test};
 use test_support::push::fake::{Fake, Request, say, wait_until};
+
+#[test]
+fn the_environment_sets_or_removes_the_instance() {
+    // In a child process, only its own case runs.
+    let given = std::env::var("TACHOMETER_INSTANCE").ok();
+    for (instance, line) in [("pod-7", "n_total{instance=\"pod-7\"} 1"), ("", "n_total 1")] {
+        if given.as_ref().is_some_and(|given| given != instance) {
+            continue;
+        }
+        let mut child = this_test();
+        child.env("TACHOMETER_INSTANCE", instance);
+        run_in(child, || {
+            let registry = Registry::new();
+            registry.counter("n_total", "Counted.").unwrap().inc();
+            let engine = Engine::builder().registry(&registry).start().unwrap();
+            let server = Fake::good("127.0.0.1:0");
+            let pusher =
+                Pusher::builder(&engine).target("t", Target::victoria_metrics(server.url()));
+            assert!(pusher.start().unwrap().stop().is_complete());
+            let body = server.requests().remove(0).body;
+            assert!(body.lines().any(|sent| sent == line), "{body}");
+        });
+    }
+}
 
 #[test]
 fn a_shared_label_does_not_remove_the_instance() {
