@@ -51,6 +51,8 @@ settings! {
         backend_client_certificate: Option<PathBuf>,
         backend_client_key: Option<PathBuf>,
         backend_proxy: Option<Secret>,
+        backend_user: Option<String>,
+        backend_password: Option<Secret>,
     }
 }
 
@@ -58,17 +60,19 @@ impl TryFrom<AllHistoryKeys> for HistoryConfig {
     type Error = String;
 
     fn try_from(all: AllHistoryKeys) -> Result<Self, String> {
-        let (mut table, (ca_file, client_certificate, client_key, proxy)) = all.split();
-        let connection = Connection { ca_file, client_certificate, client_key, proxy };
+        let (mut table, (ca_file, client_certificate, client_key, proxy, user, password)) =
+            all.split();
+        let connection =
+            Connection { ca_file, client_certificate, client_key, proxy, user, password };
         connection.attach("backend", &mut table.backend).map(|()| table)
     }
 }
 
 impl From<HistoryConfig> for AllHistoryKeys {
     fn from(table: HistoryConfig) -> Self {
-        let Connection { ca_file, client_certificate, client_key, proxy } =
+        let Connection { ca_file, client_certificate, client_key, proxy, user, password } =
             Connection::of(&table.backend);
-        Self::join(table, (ca_file, client_certificate, client_key, proxy))
+        Self::join(table, (ca_file, client_certificate, client_key, proxy, user, password))
     }
 }
 
@@ -147,8 +151,15 @@ impl HistoryConfig {
     #[cfg(feature = "backend")]
     fn assemble_backend(&self, secrets: Secrets) -> Result<Option<Backend>, Problem> {
         let Some(url) = &self.backend else { return Ok(None) };
-        let mut builder =
-            self.requests().apply(Backend::builder(url.reveal()), secrets, &["history"])?;
+        let requests = self.requests();
+        if requests.user.is_some()
+            && (requests.bearer_token.is_some() || requests.has_authorization())
+        {
+            let reason =
+                "expected one of `backend_user`, `backend_token` and the header Authorization";
+            return Err(Problem::at(&["history", "backend_user"], reason));
+        }
+        let mut builder = requests.apply(Backend::builder(url.reveal()), secrets, &["history"])?;
         given!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
         let wrong = |reason: String| Problem::at(&["history", "backend"], reason);
         builder.build().map(Some).map_err(|error| match error {
@@ -159,17 +170,18 @@ impl HistoryConfig {
 
     fn requests(&self) -> Requests<'_> {
         let (headers, bearer_token) = (&self.backend_headers, &self.backend_token);
+        let connection = self.backend.as_ref().map(TargetUrl::connection);
         Requests {
             headers,
-            user: &None,
-            password: &None,
+            user: connection.map_or(&None, |connection| &connection.user),
+            password: connection.map_or(&None, |connection| &connection.password),
             bearer_token,
             connection: Connection::of(&self.backend),
         }
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.requests().check_certificate(&["history"], "backend_")?;
+        self.requests().check_pairs(&["history"], "backend_")?;
         let of_backend = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = of_backend.filter(|_| self.backend.is_none()) {
             return Err(Problem::at(&["history", key], "this key requires `backend`"));

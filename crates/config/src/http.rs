@@ -25,14 +25,13 @@ impl Requests<'_> {
     /// `token` is whether the key `token` is set, if the table has such a key.
     pub(super) fn check(&self, token: Option<bool>, path: &[&str]) -> Result<(), Problem> {
         let at = |key: &str, reason: &str| Problem::at(&[path, &[key]].concat(), reason);
-        if self.user.is_some() != self.password.is_some() {
-            return Err(at("user", "expected both `user` and `password`, or neither"));
-        }
-        self.check_certificate(path, "")?;
-        let authorized =
-            self.headers.keys().any(|header| header.eq_ignore_ascii_case("authorization"));
-        let ways =
-            [self.user.is_some(), self.bearer_token.is_some(), token == Some(true), authorized];
+        self.check_pairs(path, "")?;
+        let ways = [
+            self.user.is_some(),
+            self.bearer_token.is_some(),
+            token == Some(true),
+            self.has_authorization(),
+        ];
         if ways.iter().filter(|way| **way).count() > 1 {
             let token = if token.is_some() { " `token`," } else { "" };
             let reason = format!(
@@ -43,14 +42,29 @@ impl Requests<'_> {
         Ok(())
     }
 
-    /// Checks that a client certificate comes with its key. The table's keys start with `prefix`.
-    pub(super) fn check_certificate(&self, path: &[&str], prefix: &str) -> Result<(), Problem> {
-        if self.connection.client_certificate.is_some() == self.connection.client_key.is_some() {
-            return Ok(());
+    pub(super) fn has_authorization(&self) -> bool {
+        self.headers.keys().any(|header| header.eq_ignore_ascii_case("authorization"))
+    }
+
+    /// Checks that a user comes with a password, and a client certificate with its key. The table's
+    /// keys start with `prefix`.
+    pub(super) fn check_pairs(&self, path: &[&str], prefix: &str) -> Result<(), Problem> {
+        let Connection { client_certificate, client_key, .. } = &self.connection;
+        for (first, second, is_whole) in [
+            ("user", "password", self.user.is_some() == self.password.is_some()),
+            (
+                "client_certificate",
+                "client_key",
+                client_certificate.is_some() == client_key.is_some(),
+            ),
+        ] {
+            if !is_whole {
+                let key = format!("{prefix}{first}");
+                let reason = format!("expected both `{key}` and `{prefix}{second}`, or neither");
+                return Err(Problem::at(&[path, &[&key]].concat(), reason));
+            }
         }
-        let key = format!("{prefix}client_certificate");
-        let reason = format!("expected both `{key}` and `{prefix}client_key`, or neither");
-        Err(Problem::at(&[path, &[&key]].concat(), reason))
+        Ok(())
     }
 
     /// Applies these keys of the table at `path` to `builder`.
@@ -62,21 +76,21 @@ impl Requests<'_> {
         path: &[&str],
     ) -> Result<B, Problem> {
         let (http, is_backend) = (builder.http_mut(), path == ["history"]);
-        let [headers, token, proxy] = match is_backend {
-            true => ["backend_headers", "backend_token", "backend_proxy"],
-            false => ["headers", "bearer_token", "proxy"],
+        let [headers, token, password_key, proxy] = match is_backend {
+            true => ["backend_headers", "backend_token", "backend_password", "backend_proxy"],
+            false => ["headers", "bearer_token", "password", "proxy"],
         };
         let get = |key, secret| secrets.credential(secret, &[path, &[key]].concat());
         for (name, value) in self.headers {
             http.header(name, get(headers, value)?);
         }
         if let (Some(user), Some(password)) = (self.user, self.password) {
-            http.authorize(Scheme::Basic(user.clone()), get("password", password)?);
+            http.authorize(Scheme::Basic(user.clone()), get(password_key, password)?);
         }
         if let Some(secret) = self.bearer_token {
             http.authorize(Scheme::Token("Bearer"), get(token, secret)?);
         }
-        let Connection { ca_file, client_certificate, client_key, proxy: url } =
+        let Connection { ca_file, client_certificate, client_key, proxy: url, .. } =
             self.connection.clone();
         http.ca = ca_file.or(http.ca.take());
         http.identity = client_certificate.zip(client_key).or(http.identity.take());

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use toml::{Table, Value};
 
 /// Keys that hold secrets, and the sections that they are in.
-pub(super) const SECRETS: [&str; 15] = [
+pub(super) const SECRETS: [&str; 16] = [
     "backend_headers",
     "backend_proxy",
     "backend_token",
+    "backend_password",
     "bearer_token",
     "bearer_tokens",
     "headers",

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 /// A URL that is displayed without its credentials and query string, which may contain secrets.
 ///
-/// A URL that was read from a file also carries the proxy and certificate keys of its section for
+/// A URL that was read from a file also carries the connection keys of its section for
 /// which the section's type has no field.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TargetUrl(String, Box<Connection>);
@@ -19,6 +19,8 @@ pub(super) struct Connection {
     pub(super) client_certificate: Option<PathBuf>,
     pub(super) client_key: Option<PathBuf>,
     pub(super) proxy: Option<Secret>,
+    pub(super) user: Option<String>,
+    pub(super) password: Option<Secret>,
 }
 
 impl Connection {
@@ -39,7 +41,7 @@ impl Connection {
         }
         match is_used || self == Connection::default() {
             true => Ok(()),
-            false => Err(format!("a proxy or certificate is set, but there is no `{key}`")),
+            false => Err(format!("a proxy, certificate or user is set, but there is no `{key}`")),
         }
     }
 }
@@ -48,6 +50,10 @@ impl TargetUrl {
     /// Creates a URL from `text`, without validating it.
     pub fn new(text: impl Into<String>) -> Self {
         TargetUrl(text.into(), Box::default())
+    }
+
+    pub(super) fn connection(&self) -> &Connection {
+        &self.1
     }
 
     /// Scheme, host and port alone: paths may hold secrets too, as those of webhooks and queries of tokens do.

@@ -19,7 +19,7 @@ fn startup_error(text: &str) -> String {
 }
 
 #[test]
-fn every_section_applies_its_certificate_and_proxy() {
+fn every_section_applies_its_credentials_certificate_and_proxy() {
     for (section, prefix) in SECTIONS {
         let with = |keys: &[&str]| {
             keys.iter().fold(section.to_owned(), |text, key| format!("{text}\n{prefix}{key}"))
@@ -28,6 +28,9 @@ fn every_section_applies_its_certificate_and_proxy() {
         assert!(startup_error(&pair).contains("/missing.crt"), "{section}");
         let half = with(&["client_key = '/missing.key'"]);
         assert!(startup_error(&half).contains("or neither"), "{section}");
+        assert!(startup_error(&with(&["user = 'u'"])).contains("or neither"), "{section}");
+        let basic = with(&["user = 'u'", "password.file = '/missing.password'"]);
+        assert!(startup_error(&basic).contains("/missing.password"), "{section}");
         let error = startup_error(&with(&["proxy = 'socks5://u:hunter2@proxy:1080'"]));
         assert!(error.contains("only http:// proxies") && !error.contains("hunter2"), "{error}");
 
@@ -35,6 +38,8 @@ fn every_section_applies_its_certificate_and_proxy() {
         let written = toml::to_string(&config).unwrap();
         assert_eq!(Config::parse(&written).unwrap(), config);
     }
+    let both = "backend_user = 'u'\nbackend_password = 'p'\nbackend_token = 't'";
+    assert!(startup_error(&format!("{}\n{both}", SECTIONS[3].0)).contains("expected one of"));
     let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
     assert!(error.contains("no `url`"), "{error}");
 }
