@@ -105,6 +105,20 @@ impl Everything {
 }
 
 #[test]
+fn a_counter_in_billionths_is_exported_in_its_own_unit() {
+    let registry = Registry::new();
+    let cost = registry.metric("cost_total", "Cost.").unit(Unit::Billionths).counter().unwrap();
+    cost.add(3_500_000_000);
+    let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+    for mut encoder in both() {
+        let request = request(&mut encoder, &engine.refresh());
+        let metric = &request.resource_metrics[0].scope_metrics[0].metrics[0];
+        let Some(Data::Sum(sum)) = &metric.data else { panic!("{metric:?}") };
+        assert_eq!(sum.data_points[0].value, Some(Number::AsDouble(3.5)));
+    }
+}
+
+#[test]
 fn random_snapshots_arrive_whole() {
     let temporalities = [Temporality::Cumulative, Temporality::Delta];
     for seed in 0..10 {
