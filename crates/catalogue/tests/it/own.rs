@@ -102,7 +102,7 @@ fn whichever_drifts_is_found_out() {
         "the live page has [\"timestamp",
     );
     told(
-        |own| own.documentation = own.documentation.replace("in seconds, of", "in days, of"),
+        |own| own.documentation = own.documentation.replace("in seconds, from", "in days, from"),
         "the documentation has no \"*Since the last reading*",
     );
     told(
