@@ -406,7 +406,7 @@ fn wrong_settings_say_what_would_be_right() {
     let error = OtlpEncoder::json().scope("key", &long).unwrap_err();
     assert!(matches!(error, Error::TooMany { limit: limits::MAX_LABEL_VALUE_BYTES, .. }));
     let error = OtlpEncoder::json().max_buckets(1).unwrap_err();
-    assert!(error.to_string().contains("2 can"), "{error}");
+    assert!(error.to_string().contains("minimum of 2"), "{error}");
     let mut encoder = OtlpEncoder::json();
     for at in 1..limits::MAX_OTLP_ATTRIBUTES {
         encoder = encoder.resource(&format!("key{at}"), "value").unwrap();

@@ -238,14 +238,14 @@ fn addresses_are_in_networks_or_not() {
 #[test]
 fn what_is_no_network_is_told_what_would_be() {
     for (text, wanted) in [
-        ("", "\"\" is no network"),
-        ("10.0.0", "is no network"),
-        ("localhost", "is no network"),
-        ("10.0.0.0/33", "from 0 to 32"),
-        ("::/129", "from 0 to 128"),
-        ("10.0.0.0/", "from 0 to 32"),
-        ("10.0.0.0/+8", "from 0 to 32"),
-        ("10.0.0.0/255.0.0.0", "from 0 to 32"),
+        ("", "\"\" is not a network"),
+        ("10.0.0", "is not a network"),
+        ("localhost", "is not a network"),
+        ("10.0.0.0/33", "prefix 0 to 32"),
+        ("::/129", "prefix 0 to 128"),
+        ("10.0.0.0/", "prefix 0 to 32"),
+        ("10.0.0.0/+8", "prefix 0 to 32"),
+        ("10.0.0.0/255.0.0.0", "prefix 0 to 32"),
         ("10.1.2.3/8", "write 10.0.0.0/8"),
         ("fd00::1/8", "write fd00::/8"),
     ] {

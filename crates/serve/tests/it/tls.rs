@@ -157,7 +157,7 @@ fn files_that_cannot_be_used_are_errors_that_say_which_and_why() {
         (error(certificate, &missing), ["read the TLS key", "missing.pem", "PEM file"]),
         (error(&text, key), ["text has no certificate", "PEM file", "BEGIN CERTIFICATE"]),
         (error(certificate, certificate), ["server.crt has no key", "PEM", "BEGIN PRIVATE KEY"]),
-        (error(certificate, &broken), ["broken", "not a PEM file", "key"]),
+        (error(certificate, &broken), ["broken", "not a valid PEM file", "key"]),
         (error(certificate, &other_key), ["server.crt", "other.key", "belong together"]),
     ] {
         assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");

@@ -58,7 +58,7 @@ fn what_is_no_page_is_an_error_that_says_why() {
         (status("302 Go"), "denied", "final URL"),
         (status("401 No"), "denied", "credentials"),
         (status("404 No"), "denied", "URL"),
-        (status("500 Oops"), "denied", "fault"),
+        (status("500 Oops"), "denied", "internal error"),
     ] {
         let shown = String::from_utf8_lossy(&answer[..answer.len().min(90)]).into_owned();
         let fake = server(move |stream| {

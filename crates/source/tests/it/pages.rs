@@ -159,9 +159,9 @@ fn settings_that_make_no_sense_are_refused() {
         (of("localhost").build().unwrap_err(), "scheme"),
         (of("http://u:p@h/").build().unwrap_err(), "credentials"),
         (of("http://h/").header("a b", "c").build().unwrap_err(), "a b"),
-        (of("http://h/").header("Host", "c").build().unwrap_err(), "by itself"),
+        (of("http://h/").header("Host", "c").build().unwrap_err(), "sets this header itself"),
         (of("http://h/").formats([]).build().unwrap_err(), "format"),
-        (of("http://h/").ca_file("/x").build().unwrap_err(), "TLS"),
+        (of("http://h/").ca_file("/x").build().unwrap_err(), "https://"),
         (JsonSource::builder("s", "ftp://h/", json()).build().unwrap_err(), "scheme"),
     ] {
         assert!(error.to_string().contains(word), "{word}: {error}");

@@ -64,7 +64,7 @@ fn whatever_else_is_answered_is_an_error_of_the_api() {
             answer("302 Go\r\nLocation: http://127.0.0.1:1/", ""),
             503,
             "unavailable",
-            "elsewhere",
+            "final URL",
             "denied",
         ),
         (answer("200 OK", &long), 422, "execution", "10000 bytes", "too_large"),

@@ -156,7 +156,7 @@ fn settings_that_make_no_sense_are_refused() {
         (new().header("a b", "c"), "a b"),
         (new().header("a", "c\nd"), "one line"),
         (new().bearer_token("c\r\nd"), "one line"),
-        (new().header("Host", "c"), "by itself"),
+        (new().header("Host", "c"), "sets this header itself"),
     ] {
         let error = builder.build().unwrap_err().to_string();
         assert!(error.contains(word), "{word}: {error}");
