@@ -232,3 +232,7 @@ struct Tutorial;
 #[cfg(all(doctest, feature = "start", feature = "generate"))]
 #[doc = include_str!("../docs/bundles.md")]
 struct Bundles;
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/recording.md")]
+struct Recording;
