@@ -24,7 +24,7 @@ impl Received {
             drop(lists);
             static WARNING: Once = Once::new();
             WARNING.call_once(|| {
-                let what = format_args!(
+                let what = format!(
                     "other processes have sent more than {MAX_RECEIVED_BUCKET_LISTS} different \
                      lists of bucket bounds; further histograms are exported with default bounds"
                 );
