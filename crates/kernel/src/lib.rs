@@ -82,7 +82,7 @@ pub mod slots;
 mod storage;
 pub mod sync;
 pub mod table;
-#[cfg(all(test, target_os = "linux", not(any(miri, tachometer_loom))))]
+#[cfg(all(test, any(target_os = "linux", windows), not(any(miri, tachometer_loom))))]
 mod tests;
 mod update;
 

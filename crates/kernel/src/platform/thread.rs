@@ -7,7 +7,10 @@ pub(crate) fn id() -> u32 {
     #[cfg(target_os = "linux")]
     // SAFETY: takes no arguments.
     return unsafe { libc::syscall(libc::SYS_gettid) } as u32;
-    #[cfg(not(target_os = "linux"))]
+    #[cfg(windows)]
+    // SAFETY: takes no arguments.
+    return unsafe { windows_sys::Win32::System::Threading::GetCurrentThreadId() };
+    #[cfg(not(any(target_os = "linux", windows)))]
     1
 }
 
