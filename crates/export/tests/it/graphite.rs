@@ -80,16 +80,18 @@ fn quantiles_are_a_choice() {
 
 /// Prints what carbon's own code and the Whisper files say of each line `path time` of its input.
 const READER: &str = r#"
-import os, sys, whisper
+import os, struct, sys, whisper
 from carbon.util import TaggedSeries
 for line in sys.stdin:
     path, time = line.split()
     series = TaggedSeries.parse(path)
     file = os.path.join(sys.argv[1], TaggedSeries.encode(series.path, os.sep, hash_only=True) + '.wsp')
-    if not os.path.exists(file):
+    try:
+        (begin, end, step), values = whisper.fetch(file, int(time) - 1, int(time))
+    except (FileNotFoundError, whisper.CorruptWhisperFile, struct.error):
+        # Carbon has not finished creating the file.
         print(path, 'none')
         continue
-    (begin, end, step), values = whisper.fetch(file, int(time) - 1, int(time))
     found = [value for value in values if value is not None]
     print(path, repr(found[0]) if len(found) == 1 else 'none')
 "#;
