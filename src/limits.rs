@@ -146,8 +146,23 @@
 //! | [`MAX_ARTIFACT_TEXT_BYTES`] of a text in it | it is cut, and ends with `…` | the text itself |
 //! | [`MAX_JSON_BYTES`] of an artifact, [`MAX_DECODED_BYTES`] of its metrics in memory | its metrics are left out | `metrics_left_out` of the artifact |
 //! | [`ARTIFACT_PERIOD`] between two writes | what came meanwhile goes out with the next | nowhere: nothing is lost, but to a SIGKILL |
-//! | [`MAX_ARCHIVE_EXPANSION`] times its size, from [`MIN_ARCHIVE_BYTES`] to [`MAX_ARCHIVE_BYTES`], that `tacho open` unpacks from an archive; [`MAX_ARCHIVE_ENTRIES`], [`MAX_ARCHIVE_HEADER_BYTES`] | it is refused; its directory can still be opened after unpacking it with `tar` | the error |
-//! | [`MAX_TOP_RESPONSE_VALUES`] of a response to `tacho top` | it is refused | the error |
 
 pub use tachometer_engine::limits::*;
+pub use tachometer_export::limits::*;
+pub use tachometer_facade::limits::*;
+pub use tachometer_input::limits::*;
 pub use tachometer_limits::*;
+#[cfg(any(
+    feature = "config",
+    feature = "http",
+    feature = "notify",
+    feature = "push",
+    feature = "source"
+))]
+pub use tachometer_net::limits::*;
+#[cfg(feature = "push")]
+pub use tachometer_push::limits::*;
+#[cfg(feature = "rules")]
+pub use tachometer_rules::limits::*;
+#[cfg(feature = "source")]
+pub use tachometer_source::limits::*;

@@ -17,6 +17,7 @@ pub mod command;
 pub mod compare;
 pub mod fleet;
 pub mod generate;
+mod limits;
 pub mod listen;
 pub mod live;
 pub mod monitor;

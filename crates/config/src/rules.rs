@@ -15,8 +15,11 @@ use {
         Allowance, read_file,
         text::{decoded, typographic},
     },
-    tachometer_limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILES_EXPANDED_BYTES},
-    tachometer_rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings},
+    tachometer_limits::MAX_RULE_FILE_BYTES,
+    tachometer_rules::{
+        RuleFile, RuleManager, RuleManagerBuilder, RuleSettings,
+        limits::MAX_RULE_FILES_EXPANDED_BYTES,
+    },
 };
 
 settings! {

@@ -3,9 +3,9 @@
 use super::quantiles::{Previous, Quantiles, with_quantiles};
 use super::rows::{Named, Rows, rejected};
 use super::{Encoder, Sink, number};
+use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
 use tachometer_engine::{Kind, Snapshot};
-use tachometer_limits::MAX_GRAPHITE_PATH_BYTES;
 
 /// Encodes snapshots in Graphite's tagged plaintext format, such as
 /// `name;label=value 3 1700000000`.

@@ -4,10 +4,10 @@
 use super::quantiles::{Previous, Quantiles, with_quantiles};
 use super::rows::{Named, Row, Rows, rejected};
 use super::{Encoder, Sink, number};
+use crate::limits::MAX_INFLUX_KEY_BYTES;
 use std::io;
 use tachometer_engine::inside::FamilyLayout;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind, Snapshot};
-use tachometer_limits::MAX_INFLUX_KEY_BYTES;
 
 /// Encodes snapshots in the InfluxDB line protocol.
 ///

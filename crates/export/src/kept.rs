@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 use tachometer_engine::{Exemplar, Snapshot};
-use tachometer_limits::MAX_KEPT_BYTES;
+
+use crate::limits::MAX_KEPT_BYTES;
 
 /// The encoded histograms of one encoder, [`MAX_KEPT_BYTES`] at most.
 #[derive(Debug, Default)]

@@ -19,6 +19,7 @@ pub(crate) mod influx;
 #[cfg(feature = "json")]
 pub(crate) mod json;
 mod kept;
+pub mod limits;
 mod matches;
 mod native;
 mod number;

@@ -37,7 +37,7 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 /// Encoding takes about 10 ns per counter and 1 to 2 µs per histogram with a few hundred buckets. A
 /// histogram that has not changed since the previous call is copied from a cache. The encoder needs
 /// memory for the largest family, plus at most
-/// [`MAX_KEPT_BYTES`](tachometer_limits::MAX_KEPT_BYTES) for that cache.
+/// [`MAX_KEPT_BYTES`](crate::limits::MAX_KEPT_BYTES) for that cache.
 ///
 /// # Examples
 ///

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::inside::Identity;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot};
-use tachometer_limits::MAX_QUANTILES;
+
+use crate::limits::MAX_QUANTILES;
 
 /// What encoders with quantiles have in common: `new`, and the choice of quantiles, whose names are like `$name`.
 macro_rules! with_quantiles {
@@ -20,7 +21,7 @@ macro_rules! with_quantiles {
             /// # Errors
             ///
             /// Returns an error if a quantile is outside the range 0 to 1 or is listed twice, or if
-            /// there are more than [`MAX_QUANTILES`](tachometer_limits::MAX_QUANTILES).
+            /// there are more than [`MAX_QUANTILES`](crate::limits::MAX_QUANTILES).
             pub fn quantiles(mut self, quantiles: &[f64]) -> Result<Self, tachometer_engine::Error> {
                 self.quantiles = $crate::quantiles::Quantiles::new(quantiles)?;
                 Ok(self)

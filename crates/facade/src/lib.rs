@@ -21,6 +21,7 @@
 mod cache;
 #[cfg(any(feature = "openraft-base", feature = "raft"))]
 mod consensus;
+pub mod limits;
 #[cfg(feature = "metrics")]
 pub mod metrics;
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]

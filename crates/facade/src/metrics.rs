@@ -40,7 +40,7 @@
 //!
 //! Label names are sanitized in the same way. In addition, leading underscores are collapsed into
 //! one, and a histogram's `le` label becomes `exported_le`. If two label names collide, the later
-//! one wins. Names and values are truncated to the [limits](tachometer_limits). A label with an
+//! one wins. Names and values are truncated to the [limits](tachometer_engine::limits). A label with an
 //! empty value is equivalent to no label.
 //!
 //! Describe a metric before its first use. Later descriptions are ignored.

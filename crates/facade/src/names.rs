@@ -17,7 +17,7 @@ use tachometer_engine::limits::{
 use tachometer_engine::{
     Buckets, Counter, Definition, Error, Kind, Metric, Precision, Registry, Unit, WeakRegistry,
 };
-use tachometer_limits::cut;
+use tachometer_input::text::truncate;
 
 /// How a histogram of floats is recorded in integers.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -212,7 +212,7 @@ impl Names {
 
     /// Keeps the description of a metric until its first use.
     pub(crate) fn describe(&self, kind: Kind, name: &str, help: &str, measure: Option<Measure>) {
-        let help = cut(help, MAX_HELP_BYTES).to_owned();
+        let help = truncate(help, MAX_HELP_BYTES).to_owned();
         self.lock().described.insert((kind, self.key(name)), (help, measure));
     }
 
@@ -226,7 +226,7 @@ impl Names {
     pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
         let described = self.lock().described.get(&(kind, self.key(name))).cloned();
         let help = described.map(|(help, _)| help).filter(|help| !help.is_empty());
-        help.unwrap_or_else(|| cut(name, MAX_HELP_BYTES).to_owned())
+        help.unwrap_or_else(|| truncate(name, MAX_HELP_BYTES).to_owned())
     }
 
     /// Whether [`Names::describe`] was called for a metric.
@@ -336,7 +336,7 @@ impl Table {
             }
         }
         // Room for the hash.
-        let short = cut(stem, MAX_NAME_BYTES - suffix.len() - 9);
+        let short = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
         let mut exported = format!("{short}{suffix}");
         let (mut cut_short, mut hash) = (short.len() < stem.len(), fingerprint(raw));
         while cut_short || self.taken.contains(&exported) {
@@ -345,7 +345,7 @@ impl Table {
             (cut_short, hash) = (false, hash.wrapping_add(1));
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
-        let help = cut(&help, MAX_HELP_BYTES).to_owned();
+        let help = truncate(&help, MAX_HELP_BYTES).to_owned();
         let buckets = self.bounds.get(key).filter(|_| kind == Kind::Histogram);
         let buckets = buckets.map_or(Buckets::Auto, |bounds| buckets_of(raw, bounds, measure.unit));
         Name { exported, help, kind, measure, buckets }
@@ -414,8 +414,8 @@ pub(crate) fn clean_labels<'a>(
         if key == "le" && kind == Kind::Histogram {
             key = "exported_le".to_owned();
         }
-        let key = cut(&key, MAX_NAME_BYTES);
-        let value = cut(value, MAX_LABEL_VALUE_BYTES).to_owned();
+        let key = truncate(&key, MAX_NAME_BYTES);
+        let value = truncate(value, MAX_LABEL_VALUE_BYTES).to_owned();
         match clean.iter().position(|(other, _)| other == key) {
             Some(at) => clean[at].1 = value,
             None if clean.len() < MAX_LABELS => clean.push((key.to_owned(), value)),

@@ -314,7 +314,7 @@ pub(super) fn cut(text: &str) -> String {
     if text.len() <= MAX_HEALTH_TEXT_BYTES {
         return text.to_owned();
     }
-    let mut short = tachometer_limits::cut(text, MAX_HEALTH_TEXT_BYTES).to_owned();
+    let mut short = tachometer_input::text::truncate(text, MAX_HEALTH_TEXT_BYTES).to_owned();
     short.push('…');
     short
 }

@@ -155,6 +155,7 @@ mod column;
 mod conditions;
 mod held;
 mod last;
+mod limits;
 mod log;
 #[doc(hidden)]
 pub mod outside;

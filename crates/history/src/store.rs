@@ -17,6 +17,7 @@ pub(crate) mod view;
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
 use crate::held::Waiting;
+use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 use crate::log::Log;
 #[cfg(feature = "promql")]
 use crate::promql::recorded::Recorded;
@@ -31,7 +32,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::inside::{Gain, Gains, Layout};
 use tachometer_engine::{Kind, Snapshot};
-use tachometer_limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 
 /// Where rows of a coarser tier come at least so many generations apart, a row's histograms wait and are compared over
 /// [`HISTORY_HELD_GENERATIONS`]; where they cannot wait, nothing is packed in a generation with such a row.

@@ -2,7 +2,8 @@
 
 use std::cell::Cell;
 use std::fmt;
-use tachometer_limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
+
+use crate::limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
 
 /// The bytes that a reader may build from one input.
 ///

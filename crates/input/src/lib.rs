@@ -12,6 +12,7 @@
 mod allowance;
 #[cfg(feature = "json")]
 pub mod json;
+pub mod limits;
 mod read;
 pub mod text;
 

@@ -2,6 +2,12 @@
 
 use std::borrow::Cow;
 
+/// Returns the longest prefix of `text` that has at most `bytes` bytes and ends between characters.
+pub fn truncate(text: &str, bytes: usize) -> &str {
+    let end = (0..=bytes.min(text.len())).rev().find(|&at| text.is_char_boundary(at));
+    &text[..end.unwrap_or(0)]
+}
+
 /// The text of a file.
 ///
 /// # Errors

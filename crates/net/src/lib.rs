@@ -9,6 +9,7 @@ pub mod caller;
 #[cfg(feature = "client")]
 pub mod client;
 pub mod identity;
+pub mod limits;
 pub mod reload;
 pub mod retry;
 pub mod secret;

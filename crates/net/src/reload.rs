@@ -6,7 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use tachometer_engine::Error;
 use tachometer_engine::inside::{Level, tell};
 use tachometer_input::read_file;
-use tachometer_limits::MAX_PEM_BYTES;
+
+use crate::limits::MAX_PEM_BYTES;
 
 /// A value that follows its files. While they are missing or invalid, as they may be halfway
 /// through a rotation, it keeps the last valid value.

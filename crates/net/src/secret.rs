@@ -1,12 +1,12 @@
 //! Passwords and tokens: where they come from, and how they are kept out of messages.
 
+use crate::limits::MAX_SECRET_BYTES;
 use crate::reload::Reloading;
 use base64::Engine as _;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
 use tachometer_input::{read_file, text::decoded};
-use tachometer_limits::MAX_SECRET_BYTES;
 
 /// User and password as `Authorization` has them, in base 64.
 pub fn basic_pair(user: &str, password: &str) -> String {

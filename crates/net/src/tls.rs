@@ -13,7 +13,8 @@ use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_input::{read_file, text::utf8};
-use tachometer_limits::MAX_PEM_BYTES;
+
+use crate::limits::MAX_PEM_BYTES;
 
 /// Returns the cryptography that all connections use.
 pub fn provider() -> Arc<CryptoProvider> {

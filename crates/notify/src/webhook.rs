@@ -9,7 +9,8 @@ use super::worker::{Deliver, Outcome};
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_limits::{MAX_WEBHOOK_ALERTS, cut};
+use tachometer_input::text::truncate;
+use tachometer_limits::MAX_WEBHOOK_ALERTS;
 use tachometer_net::client::Client;
 use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
@@ -189,7 +190,7 @@ fn summary(alerts: &[Item<'_>]) -> String {
         let line =
             format!("[{}] {name}{about} ({})", item.status.to_uppercase(), labels.join(", "));
         // Unescaped, a label could mention a whole channel or forge a link.
-        let line = cut(&line, LINE_BYTES).replace(char::is_control, " ");
+        let line = truncate(&line, LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
     };
     let mut lines: Vec<_> = alerts.iter().take(LINES).map(line).collect();

@@ -28,6 +28,7 @@ mod grpc;
 mod gzip;
 mod kinds;
 mod lane;
+pub mod limits;
 mod lines;
 mod order;
 mod otlp;

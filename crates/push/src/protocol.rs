@@ -1,11 +1,11 @@
 //! What goes to a target: the payloads that a protocol makes of a snapshot, and what becomes of them.
 
 use super::datagrams::whole_lines;
+use crate::limits::MAX_PUSH_LINES_BYTES;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::Encoder;
-use tachometer_limits::MAX_PUSH_LINES_BYTES;
 
 /// A single message to a target: a request body or a batch of lines.
 #[derive(Clone, Default, PartialEq, Eq)]

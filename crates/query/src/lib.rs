@@ -102,6 +102,7 @@ mod functions;
 mod hurry;
 mod labels;
 mod language;
+mod limits;
 mod matcher;
 mod notes;
 mod parse;

@@ -6,12 +6,12 @@
 
 use super::error::{QueryError, Result};
 use super::settings::{Bounds, Settings};
+use crate::limits::QUERY_WAIT;
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 use std::sync::Weak as Asker;
 use std::time::Duration;
 use tachometer_engine::inside::{Room, query_wait};
-use tachometer_limits::QUERY_WAIT;
 
 thread_local! {
     /// What this thread evaluates.

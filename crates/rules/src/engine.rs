@@ -29,7 +29,7 @@ pub struct RuleSettings {
     /// the samples in [`Evaluation::recorded`](super::Evaluation::recorded).
     ///
     /// The retention is shortened if the samples exceed
-    /// [`MAX_RECORDED_BYTES`](tachometer_limits::MAX_RECORDED_BYTES) or the memory budget.
+    /// [`MAX_RECORDED_BYTES`](crate::limits::MAX_RECORDED_BYTES) or the memory budget.
     pub recorded_retention: Duration,
     /// The value of `$externalLabels` in templates.
     pub external_labels: Labels,

@@ -79,6 +79,7 @@
 
 #![warn(missing_docs)]
 
+pub mod limits;
 mod span;
 mod thresholds;
 

@@ -4,10 +4,10 @@ use super::error::{RuleError, RuleErrors};
 use super::file::{Group, Rule, RuleFile};
 use super::template::Template;
 use super::yaml::{self, Kind, Node, Place};
+use crate::limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tachometer_input::Allowance;
-use tachometer_limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use tachometer_query::inside::duration;
 use tachometer_query::{METRIC_NAME, Query};
 

@@ -6,9 +6,9 @@
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use std::collections::HashMap;
 use std::rc::Rc;
-use tachometer_limits::{
-    MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_NODES,
-};
+use tachometer_limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
+
+use crate::limits::MAX_RULE_FILE_EXPANDED_BYTES;
 
 /// Where something begins; both from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

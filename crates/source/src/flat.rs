@@ -9,7 +9,7 @@ use tachometer_engine::inside::{SCRAPED_COUNTER, counter_holds};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_export::inside::canonical;
-use tachometer_limits::cut;
+use tachometer_input::text::truncate;
 
 /// One series of the engine's.
 #[derive(Clone, Copy, Debug)]
@@ -142,7 +142,7 @@ impl Flat<'_> {
         };
         Definition {
             name: self.name(),
-            help: cut(help, MAX_HELP_BYTES).to_owned(),
+            help: truncate(help, MAX_HELP_BYTES).to_owned(),
             kind: self.kind,
             unit: self.unit(),
             precision,

@@ -124,6 +124,7 @@ mod host;
 mod http;
 mod include;
 mod json;
+pub mod limits;
 mod mapping;
 mod own;
 mod page;

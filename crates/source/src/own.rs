@@ -7,7 +7,8 @@ use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit};
-use tachometer_limits::{MAX_SOURCES, SOURCE_SERIES_IDLE, cut};
+use tachometer_input::text::truncate;
+use tachometer_limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
 /// Series of a family with one for each source: those that were removed are still there for a while.
 const SERIES: usize = 2 * MAX_SOURCES;
@@ -112,7 +113,7 @@ impl OwnSource {
         let mut problem = own.problem.lock().unwrap_or_else(PoisonError::into_inner);
         if problem.as_ref().map(|(told, _)| told.as_str()) != said {
             *problem = said.map(|said| {
-                let short = cut(said, MAX_LABEL_VALUE_BYTES);
+                let short = truncate(said, MAX_LABEL_VALUE_BYTES);
                 let gauge = own.problems.member([&own.name, short]);
                 gauge.set(1.0);
                 (said.to_owned(), gauge)

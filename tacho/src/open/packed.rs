@@ -9,12 +9,12 @@ use anyhow::{Context, ensure};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use tachometer::limits::{
+use tempfile::TempDir;
+
+use crate::limits::{
     MAX_ARCHIVE_BYTES, MAX_ARCHIVE_ENTRIES, MAX_ARCHIVE_EXPANSION, MAX_ARCHIVE_HEADER_BYTES,
     MIN_ARCHIVE_BYTES,
 };
-use tempfile::TempDir;
-
 use crate::output;
 
 /// How the names of segments end.

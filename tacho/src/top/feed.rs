@@ -8,7 +8,6 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tachometer::Backend;
 use tachometer::backend::{BackendError, parse_answer};
-use tachometer::limits::MAX_TOP_RESPONSE_VALUES;
 use tachometer::query::{Answer, InstantSample, Labels, Sample, SampleRange};
 use tachometer_input::json::Document;
 
@@ -18,6 +17,7 @@ use super::state::{POINTS, Wanted};
 use super::view::{Health, Line, Panel, View};
 use super::worst::{self, Order};
 use crate::access::{denied, in_words};
+use crate::limits::MAX_TOP_RESPONSE_VALUES;
 
 /// The maximum number of series that are kept for one expression.
 const LINES: usize = 64;

@@ -7,7 +7,8 @@ use tachometer_engine::Error;
 use tachometer_engine::inside::escape;
 use tachometer_engine::limits::MAX_JSON_COUNT;
 use tachometer_input::json::{Document, Json};
-use tachometer_limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
+
+use crate::limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
 
 /// A value of a page, and the way to it.
 #[derive(Debug)]

@@ -1,5 +1,5 @@
 //! Reads what [`JsonEncoder`](super::JsonEncoder) writes. Any input is safe: the reader never panics, takes at most
-//! [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES), and its errors say where in the page they are.
+//! [`MAX_JSON_BYTES`](crate::limits::MAX_JSON_BYTES), and its errors say where in the page they are.
 //!
 //! A few hundred bytes of a compressed histogram can become 450 KB of buckets. So a large page is read twice: first to measure it,
 //! keeping only its beginning, and again if it fits [`MAX_DECODED_BYTES`].
@@ -12,7 +12,7 @@ use tachometer_engine::inside::{Parts, Sums, hdr_v2};
 use tachometer_engine::limits::MAX_BUCKETS;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_input::Allowance;
-use tachometer_limits::MAX_DECODED_BYTES;
+use tachometer_input::limits::MAX_DECODED_BYTES;
 
 /// Bytes of series that are kept before the page is known to fit [`MAX_DECODED_BYTES`].
 const TRIAL_BYTES: usize = 32 << 20;
@@ -84,7 +84,7 @@ impl JsonSnapshot {
     /// Returns `Unreadable`, with the line and column or the path of the offending value, if:
     ///
     /// - the input is not JSON, is not a snapshot, or has a newer format version;
-    /// - the input is longer than [`MAX_JSON_BYTES`](tachometer_limits::MAX_JSON_BYTES);
+    /// - the input is longer than [`MAX_JSON_BYTES`](crate::limits::MAX_JSON_BYTES);
     /// - a histogram has more than [`MAX_JSON_COUNT`](tachometer_engine::limits::MAX_JSON_COUNT)
     ///   observations;
     /// - the result would need more than [`MAX_DECODED_BYTES`] of memory.

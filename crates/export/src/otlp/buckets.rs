@@ -216,7 +216,7 @@ mod tests {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 let ordinals = exponential::indexes(precision, unit).len();
                 let table = Table::of(precision, unit, |table| table.buckets(1, ordinals - 1) <= 2);
-                assert!(table.buckets(1, ordinals - 1) <= tachometer_limits::MIN_OTLP_BUCKETS);
+                assert!(table.buckets(1, ordinals - 1) <= crate::limits::MIN_OTLP_BUCKETS);
             }
         }
     }

@@ -21,6 +21,7 @@ mod walk;
 
 use super::cells::Difference;
 use super::{Encoder, Sink};
+use crate::limits::{DEFAULT_OTLP_BUCKETS, MAX_OTLP_ATTRIBUTES, MIN_OTLP_BUCKETS};
 use buckets::Buckets;
 use ended::Ended;
 use history::History;
@@ -30,7 +31,6 @@ use protobuf::Protobuf;
 use std::io;
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer_engine::{Error, Kind, Snapshot};
-use tachometer_limits::{DEFAULT_OTLP_BUCKETS, MAX_OTLP_ATTRIBUTES, MIN_OTLP_BUCKETS};
 use walk::Walk;
 
 /// The aggregation temporality of OTLP counters and histograms: the time span that each value
@@ -430,7 +430,7 @@ fn unknown_service() -> String {
     match path.as_deref().and_then(std::path::Path::file_name) {
         Some(name) => {
             let mut name = format!("unknown_service:{}", name.to_string_lossy());
-            name.truncate(tachometer_limits::cut(&name, MAX_LABEL_VALUE_BYTES).len());
+            name.truncate(tachometer_input::text::truncate(&name, MAX_LABEL_VALUE_BYTES).len());
             name
         }
         None => "unknown_service".to_owned(),

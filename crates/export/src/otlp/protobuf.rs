@@ -243,7 +243,7 @@ fn uint_len(value: u64) -> usize {
 /// Writes the number of bytes behind the four at `at` into them.
 ///
 /// Four bytes hold up to 256 MiB. A part has at most [`super::Sink::FULL`] bytes and one metric, a metric half of that or one
-/// point, and a point a megabyte of buckets for the finest and widest histogram, and attributes within [`tachometer_limits`].
+/// point, and a point a megabyte of buckets for the finest and widest histogram, and attributes within [`crate::limits`].
 #[inline]
 fn set_length(out: &mut [u8], at: usize) {
     let len = out.len() - at - LENGTH;

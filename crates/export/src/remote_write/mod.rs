@@ -22,7 +22,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
 use tachometer_engine::inside::Layout;
-use tachometer_limits::{
+
+use crate::limits::{
     DEFAULT_REMOTE_WRITE_BUCKETS, DEFAULT_REMOTE_WRITE_BYTES, DEFAULT_REMOTE_WRITE_SERIES,
     MAX_REMOTE_WRITE_BYTES,
 };
@@ -63,7 +64,7 @@ const SMALL_STEP_MS: u64 = 1_000;
 /// as long again.
 ///
 /// The encoder needs memory for one request, for the compressed bodies of one snapshot, and at most
-/// [`MAX_KEPT_BYTES`](tachometer_limits::MAX_KEPT_BYTES) to cache unchanged histograms. It
+/// [`MAX_KEPT_BYTES`](crate::limits::MAX_KEPT_BYTES) to cache unchanged histograms. It
 /// allocates when series are added or removed.
 ///
 /// # Examples
@@ -269,14 +270,14 @@ impl RemoteWriteEncoder {
 
     #[doc(hidden)]
     /// Says again, with the next snapshot, what was in requests that were given up. Of more series than
-    /// [`MAX_REMOTE_WRITE_MARKERS`](tachometer_limits::MAX_REMOTE_WRITE_MARKERS) the ends of the first are left unsaid.
+    /// [`MAX_REMOTE_WRITE_MARKERS`](crate::limits::MAX_REMOTE_WRITE_MARKERS) the ends of the first are left unsaid.
     pub fn say_again(&mut self, said: SaidOnce) {
         if said.described {
             self.messages.described = None;
         }
         let owed = &mut self.messages.owed;
         owed.extend(said.ended);
-        owed.drain(..owed.len().saturating_sub(tachometer_limits::MAX_REMOTE_WRITE_MARKERS));
+        owed.drain(..owed.len().saturating_sub(crate::limits::MAX_REMOTE_WRITE_MARKERS));
     }
 
     fn compressed(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
@@ -403,7 +404,7 @@ impl ExactSizeIterator for RemoteWriteRequests<'_> {}
 mod tests {
     use super::*;
     use crate::fields::Fields;
-    use tachometer_limits::MAX_REMOTE_WRITE_MARKERS;
+    use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 
     #[test]
     fn ends_that_are_to_be_said_again_are_bounded_and_said_once() {

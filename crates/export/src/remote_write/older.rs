@@ -4,9 +4,9 @@
 //! request is all that is needed.
 
 use crate::fields::{Field, Fields, varint};
+use crate::limits::MAX_REMOTE_WRITE_BYTES;
 use crate::wire::Wire as _;
 use std::collections::HashSet;
-use tachometer_limits::MAX_REMOTE_WRITE_BYTES;
 
 /// Translates a compressed body; `None` if it is no request of 2.0.
 pub fn body(body: &[u8]) -> Option<Vec<u8>> {

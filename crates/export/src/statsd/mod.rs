@@ -13,10 +13,10 @@ use super::cells::Difference;
 use super::matches::Matches;
 use super::rows::{Named, Row, Rows, rejected};
 use super::{Encoder, Sink, number};
+use crate::limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 use std::io;
 use std::sync::Arc;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
-use tachometer_limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 
 /// Encodes the changes since the last acknowledged snapshot as StatsD lines.
 ///
@@ -33,7 +33,7 @@ use tachometer_limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATA
 ///
 /// DogStatsD receives exact counts, and each value is accurate to within its bucket (0.8% at two
 /// significant figures). If a delta has more than
-/// [`MAX_STATSD_LINES`](tachometer_limits::MAX_STATSD_LINES) buckets, they are merged into coarser
+/// [`MAX_STATSD_LINES`](crate::limits::MAX_STATSD_LINES) buckets, they are merged into coarser
 /// ones, and each is sent with the mean of the merged values. For values that span three orders of
 /// magnitude, the error stays below 5%.
 ///

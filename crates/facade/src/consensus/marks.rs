@@ -2,7 +2,7 @@
 //!
 //! A Raft library reports how many entries a follower lacks. The marks add how old these are, the size of the log, and the time from append
 //! to commit. A mark stands for all entries that were appended within an interval, the grain. At
-//! [`MAX_OPENRAFT_MARKS`](tachometer_limits::MAX_OPENRAFT_MARKS) the grain is doubled, and neighbouring marks are joined.
+//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) the grain is doubled, and neighbouring marks are joined.
 //!
 //! Entries that were in the log when the process started are not read for this: they are as old as the start, and weigh as much as
 //! the mean of those that were appended since.
@@ -10,7 +10,8 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use tachometer_engine::Stamp;
-use tachometer_limits::MAX_OPENRAFT_MARKS;
+
+use crate::limits::MAX_OPENRAFT_MARKS;
 
 /// The grain of a log that is young.
 const FIRST_GRAIN_NS: u64 = 1_000_000;

@@ -5,13 +5,13 @@
 //! handle that is gone counts as a miss. The recorder's id is part of the key, so that several recorders can share the table.
 
 use super::handle::Handle;
+use crate::limits::METRICS_THREAD_HANDLES;
 use metrics::Key;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
 use tachometer_engine::Metric;
 use tachometer_engine::{Counter, Gauge, Histogram};
-use tachometer_limits::METRICS_THREAD_HANDLES;
 
 /// The first size of a table. Each key has two neighbouring places.
 const SMALLEST: usize = 32;

@@ -6,12 +6,11 @@ use super::format::{self, HEADER, Header};
 use super::replay::{Replay, Segment as Filled};
 use super::writer::{TierFiles, Writer};
 use super::{Damage, Log, Place};
+use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
 use crate::store::Store;
 use std::io::{BufReader, Read};
 use std::time::{Duration, Instant};
-use tachometer_limits::{
-    HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS, HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE,
-};
+use tachometer_limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
 use tachometer_log::{Scanned, Stopped};
 
 /// What was found in a directory.

@@ -4,8 +4,8 @@
 //! packed as a whole, as coarser tiers do when a block has closed.
 
 use crate::column::ALLOCATION;
+use crate::limits::{HISTORY_PIECE_ROWS, HISTORY_STAGED_ROWS};
 use crate::packing::numbers;
-use tachometer_limits::{HISTORY_PIECE_ROWS, HISTORY_STAGED_ROWS};
 
 /// How many numbers a piece has, and how many bytes.
 const HEAD: usize = 4;

@@ -9,15 +9,13 @@
 //! 3. The remaining closed blocks go, and finally all rows. The store then begins again with the next generation.
 
 use crate::column::chunk::DensePacking;
+use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
 use crate::log::Log;
 use crate::store::Store;
 use crate::store::admission::Eviction;
 use crate::store::series::Grown;
 use crate::store::tier::Tier;
 use tachometer_engine::inside::Gains;
-use tachometer_limits::{
-    HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK,
-};
 
 /// While there are rules, series are evicted rather than retained for less than this many milliseconds.
 const SHORTEST_RETENTION: i64 = 60_000;

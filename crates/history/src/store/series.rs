@@ -3,6 +3,7 @@
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{ALLOCATION, Origin, weight};
+use crate::limits::HISTORY_SETTLING_ROWS;
 use crate::store::staged::{RowPlace, Staged};
 #[cfg(feature = "promql")]
 use crate::store::view::View;
@@ -11,7 +12,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use tachometer_engine::inside::{Gain, Gains, Identity, Labels};
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
-use tachometer_limits::{HISTORY_BLOCK_ROWS, HISTORY_SETTLING_ROWS};
+use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// What tells series apart, over time: one that expired and came back is the same.
 #[derive(Clone, Debug)]

@@ -11,11 +11,11 @@
 use crate::column::{ALLOCATION, weight};
 #[cfg(feature = "promql")]
 use crate::column::{Origin, Run};
+use crate::limits::HISTORY_STAGED_ROWS;
 use crate::store::series::Current;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_limits::HISTORY_STAGED_ROWS;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RowPlace {

@@ -11,7 +11,7 @@ use tachometer_limits::HISTORY_BLOCK_ROWS;
 /// A block closes early once it takes an eighth of the memory limit, because only closed blocks can be dropped one at a time.
 /// It then has at least this many rows and bytes.
 const SHORTEST_BLOCK: (usize, isize) = (60, 1 << 20);
-const _: () = assert!(SHORTEST_BLOCK.0 > tachometer_limits::HISTORY_STAGED_ROWS);
+const _: () = assert!(SHORTEST_BLOCK.0 > crate::limits::HISTORY_STAGED_ROWS);
 
 /// A tier: rows of one resolution.
 #[derive(Debug, Default)]

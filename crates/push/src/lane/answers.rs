@@ -123,7 +123,7 @@ fn advice(status: u16) -> &'static str {
 fn shown(message: &str) -> String {
     let plain = |c: char| if c.is_control() { ' ' } else { c };
     let mut message: String = message.trim().chars().map(plain).collect();
-    message.truncate(tachometer_limits::cut(&message, MAX_PUSH_MESSAGE_BYTES).len());
+    message.truncate(tachometer_input::text::truncate(&message, MAX_PUSH_MESSAGE_BYTES).len());
     message
 }
 

@@ -1,10 +1,10 @@
 //! Limits the age and the memory of recorded samples.
 
 use super::{Kept, RecordedSeries};
+use crate::limits::MAX_RECORDED_BYTES;
 use std::collections::HashMap;
 use std::sync::PoisonError;
 use tachometer_engine::inside::within_cgroup;
-use tachometer_limits::MAX_RECORDED_BYTES;
 use tachometer_query::{Label, Sample, is_stale};
 #[cfg(feature = "history")]
 use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};

@@ -1,8 +1,9 @@
 //! Bounds the memory of the samples that one page expands to.
 
+use crate::limits::SOURCE_SERIES_BYTES;
 use crate::{PollLimits, SourceError};
+use tachometer_input::limits::MAX_DECODED_BYTES;
 use tachometer_input::{Allowance, Exceeded};
-use tachometer_limits::{MAX_DECODED_BYTES, SOURCE_SERIES_BYTES};
 
 /// The allowance for a page of a poll with `limits`. Without a poll, no limit of series applies.
 pub(crate) fn allowance(page: &[u8], limits: Option<&PollLimits>) -> Allowance {

@@ -11,8 +11,8 @@ use tachometer_engine::Error;
 use tachometer_export::JsonSnapshot;
 pub use tachometer_export::inside::Node;
 pub use tachometer_export::inside::node;
+use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_input::{read_at_most, text::utf8};
-use tachometer_limits::MAX_JSON_BYTES;
 
 const WHAT: &str = "run artifact";
 

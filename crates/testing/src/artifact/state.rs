@@ -7,10 +7,11 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{Moment, Snapshot};
+use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_export::{Encoder, JsonEncoder, JsonSnapshot};
+use tachometer_input::limits::MAX_DECODED_BYTES;
 use tachometer_limits::{
     MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
-    MAX_DECODED_BYTES, MAX_JSON_BYTES,
 };
 
 /// How each of these files begins.
@@ -255,7 +256,9 @@ fn integer(value: u64) -> Value {
 fn cut(mut text: String) -> String {
     const MARK: &str = "…";
     if text.len() > MAX_ARTIFACT_TEXT_BYTES {
-        text.truncate(tachometer_limits::cut(&text, MAX_ARTIFACT_TEXT_BYTES - MARK.len()).len());
+        text.truncate(
+            tachometer_input::text::truncate(&text, MAX_ARTIFACT_TEXT_BYTES - MARK.len()).len(),
+        );
         text.push_str(MARK);
     }
     text

@@ -1,0 +1,53 @@
+//! Limits of the encoders and of the JSON parser.
+
+/// The maximum number of quantiles that an encoder exports per histogram.
+pub const MAX_QUANTILES: usize = 32;
+/// The size of the cache in which a Prometheus protobuf or remote write encoder keeps encoded
+/// histograms, so that it does not re-encode unchanged ones.
+///
+/// A native histogram with a few hundred buckets takes about 1 KiB.
+pub const MAX_KEPT_BYTES: usize = 16 << 20;
+/// The maximum number of attributes of an OTLP resource or scope. This is OpenTelemetry's default.
+pub const MAX_OTLP_ATTRIBUTES: usize = 128;
+/// The default maximum number of buckets in an OTLP exponential histogram point, including empty
+/// buckets between occupied ones.
+///
+/// OpenTelemetry's own aggregation uses this value, so receivers expect it.
+pub const DEFAULT_OTLP_BUCKETS: usize = 160;
+/// The lowest allowed bucket limit for OTLP exponential histograms. At the coarsest scale there is
+/// a boundary at 1, and values can lie on both sides of it.
+pub const MIN_OTLP_BUCKETS: usize = 2;
+/// The default maximum number of buckets of a native histogram sent by remote write. The Prometheus
+/// client libraries recommend this value.
+pub const DEFAULT_REMOTE_WRITE_BUCKETS: usize = 160;
+/// The default maximum number of series in a remote write request.
+pub const DEFAULT_REMOTE_WRITE_SERIES: usize = 2_000;
+/// The default maximum size of a remote write request before compression.
+pub const DEFAULT_REMOTE_WRITE_BYTES: usize = 1 << 20;
+/// The highest allowed size limit for a remote write request. Receivers do not decode larger
+/// requests.
+pub const MAX_REMOTE_WRITE_BYTES: usize = 32 << 20;
+/// The maximum number of staleness markers from abandoned requests that are kept to be sent again.
+pub const MAX_REMOTE_WRITE_MARKERS: usize = 10_000;
+/// The maximum size of a measurement and its tags in the InfluxDB line protocol. InfluxDB accepts
+/// 65,535 bytes.
+pub const MAX_INFLUX_KEY_BYTES: usize = 65_000;
+/// The maximum size of a Graphite name and its tags. Carbon closes the connection if a line exceeds
+/// 16,384 bytes.
+pub const MAX_GRAPHITE_PATH_BYTES: usize = 16_000;
+/// The default maximum size of a StatsD datagram. It fits in a 1,500-byte Ethernet frame, with room
+/// for tunnel headers.
+pub const STATSD_DATAGRAM_BYTES: usize = 1_432;
+/// The lowest allowed size limit for a StatsD datagram. It fits the longest name, a hash, a value
+/// and a sample rate.
+pub const MIN_STATSD_DATAGRAM_BYTES: usize = 512;
+/// The maximum number of lines per histogram in one StatsD delta.
+pub const MAX_STATSD_LINES: usize = 128;
+/// The maximum size of a JSON document that is parsed.
+pub const MAX_JSON_BYTES: usize = 64 << 20;
+/// The maximum number of labels per series in a JSON snapshot, and of facts in a run artifact that
+/// is read.
+pub const MAX_JSON_MEMBERS: usize = 1 << 16;
+
+const _: () = assert!(DEFAULT_REMOTE_WRITE_BYTES <= MAX_REMOTE_WRITE_BYTES);
+const _: () = assert!(MAX_STATSD_LINES >= 64, "each power-of-two range needs a line");

@@ -1,0 +1,12 @@
+//! Limits on the memory that decoded input may use.
+
+/// The bytes of memory that a scrape response or backend response may use per byte of input, in
+/// addition to [`MIN_DECODED_BYTES`].
+pub const MAX_INPUT_EXPANSION: usize = 8;
+/// The memory that a scrape response or backend response may use regardless of its size.
+pub const MIN_DECODED_BYTES: usize = 16 << 20;
+/// The maximum memory for a decoded JSON snapshot, run artifact's metrics or backend response.
+///
+/// A histogram needs 1 KiB (8 KiB with three significant figures) for each power-of-two range in
+/// which it has values.
+pub const MAX_DECODED_BYTES: usize = 768 << 20;

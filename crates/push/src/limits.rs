@@ -1,0 +1,5 @@
+//! Limits of push targets. The released ones are in [`tachometer_limits`].
+
+/// The maximum size of a request in a line-based format before compression. It fits the default
+/// limits of nginx (1 MiB) and InfluxDB 3 (10 MiB).
+pub const MAX_PUSH_LINES_BYTES: usize = 1_000_000;

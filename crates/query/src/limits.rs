@@ -1,0 +1,6 @@
+//! Internal limits of queries. The released ones are in [`tachometer_limits`].
+
+use std::time::Duration;
+
+/// How often a query that waits for its CPU budget checks the budget and whether it was canceled.
+pub(crate) const QUERY_WAIT: Duration = Duration::from_millis(20);

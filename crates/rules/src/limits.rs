@@ -1,0 +1,14 @@
+//! Limits of rules. The released ones are in [`tachometer_limits`].
+
+/// The maximum size of a rule file's text after aliases are expanded and each rule has its group's
+/// labels. Expressions count eight times, because each is parsed into a tree.
+pub const MAX_RULE_FILE_EXPANDED_BYTES: usize = 16 << 20;
+/// The maximum total size of a rule file's compiled regular expressions. Each counts as at least 16
+/// KiB.
+pub const MAX_RULE_FILE_REGEX_BYTES: usize = 256 << 20;
+/// The maximum total size of the expanded text and compiled regular expressions in all rule files
+/// of one configuration.
+pub const MAX_RULE_FILES_EXPANDED_BYTES: usize = 512 << 20;
+/// The maximum memory for the series and samples that rules record. It is also limited to a quarter
+/// of the control group's memory limit, and by the memory budget.
+pub const MAX_RECORDED_BYTES: usize = 256 << 20;

@@ -1,0 +1,19 @@
+//! Limits on what `tacho` reads. Input beyond a limit is rejected with an error that names it.
+
+use tachometer::limits::DEFAULT_HISTORY_DISK_BYTES;
+
+/// The maximum number of JSON values in a health, alerts or bundles response that `tacho top`
+/// reads.
+pub const MAX_TOP_RESPONSE_VALUES: usize = 1 << 20;
+/// The number of bytes that `tacho open` may extract from an archive of any size: twice
+/// [`DEFAULT_HISTORY_DISK_BYTES`].
+pub const MIN_ARCHIVE_BYTES: u64 = 2 * DEFAULT_HISTORY_DISK_BYTES;
+/// The number of bytes that `tacho open` may extract per byte of an archive, if the total exceeds
+/// [`MIN_ARCHIVE_BYTES`].
+pub const MAX_ARCHIVE_EXPANSION: u64 = 64;
+/// The maximum number of bytes that `tacho open` extracts from an archive.
+pub const MAX_ARCHIVE_BYTES: u64 = 16 << 30;
+/// The maximum number of entries in an archive.
+pub const MAX_ARCHIVE_ENTRIES: usize = 1 << 14;
+/// The maximum size of the headers of one archive entry, including its name.
+pub const MAX_ARCHIVE_HEADER_BYTES: u64 = 1 << 20;
