@@ -14,6 +14,7 @@ mod collected;
 pub mod declare;
 mod degraded;
 mod error;
+mod labels;
 pub mod limits;
 mod moment;
 mod page;
@@ -86,7 +87,7 @@ pub mod inside {
     };
     pub use crate::registry::expiry::{Generation, Idle, Step, Sweep};
     pub use crate::registry::layout::{
-        Changes, FamilyLayout, Identity, Labels, Layout, SeriesLayout,
+        Changes, FamilyLayout, Identity, Labels, Layout, SeriesLayout, SeriesList,
     };
     pub use crate::registry::outside::{Newcomer, Place, Placed};
     pub use crate::registry::scraped::{

@@ -2,6 +2,7 @@
 
 use crate::registry::outside::{Foreign, Newcomer, Placed};
 use crate::{Error, HistogramSnapshot, Registry};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
@@ -83,6 +84,18 @@ impl Page {
     /// Exchanges all values.
     pub fn set(&self, values: Values) {
         self.values.store(Arc::new(values));
+    }
+}
+
+/// Reads each page once, so that a snapshot has all values of one reading.
+#[derive(Debug, Default)]
+pub(crate) struct PageReader(HashMap<*const Page, Arc<Values>>);
+
+impl PageReader {
+    /// The values of the page that has the series.
+    pub(crate) fn values(&mut self, foreign: &Foreign) -> &Values {
+        let page = Page::of(foreign);
+        self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values())
     }
 }
 

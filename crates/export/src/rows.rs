@@ -7,8 +7,7 @@
 use super::template::Template;
 use std::collections::HashSet;
 use std::hash::BuildHasher as _;
-use tachometer_engine::inside::Layout;
-use tachometer_engine::inside::is_scraped_counter;
+use tachometer_engine::inside::{Labels, Layout, is_scraped_counter};
 use tachometer_engine::{Definition, Kind, Unit};
 
 /// The label that tells apart series that a format would write alike.
@@ -34,12 +33,12 @@ pub(super) struct Named<'a> {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
     pub(super) name: &'a str,
-    labels: &'a [(String, String)],
+    labels: &'a Labels,
     collision: Option<&'a str>,
 }
 
 impl<'a> Named<'a> {
-    fn of(definition: &'a Definition, labels: &'a [(String, String)]) -> Self {
+    fn of(definition: &'a Definition, labels: &'a Labels) -> Self {
         let Definition { kind, unit, name, .. } = definition;
         Named { kind: *kind, unit: *unit, name, labels, collision: None }
     }
@@ -93,7 +92,8 @@ impl Rows {
             return false;
         }
         let hasher = foldhash::fast::FixedState::default();
-        let mut taken = HashSet::with_capacity(layout.scalars + layout.histograms);
+        let mut taken = HashSet::with_capacity(layout.len());
+        let no_labels = Labels::default();
         for (index, family) in layout.families.iter().enumerate() {
             let definition = &*family.definition;
             for series in &family.series {
@@ -107,7 +107,7 @@ impl Rows {
                     let hash = named.hash();
                     named.collision = Some(&hash);
                     if too_long {
-                        named.labels = &[];
+                        named.labels = &no_labels;
                     }
                     render(&mut self.fixed, named);
                 }
@@ -124,7 +124,7 @@ impl Rows {
 pub(super) fn rejected(all: &[(String, u64)], mut write: impl FnMut(Named<'_>, usize, u64)) {
     for (index, (metric, count)) in all.iter().enumerate() {
         let labels = [("index", index.to_string()), ("metric", metric.clone())];
-        let labels = labels.map(|(name, value)| (name.to_owned(), value));
+        let labels = Labels::from(labels.map(|(name, value)| (name.to_owned(), value)));
         let (kind, unit) = (Kind::Counter, Unit::None);
         let named = Named { kind, unit, name: super::REJECTED, labels: &labels, collision: None };
         write(named, index, *count);

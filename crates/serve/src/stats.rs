@@ -7,7 +7,7 @@ use super::json::{Value, list, object};
 use super::site::Site;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_engine::inside::{Degradation, EngineHandle, Memory, Processor, ShardUse};
-use tachometer_engine::{LabelEnum, Snapshot};
+use tachometer_engine::{Kind, LabelEnum, Snapshot};
 
 pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
     let used = ShardUse::now();
@@ -93,13 +93,14 @@ fn engine(handle: &EngineHandle) -> impl Value {
         let latest = &*handle.latest();
         let layout = &latest.columns().layout;
         let counter = |name| latest.counter(name).ok();
+        let histograms = layout.families.iter().filter(|it| it.definition.kind == Kind::Histogram);
         out.field("state", handle.vital().state())
             .field("generation", latest.generation())
             .field("age_seconds", handle.age(latest))
             .field("complete", latest.is_complete())
             .field("interval_seconds", handle.interval())
             .field("series", latest.len())
-            .field("histograms", layout.histograms)
+            .field("histograms", histograms.map(|family| family.series.len()).sum::<usize>())
             .field("families", layout.families.len())
             .field("rejected_registrations", latest.rejected_records().len())
             .field("incomplete_cuts", counter("tachometer_incomplete_cuts_total"))

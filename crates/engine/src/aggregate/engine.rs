@@ -289,6 +289,7 @@ impl EngineBuilder {
             cut_timeout: self.cut_timeout,
             started: clock.now(),
             layout: None,
+            sources: Default::default(),
             base,
             spare: None,
             tells: false,

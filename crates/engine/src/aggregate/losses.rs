@@ -134,14 +134,16 @@ impl FullFamilies {
         }
         (self.searches, self.searched) = (self.searches - 1, Some(now));
         let before = std::mem::take(&mut self.counts);
-        for series in snapshot.series().filter(|series| series.label("overflow") == Some("true")) {
-            let count = match series.value {
+        let all = snapshot.columns.layout.series();
+        for (definition, series) in all.filter(|(_, it)| it.labels.get("overflow") == Some("true"))
+        {
+            let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
                 // An update need not change these, so any overflow in the process counts.
                 Value::UpDownCounter(_) | Value::Gauge(_) => self.overflows.1,
             };
-            let sum = self.counts.entry(series.definition.name.clone()).or_default();
+            let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);
         }
         let changed = self.counts.iter().filter(|(name, sum)| before.get(*name) != Some(sum));

@@ -6,11 +6,13 @@ pub(crate) mod engine;
 #[doc(hidden)]
 pub mod generation;
 pub(crate) mod handle;
+mod histograms;
 mod losses;
 pub(crate) mod own;
 mod paired;
 #[doc(hidden)]
 pub mod pulse;
+mod sources;
 mod steady;
 mod stragglers;
 #[doc(hidden)]

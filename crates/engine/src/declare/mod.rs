@@ -59,7 +59,7 @@ pub mod scan;
 mod series;
 
 #[doc(hidden)]
-pub use crate::record::bundle::{Fields, field};
+pub use crate::record::bundle::{Field, Fields, field};
 pub use alert::{Alert, Bound, Condition, Severity};
 pub use panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, WINDOW};
 pub use series::{Label, Series};

@@ -4,7 +4,7 @@ use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
 use super::prefix::Rename;
 use crate::registry::members::Options;
-use crate::{Buckets, Kind, MetricBuilder, Precision, Registry, Unit};
+use crate::{Buckets, Kind, Precision, Unit};
 use std::time::Duration;
 
 /// A label of a declared series.
@@ -32,8 +32,6 @@ struct Declared {
     name: &'static str,
     full_name: String,
     section: String,
-    /// The doc comment as it is written.
-    comment: &'static str,
     help: String,
     kind: Kind,
     /// Labels that every series has, with their values.
@@ -56,10 +54,7 @@ struct Declared {
 
 /// A doc comment's text: lines joined, without the space that each begins with.
 pub(super) fn text(help: &str) -> String {
-    let help = help.trim();
-    // Every registration of a bundle comes here, and most texts need no change.
-    let is_plain = help.bytes().all(|byte| matches!(byte, b' '..=b'~')) && !help.contains("  ");
-    if is_plain { help.to_owned() } else { help.split_whitespace().collect::<Vec<_>>().join(" ") }
+    help.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 impl Series {
@@ -69,7 +64,6 @@ impl Series {
             name,
             full_name: String::new(),
             section: String::new(),
-            comment,
             help: text(comment),
             kind: Kind::Gauge,
             constant: Vec::new(),
@@ -125,15 +119,6 @@ impl Series {
     pub(super) fn scoped(&mut self, labels: &[&str]) {
         let labels = labels.iter().map(|&name| Label { name: name.to_owned(), values: None });
         self.0.labels.splice(..0, labels);
-    }
-
-    /// Begins to register it.
-    pub(crate) fn metric<'a>(&self, registry: &'a Registry) -> MetricBuilder<'a> {
-        let mut metric = registry.metric(&self.0.full_name, self.0.comment.trim());
-        metric.labels.clone_from(&self.0.constant);
-        metric.keys.clone_from(&self.0.keys);
-        metric.options = self.0.options;
-        metric
     }
 
     /// Gives it its prefix, and the section of the one before unless it has its own.

@@ -154,8 +154,10 @@ impl MetricBuilder<'_> {
         expire_after(idle: Duration) => options.expire_after;
     }
 
-    pub(crate) fn definition(&self, kind: Kind) -> Definition {
-        self.options.definition(self.registry, kind, &self.name, &self.help)
+    /// Moves the name and the help text into a definition.
+    pub(crate) fn take_definition(&mut self, kind: Kind) -> Definition {
+        let (name, help) = (std::mem::take(&mut self.name), std::mem::take(&mut self.help));
+        self.options.definition(self.registry, kind, name, help)
     }
 
     /// Registers a counter.
@@ -199,8 +201,11 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the series already has a
     /// callback.
-    pub fn gauge_from(self, read: impl Fn() -> f64 + Send + Sync + 'static) -> Result<(), Error> {
-        let definition = self.definition(Kind::Gauge);
+    pub fn gauge_from(
+        mut self,
+        read: impl Fn() -> f64 + Send + Sync + 'static,
+    ) -> Result<(), Error> {
+        let definition = self.take_definition(Kind::Gauge);
         self.registry.bind_callback(&definition, self.labels, Arc::new(read))
     }
 
@@ -209,14 +214,14 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the name does not end in
     /// `_info`.
-    pub fn info(self) -> Result<(), Error> {
-        let definition = self.definition(Kind::Info);
+    pub fn info(mut self) -> Result<(), Error> {
+        let definition = self.take_definition(Kind::Info);
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::One)
     }
 
     /// Registers a counter that shows a statistic of the process, or finds it registered alike.
-    pub(crate) fn statistic(self, statistic: Statistic) -> Result<(), Error> {
-        let definition = self.definition(Kind::Counter);
+    pub(crate) fn statistic(mut self, statistic: Statistic) -> Result<(), Error> {
+        let definition = self.take_definition(Kind::Counter);
         self.registry.bind_without_slot(&definition, self.labels, ValueSource::Process(statistic))
     }
 
@@ -226,10 +231,10 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the name is not also a
     /// valid label name.
-    pub fn state_set<S: LabelEnum>(self) -> Result<StateSet<S>, Error> {
-        let definition = self.definition(Kind::StateSet);
+    pub fn state_set<S: LabelEnum>(mut self) -> Result<StateSet<S>, Error> {
+        let definition = self.take_definition(Kind::StateSet);
         let with_own = |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
-        let states: Vec<_> = states::<S>(&self.name).into_iter().map(with_own).collect();
+        let states: Vec<_> = states::<S>(&definition.name).into_iter().map(with_own).collect();
         Ok(StateSet::from_bound(self.registry.bind(&definition, &states)?))
     }
 
@@ -248,8 +253,8 @@ impl MetricBuilder<'_> {
 
     #[doc(hidden)]
     /// Registers one series of a kind, and returns its slot.
-    pub fn bound(self, kind: Kind) -> Result<HeldSlot, Error> {
-        let definition = self.definition(kind);
+    pub fn bound(mut self, kind: Kind) -> Result<HeldSlot, Error> {
+        let definition = self.take_definition(kind);
         self.registry.bind(&definition, &[self.labels])
     }
 
@@ -264,13 +269,17 @@ impl MetricBuilder<'_> {
 
     /// What all enum families have in common, compiled once.
     fn combined(
-        self,
+        mut self,
         kind: Kind,
         count: usize,
         pairs: fn(usize) -> Vec<(String, String)>,
     ) -> Result<HeldSlot, Error> {
-        let definition = self.definition(kind);
-        let with_own = |index| [&self.labels[..], &pairs(index)].concat();
+        let definition = self.take_definition(kind);
+        let with_own = |index| {
+            let mut all = pairs(index);
+            all.extend_from_slice(&self.labels);
+            all
+        };
         let combinations: Vec<_> = (0..count).map(with_own).collect();
         self.registry.bind(&definition, &combinations)
     }
@@ -293,14 +302,14 @@ impl MetricBuilder<'_> {
     }
 
     /// What all families with `width` keys have in common, compiled once.
-    fn members(self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
+    fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {
                 setting: "keys",
                 reason: format!("{} has {width} labels, not {}", self.name, self.keys.len()),
             });
         }
-        let definition = self.definition(kind);
+        let definition = self.take_definition(kind);
         let keys: Vec<&str> = self.keys.iter().map(String::as_str).collect();
         Members::register(self.registry, self.labels, &definition, &keys, self.options)
     }

@@ -1,6 +1,6 @@
 //! Bundles: [`bundle!`](crate::bundle) declares a struct of handles together with the names, units, help texts and labels of
-//! its metrics. The macro writes the struct and a function that lists the declaration as data; registration is one loop's
-//! body over that list, shared by all bundles.
+//! its metrics. The macro writes the struct, a function that returns the declaration as data, and a table of the fields.
+//! One loop, which all bundles share, registers the fields of that table.
 
 use super::builder::MetricBuilder;
 use super::family::enums::{EnumLabels, LabelEnum};
@@ -9,6 +9,7 @@ use super::state_set::StateSet;
 use crate::declare::{Bundle, Label};
 use crate::{Counter, Error, Gauge, Histogram, Kind, Registry, UpDownCounter};
 use std::any::Any;
+use std::cell::LazyCell;
 
 /// Removes a [`bundle!`](crate::bundle) from its registry.
 ///
@@ -114,7 +115,18 @@ pub fn field<F: BundleField + 'static>(metric: MetricBuilder<'_>) -> Result<Box<
     Ok(Box::new(F::register(metric)?))
 }
 
-type Register = fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>;
+/// How to register one field of a bundle.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Field {
+    /// The name without the prefix.
+    pub name: &'static str,
+    pub comment: &'static str,
+    /// Applies the settings of the declaration.
+    pub configure: for<'a> fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
+    /// An instance of [`field`].
+    pub register: fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>,
+}
 
 /// The fields of a bundle's struct, registered by one loop for all bundles, to be taken out in their order.
 #[doc(hidden)]
@@ -122,20 +134,32 @@ type Register = fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>;
 pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
 
 impl Fields {
-    /// Registers what `declared` lists, each metric by the function of its field: [`field`].
+    /// Registers the `fields` of the bundle `name` under `prefix`.
+    ///
+    /// The declaration, with its panels and alerts, costs about as much as the registration. It is built only if the registry lacks it.
     ///
     /// # Errors
     /// As [`MetricBuilder::counter`].
     pub fn register(
         registry: &Registry,
-        declared: &Bundle,
+        (name, prefix): (&str, &str),
+        declaration: fn(&str) -> Bundle,
         adjust: &dyn for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
-        fields: &[Register],
+        fields: &[Field],
     ) -> Result<Fields, Error> {
-        let metrics = declared.series().iter().zip(fields);
-        let made = metrics.map(|(series, register)| register(adjust(series.metric(registry))));
-        let made: Vec<_> = made.collect::<Result<_, _>>()?;
-        registry.declare(declared);
+        let declared = LazyCell::new(|| declaration(prefix));
+        let mut made = Vec::with_capacity(fields.len());
+        for (at, field) in fields.iter().enumerate() {
+            let full_name = match field.name.contains(':') {
+                true => declared.series()[at].full_name().to_owned(),
+                false => [prefix, field.name].concat(),
+            };
+            let metric = (field.configure)(registry.metric(full_name, field.comment.trim()));
+            made.push((field.register)(adjust(metric))?);
+        }
+        if !registry.has_bundle(name, prefix) {
+            registry.declare(&declared);
+        }
         Ok(Fields(made.into_iter()))
     }
 
@@ -266,10 +290,18 @@ macro_rules! bundle {
                 fn made(mut fields: $crate::declare::Fields) -> $bundle {
                     $bundle { $($(#[cfg($($cfg)+)])* $field: fields.take(),)+ }
                 }
-                let declared = Self::declaration_as(prefix);
-                $crate::declare::Fields::register(registry, &declared, &adjust, &[
-                    $($(#[cfg($($cfg)+)])* $crate::declare::field::<$type>),+
-                ])
+                let fields = const { &[$($(#[cfg($($cfg)+)])* $crate::declare::Field {
+                    name: $name,
+                    comment: concat!($($help),+),
+                    configure: |metric| {
+                        $(let metric = $crate::bundle!(@configure metric, $set($($value),*));)*
+                        $($(let metric = $crate::bundle!(@configure metric, $say($($said),*));)+)?
+                        metric
+                    },
+                    register: $crate::declare::field::<$type>,
+                }),+] };
+                let bundle = (stringify!($bundle), prefix);
+                $crate::declare::Fields::register(registry, bundle, Self::declaration_as, &adjust, fields)
                 .map(made)
             }
 
@@ -312,4 +344,13 @@ macro_rules! bundle {
             }
         }
     };
+    (@configure $metric:ident, unit $arguments:tt) => { $metric.unit $arguments };
+    (@configure $metric:ident, label $arguments:tt) => { $metric.label $arguments };
+    (@configure $metric:ident, keys $arguments:tt) => { $metric.keys $arguments };
+    (@configure $metric:ident, precision $arguments:tt) => { $metric.precision $arguments };
+    (@configure $metric:ident, buckets $arguments:tt) => { $metric.buckets $arguments };
+    (@configure $metric:ident, limit $arguments:tt) => { $metric.limit $arguments };
+    (@configure $metric:ident, expire_after $arguments:tt) => { $metric.expire_after $arguments };
+    // The other methods of `Series` do not affect the registration.
+    (@configure $metric:ident, $other:ident $arguments:tt) => { $metric };
 }

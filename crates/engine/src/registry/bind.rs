@@ -3,6 +3,7 @@
 use super::definition::{check_label_name, check_label_value};
 use super::durations::DurationScale;
 use super::held::Flag;
+use super::interner::borrowed;
 use super::layout::{Labels, ValueSource};
 use super::{Definition, HeldSlot, Kind, Life, REJECTED_RECORDS, Registry, Rejected, Unit};
 use crate::error::Error;
@@ -34,21 +35,18 @@ impl Registry {
         combinations: &[Vec<(String, String)>],
     ) -> Result<HeldSlot, Error> {
         definition.check()?;
-        let labels = combinations
-            .iter()
-            .map(|own| match own.is_empty() {
-                true => Ok(self.scope.clone()),
-                false => series_labels([&self.scope[..], &own[..]].concat(), definition),
-            })
-            .collect::<Result<Vec<_>, _>>()?;
-        if labels.is_empty() {
+        let own =
+            combinations.iter().map(|own| self.own_labels(own.iter().map(borrowed), definition));
+        let own = own.collect::<Result<Vec<_>, _>>()?;
+        if own.is_empty() {
             let reason = "it has no series: its label enum has no values".to_owned();
             return Err(Error::InvalidName { name: definition.name.clone(), reason });
         }
-        check_different(definition, &labels)?;
+        check_different(definition, &own)?;
         let mut slots = locks::setup();
         let mut state = self.inner.lock();
-        let labels: Vec<_> = labels.into_iter().map(|set| state.labels.intern(set)).collect();
+        let labels: Vec<_> =
+            own.iter().map(|own| state.labels.intern_in(&self.scope, own)).collect();
         state.make_room(definition);
         labels.iter().for_each(|labels| state.evict(&definition.name, labels));
         state.check(definition)?;
@@ -66,6 +64,22 @@ impl Registry {
         contents.add(held.life());
         state.insert(held.life());
         Ok(held)
+    }
+
+    /// Validates the labels that a series has in addition to those of this scope, and returns them as [`checked_labels`] does.
+    ///
+    /// The state label of a state set stays even if it is empty, because OpenMetrics requires it.
+    pub(super) fn own_labels<'a>(
+        &self,
+        own: impl Iterator<Item = (&'a str, &'a str)>,
+        of: &Definition,
+    ) -> Result<Vec<(&'a str, &'a str)>, Error> {
+        let mut own: Vec<_> = own.collect();
+        check_and_sort(&self.scope, &mut own, of.kind)?;
+        own.retain(|(name, value)| {
+            !value.is_empty() || of.kind == Kind::StateSet && *name == of.name
+        });
+        Ok(own)
     }
 
     /// Registers a gauge that is read by calling `read` after each cut.
@@ -107,10 +121,10 @@ impl Registry {
         found: impl FnOnce(&ValueSource, &Labels) -> Result<(), Error>,
     ) -> Result<(), Error> {
         definition.check()?;
-        let labels = checked_labels([&self.scope[..], &own[..]].concat(), definition.kind)?;
+        let own = self.own_labels(own.iter().map(borrowed), definition)?;
         let _setup = locks::setup();
         let mut state = self.inner.lock();
-        let labels = state.labels.intern(labels);
+        let labels = state.labels.intern_in(&self.scope, &own);
         state.make_room(definition);
         state.evict(&definition.name, &labels);
         let family = state.family(definition)?;
@@ -211,7 +225,7 @@ pub(crate) fn class_of(definition: &Definition) -> Class {
 }
 
 /// Checks that no two combinations of labels read the same: they would be one line of the page for two series.
-fn check_different(definition: &Definition, labels: &[Labels]) -> Result<(), Error> {
+fn check_different(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Result<(), Error> {
     let mut sorted: Vec<_> = labels.iter().collect();
     sorted.sort();
     match sorted.windows(2).find(|pair| pair[0] == pair[1]) {
@@ -229,35 +243,36 @@ fn check_different(definition: &Definition, labels: &[Labels]) -> Result<(), Err
 /// Validates labels and returns their canonical form: sorted by name, without those whose value is empty.
 ///
 /// In the Prometheus data model an empty label is a missing label, so both forms must identify the same series.
-pub fn checked_labels(labels: Vec<(String, String)>, kind: Kind) -> Result<Labels, Error> {
-    Ok(sorted(labels, kind)?.into_iter().filter(|(_, value)| !value.is_empty()).collect())
-}
-
-/// Like [`checked_labels`], but keeps the state label of a state set, which OpenMetrics requires even if it is empty.
-fn series_labels(labels: Vec<(String, String)>, of: &Definition) -> Result<Labels, Error> {
-    let is_state = |name: &str| of.kind == Kind::StateSet && name == of.name;
-    let mut labels = sorted(labels, of.kind)?;
-    labels.retain(|(name, value)| !value.is_empty() || is_state(name));
+pub fn checked_labels(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Labels, Error> {
+    check_and_sort(&[], &mut labels, kind)?;
+    labels.retain(|(_, value)| !value.is_empty());
     Ok(labels.into())
 }
 
-/// Validates labels and sorts them by name.
-fn sorted(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Vec<(String, String)>, Error> {
-    if labels.len() > MAX_LABELS {
+/// Validates labels that are added to the valid labels of `scope`, and sorts them by name.
+fn check_and_sort<S: AsRef<str> + Ord>(
+    scope: &[(String, String)],
+    labels: &mut [(S, S)],
+    kind: Kind,
+) -> Result<(), Error> {
+    if scope.len() + labels.len() > MAX_LABELS {
         return Err(Error::TooMany {
-            what: format!("labels on one series ({})", labels.len()),
+            what: format!("labels on one series ({})", scope.len() + labels.len()),
             limit: MAX_LABELS,
             advice: "each label multiplies the number of series; remove labels that you do not query",
         });
     }
-    for (name, value) in &labels {
-        check_label_name(name, kind)?;
-        check_label_value(name, value)?;
+    for (name, value) in &*labels {
+        check_label_name(name.as_ref(), kind)?;
+        check_label_value(name.as_ref(), value.as_ref())?;
     }
-    labels.sort_by(|a, b| a.0.cmp(&b.0));
-    if let Some(pair) = labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        let reason = "the label is there twice (constant labels count too)".to_owned();
-        return Err(Error::InvalidName { name: pair[0].0.clone(), reason });
+    labels.sort_unstable();
+    for (at, (name, _)) in labels.iter().enumerate() {
+        let is_repeated = labels.get(at + 1).is_some_and(|next| next.0 == *name);
+        if is_repeated || scope.iter().any(|other| other.0 == name.as_ref()) {
+            let reason = "the label is there twice (constant labels count too)".to_owned();
+            return Err(Error::InvalidName { name: name.as_ref().to_owned(), reason });
+        }
     }
-    Ok(labels)
+    Ok(())
 }

@@ -292,8 +292,7 @@ impl Definition {
         let last = stem.rsplit('_').next().unwrap_or_default();
         (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
             && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&last)
-            && DurationScale::of(&Definition { unit: Unit::Billionths, ..self.clone() })
-                == DurationScale::NANOSECONDS
+            && DurationScale::named(&self.name, Unit::Billionths) == DurationScale::NANOSECONDS
     }
 
     /// The bounds that a histogram exports, in the unit that is recorded.

@@ -43,11 +43,20 @@ impl DurationScale {
     const PAIRED: u8 = 0b1000;
 
     pub(crate) fn of(definition: &Definition) -> DurationScale {
-        let stem = definition.name.strip_suffix("_total").unwrap_or(&definition.name);
+        match (definition.kind, definition.unit) {
+            (Kind::Histogram, unit) if unit != Unit::Nanoseconds => {
+                Self::named(&definition.name, unit)
+            }
+            _ => Self::NANOSECONDS,
+        }
+    }
+
+    /// The scale of the histogram `name`.
+    pub(crate) fn named(name: &str, unit: Unit) -> DurationScale {
+        let stem = name.strip_suffix("_total").unwrap_or(name);
         let suffix = stem.rsplit_once('_').map_or(stem, |(_, suffix)| suffix);
         let time_unit = TIME_UNITS.iter().position(|(names, _)| names.contains(&suffix));
-        match (definition.unit, time_unit) {
-            _ if definition.kind != Kind::Histogram => Self::NANOSECONDS,
+        match (unit, time_unit) {
             (Unit::Bytes | Unit::Ratio, _) => Self::MISMATCH,
             (Unit::None | Unit::Seconds, Some(unit)) => DurationScale(unit as u8 | Self::PAIRED),
             (Unit::Billionths, Some(unit)) => DurationScale(unit as u8),

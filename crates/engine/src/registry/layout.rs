@@ -5,11 +5,14 @@
 mod build;
 mod constants;
 mod edits;
+mod list;
 mod update;
 
+pub use crate::labels::{LabelIter, Labels};
 pub(crate) use constants::with_constants;
 pub(super) use edits::{Edit, EditLog};
-pub use update::{Changes, Kept, Position};
+pub use list::{SeriesIter, SeriesList};
+pub use update::{Changes, Position};
 
 use super::outside::Foreign;
 use super::{Definition, Kind};
@@ -18,9 +21,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_kernel::Statistic;
-
-/// Labels of a series, in the order of their names.
-pub type Labels = Arc<[(String, String)]>;
 
 /// Where a series' value comes from.
 #[derive(Clone)]
@@ -106,44 +106,35 @@ impl ValueSource {
 pub struct Layout {
     /// Different for every layout of the process: what an encoder keys its rendered prefixes by.
     pub id: u64,
+    /// The families, sorted by name.
     pub families: Vec<FamilyLayout>,
+    /// The length of a snapshot's column of scalars. Some of its indices may have no series.
     pub scalars: usize,
+    /// The same for the columns of histograms.
     pub histograms: usize,
-    /// By scalar: its slot, or [`NO_CELL`]. Most series are nothing else, and a snapshot reads them all at once.
-    pub(crate) cells: Vec<u32>,
-    /// By slot: the scalar that shows it, or [`NO_CELL`]. With this a snapshot updates only the values that have changed.
-    pub(crate) places: Vec<u32>,
+    /// The indices that series have left, among the scalars and among the histograms.
+    pub(crate) unused: [Vec<usize>; 2],
     /// How it differs from the layout before it. `None` if it was built from scratch.
     pub changes: Option<Changes>,
     /// Whether a series lacks the constant labels, because it would otherwise have the labels of another.
     pub(crate) has_collisions: bool,
-    /// The other series.
-    pub(crate) others: Vec<Other>,
 }
 
-/// A series that a cut looks at by itself.
-#[derive(Debug)]
-pub(crate) struct Other {
-    /// The place of its family, and its own in that.
-    pub(crate) family: u32,
-    pub(crate) at: u32,
-    /// The slot of a histogram's head, or [`NO_CELL`]: whether that changed is known without a look at the series.
-    pub(crate) head: u32,
-}
-
-/// The index of the cell of a scalar that has none, and of the scalar of a cell that none shows.
-pub(crate) const NO_CELL: u32 = u32::MAX;
-
+/// The series of one metric.
 #[derive(Clone, Debug)]
 pub struct FamilyLayout {
+    /// The metric.
     pub definition: Arc<Definition>,
     /// The bounds that a histogram exports, in the recorded unit.
     pub bounds: Box<[u64]>,
-    pub series: Vec<SeriesLayout>,
+    /// Its series, of which there is at least one.
+    pub series: SeriesList,
 }
 
+/// One series.
 #[derive(Clone, Debug)]
 pub struct SeriesLayout {
+    /// Its labels, including the constant labels of the engine.
     pub labels: Labels,
     pub(crate) source: ValueSource,
     /// The ID of its registration, which tells it from another series that had the same labels before.
@@ -203,6 +194,36 @@ impl Layout {
         static IDS: AtomicU64 = AtomicU64::new(1);
         // Relaxed: only unique.
         Layout { id: IDS.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
+    }
+
+    /// Returns the number of series.
+    pub fn len(&self) -> usize {
+        self.families.iter().map(|family| family.series.len()).sum()
+    }
+
+    /// Returns `true` if there are no series.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Appends a family.
+    pub(crate) fn push_family(&mut self, definition: Arc<Definition>, series: SeriesList) {
+        let bounds = definition.recorded_bounds();
+        self.families.push(FamilyLayout { definition, bounds, series });
+    }
+
+    /// Returns a free index in the column for series of `kind`.
+    fn take_index(&mut self, kind: Kind) -> usize {
+        let is_histogram = kind == Kind::Histogram;
+        self.unused[usize::from(is_histogram)].pop().unwrap_or_else(|| {
+            let len = if is_histogram { &mut self.histograms } else { &mut self.scalars };
+            *len += 1;
+            *len - 1
+        })
+    }
+
+    fn free_index(&mut self, kind: Kind, index: usize) {
+        self.unused[usize::from(kind == Kind::Histogram)].push(index);
     }
 
     /// All series, with their definitions.

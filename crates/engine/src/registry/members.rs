@@ -207,6 +207,14 @@ impl Members {
         Some(HeldSlot::owning(self.definition.clone(), range, &self.home, &[labels]))
     }
 
+    /// The labels of a member apart from the constant ones, in the canonical form: see [`checked_labels`](super::checked_labels).
+    fn own_labels<'a>(&'a self, values: &[&'a str]) -> Vec<(&'a str, &'a str)> {
+        let all = self.keys.iter().map(String::as_str).zip(values.iter().copied());
+        let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
+        own.sort_unstable();
+        own
+    }
+
     fn lock(&self) -> Held<'_, Tenants> {
         lock(&self.tenants)
     }
@@ -262,8 +270,7 @@ impl Members {
             tenant.owned |= owned;
             return Some(tenant.bound.clone());
         }
-        let labels = member_labels(&self.scope, self.keys.iter().map(String::as_str), values);
-        let labels = state.labels.intern(labels);
+        let labels = state.labels.intern_in(&self.scope, &self.own_labels(values));
         state.evict(&self.definition.name, &labels);
         let registered = state.families[&self.definition.name].live(&labels);
         let is_adopted = registered.is_some();
@@ -313,19 +320,6 @@ impl Members {
         });
         Some(bound)
     }
-}
-
-/// All labels of a member, in the canonical form: see [`checked_labels`](super::checked_labels).
-fn member_labels<'a>(
-    scope: &'a Labels,
-    keys: impl Iterator<Item = &'a str>,
-    values: &[&'a str],
-) -> Labels {
-    let constant = scope.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    let own = keys.zip(values.iter().copied()).filter(|(_, value)| !value.is_empty());
-    let mut labels: Vec<_> = constant.chain(own).collect();
-    labels.sort_unstable_by_key(|(name, _)| *name);
-    labels.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 impl Tenants {

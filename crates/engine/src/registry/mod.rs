@@ -168,21 +168,25 @@ impl Registry {
         })
     }
 
+    /// Returns `true` if the bundle `name` was [declared](Registry::declare) under `prefix`.
+    pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
+        let _setup = locks::setup();
+        self.inner.lock().has_bundle(name, prefix)
+    }
+
     /// Notes that a bundle was registered under its prefix. Those of the engine itself are not among [`Registry::bundles`]:
     /// these are what the program declares.
     #[doc(hidden)]
     pub fn declare(&self, bundle: &Bundle) {
-        let is_known = |bundles: &[Arc<Bundle>]| {
-            let mut names = bundles.iter().map(|known| (known.name(), known.prefix()));
-            names.any(|known| known == (bundle.name(), bundle.prefix()))
-        };
-        if bundle.prefix().starts_with("tachometer_") || is_known(&self.bundles()) {
+        if bundle.prefix().starts_with("tachometer_")
+            || self.has_bundle(bundle.name(), bundle.prefix())
+        {
             return;
         }
         let bundle = Arc::new(bundle.clone());
         let _setup = locks::setup();
         let mut state = self.inner.lock();
-        if !is_known(&state.bundles) {
+        if !state.has_bundle(bundle.name(), bundle.prefix()) {
             state.bundles.push(bundle);
         }
     }

@@ -167,6 +167,10 @@ impl Inner {
 }
 
 impl Tables {
+    pub(super) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
+        self.bundles.iter().any(|known| (known.name(), known.prefix()) == (name, prefix))
+    }
+
     /// Whether a family of `definition` is registered, or may be.
     pub(crate) fn check(&self, definition: &Definition) -> Result<(), Error> {
         let other = match self.families.get(&definition.name) {

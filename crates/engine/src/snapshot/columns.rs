@@ -1,4 +1,4 @@
-//! What a snapshot consists of: a value for each series, in the order of the layout. Encoders and the history read it by column.
+//! What a snapshot consists of: a value for each series of the layout. Encoders and the history read it by column.
 
 use super::HistogramSnapshot;
 use super::gain::Gains;
@@ -65,28 +65,33 @@ impl Columns {
         self.exemplars.push(row.exemplars);
     }
 
-    /// All histograms, without what they saw in their generation.
-    pub(crate) fn into_histograms(self) -> impl Iterator<Item = HistogramRow> {
-        let counts = self.histograms.into_iter().zip(self.cumulative);
-        let rest = self.versions.into_iter().zip(self.exemplars);
-        counts.zip(rest).map(|((histogram, cumulative), (version, exemplars))| HistogramRow {
-            histogram,
-            cumulative,
-            version,
-            extremes: Extremes::default(),
-            exemplars,
-        })
+    pub(crate) fn set(&mut self, at: usize, row: HistogramRow) {
+        self.histograms[at] = row.histogram;
+        self.cumulative[at] = row.cumulative;
+        self.versions[at] = row.version;
+        self.extremes[at] = row.extremes;
+        self.exemplars[at] = row.exemplars;
     }
 
-    /// Takes over the histograms in which `newer`, of the same layout, differs.
-    pub(crate) fn copy_histograms(&mut self, newer: &Columns) {
-        for (at, version) in self.versions.iter_mut().enumerate() {
-            if std::mem::replace(version, newer.versions[at]) != *version {
-                self.histograms[at] = newer.histograms[at].clone();
-                self.cumulative[at] = newer.cumulative[at].clone();
-                self.exemplars[at] = newer.exemplars[at].clone();
+    /// Takes over the layout and the histograms of `newer`. The scalars stay as old as they are, unless the layout changes.
+    pub(crate) fn catch_up(&mut self, newer: &Columns) {
+        if self.histograms.len() > newer.histograms.len() || self.turn == 0 {
+            *self = Columns::with_room_for(newer.layout.clone());
+        }
+        if self.layout.id != newer.layout.id || self.turn == 0 {
+            self.scalars.clone_from(&newer.scalars);
+            (self.layout, self.turn) = (newer.layout.clone(), newer.turn);
+        }
+        for at in 0..self.histograms.len() {
+            let is_same = self.versions[at] == newer.versions[at]
+                && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at])
+                && Arc::ptr_eq(&self.cumulative[at], &newer.cumulative[at]);
+            if !is_same {
+                self.set(at, newer.histogram(at));
             }
         }
+        (self.histograms.len()..newer.histograms.len())
+            .for_each(|at| self.push(newer.histogram(at)));
         self.gains = Gains::default();
     }
 

@@ -29,9 +29,11 @@ impl Snapshot {
     pub fn filtered(&self, mut keep: impl FnMut(&str, &[(String, String)]) -> bool) -> Snapshot {
         let all = &self.columns;
         let mut layout = Layout::unique();
-        let mut some = Columns::default();
+        let (mut some, mut buffer) = (Columns::default(), Vec::new());
         for FamilyLayout { definition, bounds, series } in &all.layout.families {
-            let wanted = series.iter().filter(|one| keep(&definition.name, &one.labels));
+            let wanted = series
+                .iter()
+                .filter(|one| keep(&definition.name, one.labels.in_buffer(&mut buffer)));
             let series: Vec<SeriesLayout> = wanted
                 .map(|one| {
                     let value = if definition.kind == Kind::Histogram {
@@ -46,7 +48,7 @@ impl Snapshot {
                 .collect();
             if !series.is_empty() {
                 let (definition, bounds) = (definition.clone(), bounds.clone());
-                layout.families.push(FamilyLayout { definition, bounds, series });
+                layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
             }
         }
         (layout.scalars, layout.histograms) = (some.scalars.len(), some.histograms.len());

@@ -101,22 +101,23 @@ impl Gains {
         Gains { buckets, each: Vec::with_capacity(histograms) }
     }
 
-    /// Tells what the next histogram is and was.
-    pub(crate) fn push(&mut self, now: &Arc<HistogramSnapshot>, before: &Arc<HistogramSnapshot>) {
+    /// Notes what histogram `at` is and was. Calls are in ascending order.
+    pub(crate) fn push(
+        &mut self,
+        at: usize,
+        now: &HistogramSnapshot,
+        before: &Arc<HistogramSnapshot>,
+    ) {
         let begin = self.buckets.len();
+        self.each.resize(at, Gained { since: 0, end: begin, sum: 0 });
         // Unchanged and new histograms are found without this.
-        let known = !Arc::ptr_eq(now, before) && !before.is_empty();
+        let known = !std::ptr::eq(now, &**before) && !before.is_empty();
         let sum = if known { gained(now, before, &mut self.buckets) } else { None };
         if sum.is_none() {
             self.buckets.truncate(begin);
         }
         let since = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
         self.each.push(Gained { since, end: self.buckets.len(), sum: sum.unwrap_or_default() });
-    }
-
-    /// The next histogram is not told of.
-    pub(crate) fn skip(&mut self) {
-        self.each.push(Gained { since: 0, end: self.buckets.len(), sum: 0 });
     }
 
     /// Makes `gain` what histogram `at` gained since `before`, which is older than this; `false` if that was not told.

@@ -82,14 +82,7 @@ impl HistogramSnapshot {
     #[doc(hidden)]
     pub fn set_time_unit(&mut self, name: &str) {
         if self.unit == Unit::Billionths {
-            self.scale = DurationScale::of(&Definition {
-                name: name.to_owned(),
-                help: String::new(),
-                kind: crate::Kind::Histogram,
-                unit: self.unit,
-                precision: self.precision,
-                buckets: crate::Buckets::Auto,
-            });
+            self.scale = DurationScale::named(name, self.unit);
         }
     }
 

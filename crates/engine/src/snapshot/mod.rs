@@ -123,7 +123,7 @@ impl Snapshot {
 
     /// Returns the number of series.
     pub fn len(&self) -> usize {
-        self.columns.layout.scalars + self.columns.layout.histograms
+        self.columns.layout.len()
     }
 
     /// Returns `true` if the snapshot has no series.
@@ -131,15 +131,18 @@ impl Snapshot {
         self.len() == 0
     }
 
-    fn view<'a>(&'a self, definition: &'a Definition, series: &'a SeriesLayout) -> SeriesView<'a> {
-        let value = match definition.kind {
+    pub(crate) fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_> {
+        match definition.kind {
             Kind::Counter => Value::Counter(self.columns.scalars[series.value]),
             Kind::UpDownCounter => Value::UpDownCounter(self.columns.scalars[series.value] as i64),
             Kind::Gauge | Kind::Info | Kind::StateSet => {
                 Value::Gauge(f64::from_bits(self.columns.scalars[series.value]))
             }
             Kind::Histogram => Value::Histogram(&self.columns.histograms[series.value]),
-        };
+        }
+    }
+
+    fn view<'a>(&'a self, definition: &'a Definition, series: &'a SeriesLayout) -> SeriesView<'a> {
         let extremes =
             (definition.kind == Kind::Histogram).then(|| self.columns.extremes[series.value]);
         let exemplars = match definition.kind {
@@ -150,7 +153,7 @@ impl Snapshot {
         SeriesView {
             definition,
             labels: &series.labels,
-            value,
+            value: self.value(definition, series),
             created: series.created,
             extremes,
             exemplars,
@@ -167,6 +170,14 @@ impl Snapshot {
         name: &'a str,
         labels: &'a [(&'a str, &'a str)],
     ) -> impl Iterator<Item = SeriesView<'a>> {
+        self.matching(name, labels).map(|(definition, series)| self.view(definition, series))
+    }
+
+    fn matching<'a>(
+        &'a self,
+        name: &'a str,
+        labels: &'a [(&'a str, &'a str)],
+    ) -> impl Iterator<Item = (&'a Definition, &'a SeriesLayout)> {
         let families = &self.columns.layout.families;
         let found = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok();
         found.into_iter().flat_map(move |at| {
@@ -175,7 +186,7 @@ impl Snapshot {
                 .series
                 .iter()
                 .filter(move |series| series::has_labels(&series.labels, labels))
-                .map(move |series| self.view(&family.definition, series))
+                .map(move |series| (&*family.definition, series))
         })
     }
 
@@ -187,9 +198,9 @@ impl Snapshot {
         let name = series.definition.name.as_str();
         let at = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok()?;
         let family = &families[at];
-        let found = family.series.binary_search_by(|s| s.labels[..].cmp(series.labels)).ok()?;
-        let same = self.view(&family.definition, &family.series[found]);
-        (same.identity == series.identity).then_some(same.value)
+        let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
+        let same = &family.series[found];
+        (same.identity() == series.identity).then(|| self.value(&family.definition, same))
     }
 
     /// Returns the value of a counter, summed over its series.
@@ -257,7 +268,7 @@ impl Snapshot {
         add: impl Fn(T, T) -> T,
         value: impl Fn(Value<'_>) -> Option<T>,
     ) -> Result<T, Error> {
-        let found = self.select(name, labels).filter_map(|s| value(s.value));
+        let found = self.matching(name, labels).filter_map(|(of, one)| value(self.value(of, one)));
         found.reduce(add).ok_or_else(|| self.missing(name, labels, kind))
     }
 
@@ -279,10 +290,11 @@ impl Snapshot {
         name: &str,
         labels: &[(&str, &str)],
     ) -> Result<Arc<HistogramSnapshot>, Error> {
-        let mut found = self.select(name, labels).filter_map(|s| match s.value {
-            Value::Histogram(histogram) => Some(histogram),
-            _ => None,
-        });
+        let mut found =
+            self.matching(name, labels).filter_map(|(of, one)| match self.value(of, one) {
+                Value::Histogram(histogram) => Some(histogram),
+                _ => None,
+            });
         let first = found.next().ok_or_else(|| self.missing(name, labels, Kind::Histogram))?;
         let mut all = first.clone();
         for histogram in found {

@@ -133,18 +133,25 @@ pub struct Outgoing {
     last: (u64, usize, Arc<Layout>),
 }
 
+/// A [`FamilyLayout`] that is being edited.
+struct Draft {
+    definition: Arc<Definition>,
+    bounds: Box<[u64]>,
+    series: Vec<SeriesLayout>,
+}
+
 /// What two definitions must share for their values to be added.
 fn shape(of: &Definition) -> (Kind, Unit, Precision) {
     (of.kind, of.unit, of.precision)
 }
 
 /// Whether a family counts something of tachometer's own.
-fn is_own(family: &&FamilyLayout) -> bool {
-    family.definition.kind == Kind::Counter && family.definition.name.starts_with("tachometer_")
+fn is_own(definition: &Definition) -> bool {
+    definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
 /// Takes what never occurred out of a family of own counters. Series that were registered together are told by their life.
-fn leave_out_unused(family: &mut FamilyLayout, scalars: &[u64]) {
+fn leave_out_unused(family: &mut Draft, scalars: &[u64]) {
     let life = |one: &SeriesLayout| one.life;
     let mut together: BTreeMap<u64, usize> = BTreeMap::new();
     family.series.iter().for_each(|one| *together.entry(life(one)).or_default() += 1);
@@ -161,7 +168,12 @@ impl Outgoing {
     /// to those of its labels that went.
     pub fn of(&mut self, now: &Arc<Snapshot>, gone: &Gone, end: bool) -> (Arc<Snapshot>, bool) {
         let all = &now.columns;
-        let own = all.layout.families.iter().filter(is_own).flat_map(|family| &family.series);
+        let own = all
+            .layout
+            .families
+            .iter()
+            .filter(|it| is_own(&it.definition))
+            .flat_map(|family| &family.series);
         let unused = own.filter(|series| all.scalars[series.value] == 0).count();
         if gone.series.is_empty() && self.constant.is_empty() && unused == 0 {
             return (now.clone(), false);
@@ -179,8 +191,13 @@ impl Outgoing {
         };
         let mut waits = false;
         if !gone.series.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
-            let mut families = all.layout.families.clone();
-            let own = families.iter_mut().filter(|family| is_own(&&**family));
+            let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| Draft {
+                definition: definition.clone(),
+                bounds: bounds.clone(),
+                series: series.iter().cloned().collect(),
+            };
+            let mut families: Vec<_> = all.layout.families.iter().map(draft).collect();
+            let own = families.iter_mut().filter(|family| is_own(&family.definition));
             own.for_each(|family| leave_out_unused(family, &all.scalars));
             families.retain(|family| !family.series.is_empty());
             for last in gone.series.values() {
@@ -192,6 +209,12 @@ impl Outgoing {
                 family.series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
                 family.series.sort_by(|a, b| a.labels.cmp(&b.labels));
             }
+            let finish = |Draft { definition, bounds, series }| FamilyLayout {
+                definition,
+                bounds,
+                series: series.into(),
+            };
+            let families = families.into_iter().map(finish).collect();
             let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
             columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
             let source = if gone.series.is_empty() { all.layout.id } else { 0 };
@@ -205,15 +228,15 @@ impl Outgoing {
 
 impl Last {
     /// Puts the series into a snapshot, in the place of a live one of its labels. Returns whether that one has to wait.
-    fn place(&self, families: &mut Vec<FamilyLayout>, columns: &mut Columns, end: bool) -> bool {
+    fn place(&self, families: &mut Vec<Draft>, columns: &mut Columns, end: bool) -> bool {
         let name = &self.definition.name;
         let found = families.binary_search_by(|family| family.definition.name.cmp(name));
         let at = found.unwrap_or_else(|at| {
             let (definition, bounds) = (self.definition.clone(), self.bounds.clone());
-            families.insert(at, FamilyLayout { definition, bounds, series: Vec::new() });
+            families.insert(at, Draft { definition, bounds, series: Vec::new() });
             at
         });
-        let FamilyLayout { definition, series, bounds } = &mut families[at];
+        let Draft { definition, series, bounds } = &mut families[at];
         if let Some(rescaled) = self.rescaled(definition, bounds) {
             return rescaled.place(families, columns, end);
         }

@@ -46,8 +46,11 @@ impl<'a> SeriesView<'a> {
 }
 
 /// Whether a series with `labels` has all of `wanted`. An empty value matches a missing label, as in PromQL.
-pub fn has_labels(labels: &[(String, String)], wanted: &[(&str, &str)]) -> bool {
-    let value_of = |name| labels.iter().find(|label| label.0 == name).map_or("", |label| &label.1);
+pub fn has_labels<'a>(
+    labels: impl IntoIterator<Item = &'a (String, String)> + Copy,
+    wanted: &[(&str, &str)],
+) -> bool {
+    let value_of = |name| labels.into_iter().find(|it| it.0 == name).map_or("", |it| &it.1);
     wanted.iter().all(|&(name, value)| value_of(name) == value)
 }
 

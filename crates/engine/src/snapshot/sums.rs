@@ -9,7 +9,7 @@ use crate::aggregate::handle::EngineHandle;
 use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
-use crate::registry::layout::{FamilyLayout, Labels, Layout, SeriesLayout};
+use crate::registry::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use crate::tell::Level;
 use crate::{Definition, Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashSet};
@@ -164,7 +164,7 @@ impl Follower {
                 continue;
             }
             let live = family(&seen.latest.columns.layout, &definition.name);
-            let gone = missing(&old.series, live.map_or(&[], |live| &live.series));
+            let gone = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
             if gone.is_empty() {
                 continue;
             }
@@ -207,8 +207,11 @@ impl Follower {
 }
 
 /// Returns the series of `old` that are not in `new`. Both are sorted by their labels.
-fn missing<'a>(old: &'a [SeriesLayout], new: &[SeriesLayout]) -> Vec<&'a SeriesLayout> {
-    let mut new = new.iter().peekable();
+fn missing<'a, 'n>(
+    old: &'a SeriesList,
+    new: impl Iterator<Item = &'n SeriesLayout>,
+) -> Vec<&'a SeriesLayout> {
+    let mut new = new.peekable();
     let is_missing = |old: &&SeriesLayout| {
         let is_same = |new: &&SeriesLayout| new.identity() == old.identity();
         while new.next_if(|new| !is_same(new) && new.labels < old.labels).is_some() {}
@@ -239,7 +242,7 @@ impl Plan {
             .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
-                series: Vec::new(),
+                series: SeriesList::default(),
             })
             .collect();
         let mut families: Vec<_> = all.families.iter().chain(&only_ended).collect();
@@ -280,7 +283,7 @@ impl Plan {
                 }
             }
             let (definition, bounds) = (definition.clone(), family.bounds.clone());
-            layout.families.push(FamilyLayout { definition, bounds, series });
+            layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
         }
         layout.histograms = plan.histograms.len();
         Plan { layout: Arc::new(layout), ..plan }

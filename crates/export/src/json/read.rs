@@ -141,9 +141,9 @@ fn families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
 }
 
 /// The memory of a series without its buckets. Whoever lists series repeats the family's name for each.
-fn series_bytes(name: &str, labels: &[(String, String)]) -> usize {
+fn series_bytes<'a>(name: &str, labels: impl IntoIterator<Item = &'a (String, String)>) -> usize {
     let label = |pair: &(String, String)| size_of_val(pair) + pair.0.len() + pair.1.len();
-    size_of::<JsonSeries>() + name.len() + labels.iter().map(label).sum::<usize>()
+    size_of::<JsonSeries>() + name.len() + labels.into_iter().map(label).sum::<usize>()
 }
 
 /// Counts `bytes` for what is at `node`.

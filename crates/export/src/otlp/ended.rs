@@ -66,8 +66,7 @@ impl Ended {
                 continue;
             }
             let has_ended = |one: &&SeriesLayout| !live.contains(&stream(definition, one));
-            let ended: Vec<SeriesLayout> =
-                family.series.iter().filter(has_ended).cloned().collect();
+            let ended: Vec<_> = family.series.iter().filter(has_ended).collect();
             for these in by_metric(definition.kind, &ended, settings) {
                 let points = these.iter().map(|one| ExtraPoint {
                     labels: one.labels.clone(),

@@ -12,7 +12,7 @@ use crate::exemplars::ids;
 use crate::{escape, number};
 use std::io::Write as _;
 use std::ops::Range;
-use tachometer_engine::inside::{Layout, SeriesLayout};
+use tachometer_engine::inside::{Labels, Layout, SeriesLayout};
 use tachometer_engine::{Definition, Exemplar, Kind};
 
 /// What stands around the parts of a request.
@@ -49,7 +49,7 @@ impl Format for Json {
         &mut self,
         definition: &Definition,
         temporality: Temporality,
-        series: &[SeriesLayout],
+        series: &[&SeriesLayout],
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
         let from = self.metrics.len();
@@ -168,7 +168,7 @@ fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
 }
 
 /// A point up to behind its attributes.
-fn open_point(out: &mut Vec<u8>, labels: &[(String, String)]) {
+fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     out.push(b'{');
     if !labels.is_empty() {
         attributes(out, labels);

@@ -89,8 +89,12 @@ pub(super) fn metric(
 }
 
 /// A `KeyValue` of each label. An empty value is written as an empty string: without it there would be no value.
-pub(super) fn attributes(out: &mut Vec<u8>, field: u32, labels: &[(String, String)]) {
-    labels.iter().for_each(|(key, value)| {
+pub(super) fn attributes<'a>(
+    out: &mut Vec<u8>,
+    field: u32,
+    labels: impl IntoIterator<Item = &'a (String, String)>,
+) {
+    labels.into_iter().for_each(|(key, value)| {
         out.message(field, |out| {
             out.bytes(field::KEY, key.as_bytes());
             out.message(field::VALUE, |out| {

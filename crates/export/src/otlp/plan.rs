@@ -44,7 +44,7 @@ pub(super) trait Format {
         &mut self,
         definition: &Definition,
         temporality: Temporality,
-        series: &[SeriesLayout],
+        series: &[&SeriesLayout],
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize>;
 
@@ -109,7 +109,8 @@ impl RequestPlan {
         for family in &layout.families {
             let Definition { kind, unit, .. } = *family.definition;
             let temporality = settings.temporality_of(kind);
-            for series in by_metric(kind, &family.series, settings) {
+            let all = Vec::from_iter(&family.series);
+            for series in by_metric(kind, &all, settings) {
                 let (from, mut texts) = (points.len(), Vec::with_capacity(series.len()));
                 let text =
                     format.render_metric(&family.definition, temporality, series, &mut texts);
@@ -128,16 +129,16 @@ impl RequestPlan {
 /// Divides a family's series among metrics, each with as many as fill about half a part of a request, at least one.
 pub(super) fn by_metric<'a>(
     kind: Kind,
-    mut rest: &'a [SeriesLayout],
+    mut rest: &'a [&'a SeriesLayout],
     settings: &Settings,
-) -> impl Iterator<Item = &'a [SeriesLayout]> + use<'a> {
+) -> impl Iterator<Item = &'a [&'a SeriesLayout]> + use<'a> {
     let buckets = match kind {
         Kind::Histogram => settings.max_buckets.saturating_mul(COUNT_BYTES),
         _ => 0,
     };
     std::iter::from_fn(move || {
         let mut bytes = 0usize;
-        let fits = |one: &&SeriesLayout| {
+        let fits = |one: &&&SeriesLayout| {
             let labels = one.labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES);
             let point = POINT_BYTES + labels.sum::<usize>();
             bytes = bytes.saturating_add(point).saturating_add(buckets);

@@ -58,7 +58,7 @@ impl Format for Protobuf {
         &mut self,
         definition: &Definition,
         temporality: Temporality,
-        series: &[SeriesLayout],
+        series: &[&SeriesLayout],
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
         let from = self.metrics.len();

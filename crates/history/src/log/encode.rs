@@ -304,7 +304,7 @@ fn name(
         out.push(definition.precision.figures());
     }
     put(out, key.labels.len() as u64);
-    for (label, value) in &*key.labels {
+    for (label, value) in &key.labels {
         put_text(out, label);
         put_text(out, value);
     }

@@ -30,10 +30,7 @@ impl Store {
                 let is_shared = Arc::ptr_eq(had, definition);
                 let names =
                     if is_shared { Ordering::Equal } else { had.name.cmp(&definition.name) };
-                let order = names.then_with(|| match Arc::ptr_eq(&old.labels, &series.labels) {
-                    true => Ordering::Equal,
-                    false => old.labels.cmp(&series.labels),
-                });
+                let order = names.then_with(|| old.labels.cmp(&series.labels));
                 if order.is_gt() {
                     break;
                 }
@@ -144,7 +141,7 @@ impl Store {
         }
         (series.identity, series.live) = (one.identity(), true);
         series.starts_at_zero = one.starts_at_zero();
-        if !Arc::ptr_eq(&series.key.labels, &one.labels) {
+        if series.key.labels.address() != one.labels.address() {
             self.by_key.remove(&series.key);
             series.key.labels = one.labels.clone();
             self.by_key.insert(series.key.clone(), id);

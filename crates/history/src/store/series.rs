@@ -28,7 +28,7 @@ impl PartialEq for Key {
             || mine.name == theirs.name
                 && (mine.kind, mine.unit, mine.precision)
                     == (theirs.kind, theirs.unit, theirs.precision);
-        same && (Arc::ptr_eq(&self.labels, &other.labels) || self.labels == other.labels)
+        same && self.labels == other.labels
     }
 }
 
@@ -73,7 +73,7 @@ impl Key {
     }
 
     pub(crate) fn label(&self, name: &str) -> Option<&str> {
-        self.labels.iter().find(|label| label.0 == name).map(|label| label.1.as_str())
+        self.labels.get(name)
     }
 }
 

@@ -5,7 +5,7 @@ use super::{Call, Form, Remote, RemoteAnswer, forward};
 use crate::backend::Backend;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use tachometer_engine::Value;
+use tachometer_engine::Kind;
 use tachometer_engine::inside::EngineHandle;
 use tachometer_limits::HTTP_LIVE_TIME_LIMIT;
 use tachometer_query::Settings;
@@ -45,10 +45,9 @@ impl Remote for Elsewhere {
             *asked = Some(Instant::now());
         }
         let latest = engine.latest();
-        let scalars = latest.series().filter(|one| !matches!(one.value, Value::Histogram(_)));
-        let mut names: Vec<&str> = scalars.map(|one| one.definition.name.as_str()).collect();
-        names.dedup();
-        names.truncate(NAMES);
+        let scalars = latest.columns().layout.families.iter().map(|family| &family.definition);
+        let scalars = scalars.filter(|metric| metric.kind != Kind::Histogram);
+        let names: Vec<&str> = scalars.map(|metric| metric.name.as_str()).take(NAMES).collect();
         let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
         let found = &mut spacing().1;
         // A backend that does not answer has not changed.

@@ -6,7 +6,7 @@ use super::write::{number, written};
 use super::{Api, Data, Failure, Form, times};
 use crate::json::raw;
 use serde_json::{Value, json};
-use tachometer_engine::Exemplar;
+use tachometer_engine::{Exemplar, Kind};
 use tachometer_export::inside::hex;
 use tachometer_query::{Labels, METRIC_NAME, Matcher};
 
@@ -23,21 +23,23 @@ impl Api {
             false
         });
         let latest = self.shown.engine.latest();
-        let series = latest.series().filter(|series| !series.exemplars().is_empty());
-        let found = series.filter_map(|series| {
+        let columns = latest.columns();
+        let series = columns.layout.series().filter(|(of, _)| of.kind == Kind::Histogram);
+        let found = series.filter_map(|(definition, series)| {
+            let exemplars = columns.exemplars[series.value].as_deref()?;
             // Who asks for a classic histogram names its buckets.
-            let name = &series.definition.name;
+            let name = &definition.name;
             let labels = [name.clone(), format!("{name}_bucket")].into_iter().find_map(|name| {
                 let own = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let labels = Labels::new(own.chain([(METRIC_NAME, &*name)]));
                 let asks = |one: &Vec<Matcher>| one.iter().all(|one| one.matches(&labels));
                 selectors.iter().any(asks).then_some(labels)
             })?;
-            let divisor = series.definition.unit.divisor() as f64;
+            let divisor = definition.unit.divisor() as f64;
             let within =
                 |one: &&Exemplar| (start..=end).contains(&(one.unix_time.as_millis() as i64));
             let shown: Vec<Value> =
-                series.exemplars().iter().filter(within).map(|one| shown(one, divisor)).collect();
+                exemplars.iter().filter(within).map(|one| shown(one, divisor)).collect();
             let labels: serde_json::Map<_, _> =
                 labels.iter().map(|(name, value)| (name.to_owned(), Value::from(value))).collect();
             (!shown.is_empty()).then(|| json!({ "seriesLabels": labels, "exemplars": shown }))

@@ -62,12 +62,12 @@ impl MetricBuilder<'_> {
     }
 
     fn float_family<M: FloatMetric>(
-        self,
+        mut self,
         kind: Kind,
         keys: &[&str],
         bounds: &[f64],
     ) -> Result<FloatFamily<M>, Error> {
-        let (registry, definition) = (self.registry, self.definition(kind));
+        let (registry, definition) = (self.registry, self.take_definition(kind));
         self.check_float(&definition, keys, bounds)?;
         let description = format!(
             "float {} {:?}, labels {keys:?}, bounds {bounds:?}, help {:?}",

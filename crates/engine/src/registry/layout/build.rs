@@ -5,9 +5,9 @@
 //! build, because they hold [`locks::cutter`](tachometer_kernel::locks::cutter) too.
 
 use super::constants::Constants;
-use super::{FamilyLayout, Labels, Layout, NO_CELL, Other, SeriesLayout, ValueSource};
+use super::{Labels, Layout, SeriesLayout, SeriesList};
 use crate::registry::scan::{Cursor, Progress, after};
-use crate::registry::{Definition, Inner, Kind};
+use crate::registry::{Definition, Inner};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,10 +29,7 @@ impl Layout {
             if tables.edits.is_empty_since(last.id) {
                 return last.clone();
             }
-            let log = tables
-                .edits
-                .restart(next.id, last.scalars + last.histograms)
-                .filter(|(id, _)| *id == last.id);
+            let log = tables.edits.restart(next.id, last.len()).filter(|(id, _)| *id == last.id);
             drop(tables);
             if let Some(next) =
                 log.and_then(|(_, edits)| last.updated(next, &edits, constant, since))
@@ -44,47 +41,6 @@ impl Layout {
         while reader.step() {}
         Arc::new(reader.finish(constant, known))
     }
-
-    /// Makes room for the series of `other`, and for `more`.
-    pub(super) fn reserve_like(&mut self, other: &Layout, more: usize) {
-        self.cells.reserve_exact(other.cells.len() + more);
-        self.places.reserve_exact(other.places.len() + more);
-        self.places.resize(other.places.len(), NO_CELL);
-        self.others.reserve_exact(other.others.len() + more);
-    }
-
-    /// Appends a family that has room for `len` series.
-    pub(super) fn push_family(&mut self, definition: Arc<Definition>, len: usize) {
-        let (bounds, series) = (definition.recorded_bounds(), Vec::with_capacity(len));
-        self.families.push(FamilyLayout { definition, bounds, series });
-    }
-
-    /// Appends series to the last family, numbers them, and fills the tables by which a snapshot reads their values.
-    pub(super) fn extend(&mut self, more: impl IntoIterator<Item = SeriesLayout>) {
-        let family = self.families.len() - 1;
-        let FamilyLayout { definition, series, .. } = &mut self.families[family];
-        let is_scalar = definition.kind != Kind::Histogram;
-        let count = if is_scalar { &mut self.scalars } else { &mut self.histograms };
-        for one in more {
-            let other = |head| Other { family: family as u32, at: series.len() as u32, head };
-            let mut cell = NO_CELL;
-            match one.source {
-                ValueSource::Cells(slot) => {
-                    if slot >= self.places.len() {
-                        self.places.resize(slot + 1, NO_CELL);
-                    }
-                    (cell, self.places[slot]) = (slot as u32, *count as u32);
-                }
-                ValueSource::Head(slot) => self.others.push(other(slot as u32)),
-                _ => self.others.push(other(NO_CELL)),
-            }
-            if is_scalar {
-                self.cells.push(cell);
-            }
-            series.push(SeriesLayout { value: *count, ..one });
-            *count += 1;
-        }
-    }
 }
 
 /// Copies the series that a registry had when the reader was created.
@@ -95,7 +51,7 @@ struct Reader<'a> {
     epoch: u32,
     since: Duration,
     /// The families so far. Some may be empty.
-    families: Vec<FamilyLayout>,
+    families: Vec<(Arc<Definition>, Vec<SeriesLayout>)>,
     /// The position in the last family, and whether that shows durations; `None` once it is complete.
     current: Option<(Cursor, bool)>,
 }
@@ -114,7 +70,7 @@ impl<'a> Reader<'a> {
 
     /// Locks the registry once, to start a family or to copy a chunk of it. Returns `false` at the end.
     fn step(&mut self) -> bool {
-        let (Some((cursor, has_durations)), Some(family)) =
+        let (Some((cursor, has_durations)), Some((_, family))) =
             (&mut self.current, self.families.last_mut())
         else {
             return self.start_family();
@@ -127,16 +83,10 @@ impl<'a> Reader<'a> {
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.shown_source(*has_durations);
             let (labels, life) = (labels.clone(), series.life.id);
-            family.series.push(SeriesLayout {
-                labels,
-                source,
-                life,
-                created: self.since,
-                value: 0,
-            });
+            family.push(SeriesLayout { labels, source, life, created: self.since, value: 0 });
         });
         if progress == Progress::Gone {
-            family.series.clear();
+            family.clear();
         }
         if progress != Progress::More {
             self.current = None;
@@ -146,57 +96,63 @@ impl<'a> Reader<'a> {
 
     fn start_family(&mut self) -> bool {
         let tables = self.registry.lock();
-        let last = self.families.last().map(|family| family.definition.name.as_str());
+        let last = self.families.last().map(|(definition, _)| definition.name.as_str());
         let Some((name, family)) = after(&tables.families, last).next() else { return false };
         let with_durations = tables.paired.get(name).and_then(Option::as_ref);
         self.current = Some((Cursor::new(family.definition.clone()), with_durations.is_some()));
         let definition = with_durations.unwrap_or(&family.definition).clone();
         let len = family.series.len();
         drop(tables);
-        let (bounds, series) = (definition.recorded_bounds(), Vec::with_capacity(len));
-        self.families.push(FamilyLayout { definition, bounds, series });
+        self.families.push((definition, Vec::with_capacity(len)));
         true
     }
 
     fn finish(self, constant: &Labels, known: &Layout) -> Layout {
-        let (mut families, mut constants) = (self.families, Constants::new(constant));
-        families.retain(|family| !family.series.is_empty());
-        let mut layout = self.layout;
-        for FamilyLayout { definition, mut series, .. } in families {
-            series.sort_by_cached_key(|one| sort_key(&one.labels));
-            if !constants.is_empty() {
-                let labels = constants.add(series.iter().map(|one| &one.labels));
-                series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
-                series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        let (mut layout, mut constants) = (self.layout, Constants::new(constant));
+        for (definition, mut series) in self.families.into_iter().filter(|it| !it.1.is_empty()) {
+            if constants.can_collide(series.iter().map(|one| &one.labels)) {
+                // The order decides which of two series gets the constant labels.
+                series = sorted(series);
             }
+            let labels = constants.add(series.iter().map(|one| &one.labels));
+            series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
+            let mut series = sorted(series);
             let known = &known.families;
             if let Ok(at) = known.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
                 keep_creation_times(&mut series, &known[at].series);
             }
-            layout.push_family(definition, series.len());
-            layout.extend(series);
+            series.iter_mut().for_each(|one| one.value = layout.take_index(definition.kind));
+            layout.push_family(definition, series.into());
         }
-        layout.cells.shrink_to_fit();
-        layout.places.shrink_to_fit();
-        layout.others.shrink_to_fit();
         Layout { has_collisions: constants.has_collisions, ..layout }
     }
 }
 
-/// Bytes that sort like `labels`, and are compared without following a pointer for each name and value.
-fn sort_key(labels: &Labels) -> Vec<u8> {
-    let texts = || labels.iter().flat_map(|(name, value)| [name, value]);
-    let mut key = Vec::with_capacity(texts().map(|text| text.len() + 1).sum());
-    for text in texts() {
+/// Sorts series by their labels.
+fn sorted(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
+    let (mut bytes, mut keys) = (Vec::new(), Vec::with_capacity(series.len()));
+    for (index, one) in series.iter().enumerate() {
+        let start = bytes.len();
+        push_sort_key(&one.labels, &mut bytes);
+        keys.push((start..bytes.len(), index));
+    }
+    // Series are often registered in long sorted runs, of which the stable sort takes advantage.
+    keys.sort_by_key(|(key, _)| &bytes[key.clone()]);
+    let mut series: Vec<_> = series.into_iter().map(Some).collect();
+    keys.iter().map(|(_, index)| series[*index].take().expect("each index occurs once")).collect()
+}
+
+/// Appends bytes that sort like `labels`, and are compared without following a pointer for each name and value.
+fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
+    for text in labels.iter().flat_map(|(name, value)| [name, value]) {
         // UTF-8 has no byte 0xFF, so this frees zero to end a text.
         key.extend(text.bytes().map(|byte| byte + 1));
         key.push(0);
     }
-    key
 }
 
 /// Gives the series that are also in `known` their earlier creation time. Both lists are sorted by labels.
-fn keep_creation_times(series: &mut [SeriesLayout], known: &[SeriesLayout]) {
+fn keep_creation_times(series: &mut [SeriesLayout], known: &SeriesList) {
     let (mut known, mut unmatched) = (known.iter().peekable(), HashMap::new());
     for one in series.iter_mut() {
         let identity = one.identity();

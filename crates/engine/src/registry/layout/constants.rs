@@ -1,46 +1,57 @@
 //! Adds constant labels to the series of a layout.
 
 use super::Labels;
+use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
 
 /// Adds constant labels to label sets. Equal sets share their result.
 #[derive(Debug)]
 pub(super) struct Constants<'a> {
     constant: &'a Labels,
-    extended: HashMap<Labels, Labels>,
+    /// By the address of the set without them. That stays unique, because the result contains the set.
+    extended: HashMap<usize, Labels, RandomState>,
     /// Whether [`Constants::add`] has left a series without them.
     pub(super) has_collisions: bool,
 }
 
 impl<'a> Constants<'a> {
     pub(super) fn new(constant: &'a Labels) -> Self {
-        Constants { constant, extended: HashMap::new(), has_collisions: false }
+        Constants { constant, extended: HashMap::default(), has_collisions: false }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.constant.is_empty()
+    /// Whether a set has a label with the name of a constant one. Only then can two series become equal.
+    pub(super) fn can_collide<'l>(&self, mut own: impl Iterator<Item = &'l Labels>) -> bool {
+        !self.constant.is_empty() && own.any(|own| self.overlaps(own))
+    }
+
+    fn overlaps(&self, own: &Labels) -> bool {
+        self.constant.iter().any(|(name, _)| own.get(name).is_some())
     }
 
     /// `own` with the constant labels whose names it does not have.
     pub(super) fn extend(&mut self, own: &Labels) -> Labels {
-        let constant = self.constant.iter();
-        let mut absent = constant.filter(|c| own.iter().all(|l| l.0 != c.0)).peekable();
-        if absent.peek().is_none() {
+        if self.constant.is_empty() {
             return own.clone();
         }
-        let extended = self.extended.entry(own.clone()).or_insert_with(|| {
-            let mut all: Vec<_> = own.iter().chain(absent).cloned().collect();
-            all.sort_by(|a, b| a.0.cmp(&b.0));
-            all.into()
-        });
-        extended.clone()
+        if let Some(known) = self.extended.get(&own.address()) {
+            return known.clone();
+        }
+        let absent = self.constant.iter().filter(|(name, _)| own.get(name).is_none());
+        let all = match self.overlaps(own) {
+            true => own.union(&absent.cloned().collect()),
+            false => own.union(self.constant),
+        };
+        if !own.is_empty() {
+            self.extended.insert(own.address(), all.clone());
+        }
+        all
     }
 
     /// See [`with_constants`].
     pub(super) fn add<'l>(&mut self, own: impl Iterator<Item = &'l Labels> + Clone) -> Vec<Labels> {
         let all: Vec<Labels> = own.clone().map(|labels| self.extend(labels)).collect();
-        // Two series can only become equal if one has a label with the name of a constant one.
-        if own.clone().zip(&all).all(|(own, all)| own.len() + self.constant.len() == all.len()) {
+        let has_all = |(own, all): (&Labels, &Labels)| own.len() + self.constant.len() == all.len();
+        if self.constant.is_empty() || own.clone().zip(&all).all(has_all) {
             return all;
         }
         let unchanged = own.clone().zip(&all).filter(|(own, all)| own == all);

@@ -1,63 +1,50 @@
 //! Derives a layout from the one before it and the edits since.
 //!
-//! Only the series that were added or removed are searched for and sorted, and the registry is not read. The others are copied in
-//! runs, because readers need each family as one sorted slice.
+//! Only the series that were added or removed are searched for and sorted, and the registry is not read. The other series keep their
+//! indices in a snapshot's columns, and both layouts share them.
 
 use super::constants::Constants;
-use super::{Edit, FamilyLayout, Labels, Layout, SeriesLayout};
-use crate::registry::Kind;
+use super::{Edit, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use std::collections::BTreeMap;
-use std::hint::black_box;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How a layout differs from the one before it. A series that was replaced by another of the same labels is removed and added.
+/// A layout is built from scratch, which closes the gaps in the columns, if it has more unused indices than this plus a quarter of
+/// its series.
+const LEAST_UNUSED: usize = 1 << 10;
+
+/// How a layout differs from the one before it.
+///
+/// A series that is in both has the same [`SeriesLayout::value`] in both. A new series can have that of a removed one. A series that
+/// was replaced by another of the same labels is removed and added.
 #[derive(Debug, Default)]
 pub struct Changes {
     /// The ID of the earlier layout.
     pub since: u64,
-    /// The scalars that are in both layouts, in ascending order.
-    pub scalars: Vec<Kept>,
-    /// The same for histograms.
-    pub histograms: Vec<Kept>,
     /// The new series, as positions in this layout, in ascending order.
     pub added: Vec<Position>,
     /// The series that are gone, as positions in the earlier layout, in ascending order.
     pub removed: Vec<Position>,
 }
 
-/// Consecutive values of [`SeriesLayout::value`] that belong to the same series in two layouts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Kept {
-    /// The first index in the earlier layout.
-    pub from: usize,
-    /// The first index in the later layout.
-    pub to: usize,
-    pub len: usize,
-}
-
 /// The series `families[family].series[at]` of a layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
+    /// The index of the family.
     pub family: usize,
+    /// The index of the series in its family.
     pub at: usize,
 }
 
-impl Changes {
-    /// The index that a histogram had in the earlier layout, unless it is new.
-    pub(crate) fn earlier_histogram(&self, index: usize) -> Option<usize> {
-        let runs = &self.histograms;
-        let run = runs.get(runs.partition_point(|run| run.to + run.len <= index))?;
-        Some(run.from + index.checked_sub(run.to)?)
-    }
-}
-
-/// The net edits of one family.
+/// One family of the earlier layout, if it has it, and its net edits.
 #[derive(Default)]
 struct FamilyEdits<'a> {
-    added: BTreeMap<(u64, &'a Labels), &'a Edit>,
+    old: Option<(usize, &'a FamilyLayout)>,
+    /// By life and by the address of the labels, which are interned.
+    added: BTreeMap<(u64, usize), &'a Edit>,
     removed: Vec<&'a Edit>,
+    /// The indices of the removed series in `old`, in ascending order.
+    gone: Vec<usize>,
 }
 
 struct Updater<'a> {
@@ -80,53 +67,63 @@ impl Layout {
         if self.has_collisions {
             return None;
         }
-        let mut by_name = BTreeMap::<&str, (Option<_>, FamilyEdits<'_>)>::new();
+        let mut by_name = BTreeMap::<&str, FamilyEdits<'_>>::new();
         for old in self.families.iter().enumerate() {
-            by_name.entry(&old.1.definition.name).or_default().0 = Some(old);
+            by_name.entry(&old.1.definition.name).or_default().old = Some(old);
         }
         for edit in edits {
-            let (_, family) = by_name.entry(&edit.definition.name).or_default();
+            let family = by_name.entry(&edit.definition.name).or_default();
+            let key = (edit.life, edit.labels.address());
             if edit.source.is_some() {
-                family.added.insert((edit.life, &edit.labels), edit);
+                family.added.insert(key, edit);
             } else {
-                family.added.remove(&(edit.life, &edit.labels));
+                family.added.remove(&key);
                 family.removed.push(edit);
             }
         }
-        let changes = Changes { since: self.id, ..Changes::default() };
-        let mut updater =
-            Updater { layout: next, changes, constants: Constants::new(constant), created };
-        updater.layout.reserve_like(self, edits.len());
-        for (old, edits) in by_name.into_values() {
-            updater.family(old, &edits)?;
-        }
-        Some(Layout { changes: Some(updater.changes), ..updater.layout })
+        let (scalars, histograms, unused) = (self.scalars, self.histograms, self.unused.clone());
+        let mut updater = Updater {
+            layout: Layout { scalars, histograms, unused, ..next },
+            changes: Changes { since: self.id, ..Changes::default() },
+            constants: Constants::new(constant),
+            created,
+        };
+        by_name.values_mut().for_each(|family| updater.remove(family));
+        by_name.values().try_for_each(|family| updater.add(family))?;
+        let Updater { layout, changes, .. } = updater;
+        let unused: usize = layout.unused.iter().map(Vec::len).sum();
+        let is_dense = unused <= LEAST_UNUSED + layout.len() / 4;
+        is_dense.then_some(Layout { changes: Some(changes), ..layout })
     }
 }
 
+// A layout that was built during an edit may already reflect it, so edits are matched by their life.
 impl Updater<'_> {
-    /// Appends one family. A layout that was built during an edit may already reflect it, so edits are matched by their life.
-    fn family(
-        &mut self,
-        old: Option<(usize, &FamilyLayout)>,
-        edits: &FamilyEdits<'_>,
-    ) -> Option<()> {
-        let (old_index, series) = old.map_or((0, &[][..]), |(at, old)| (at, &old.series[..]));
-        let find = |labels: &Labels| series.binary_search_by(|one| one.labels.cmp(labels));
-        let mut gone = Vec::new();
+    /// Finds the removed series of a family, and frees their indices.
+    fn remove(&mut self, edits: &mut FamilyEdits<'_>) {
+        let Some((family, FamilyLayout { definition, series, .. })) = edits.old else { return };
         for edit in &edits.removed {
-            let found = find(&self.constants.extend(&edit.labels)).ok();
-            gone.extend(found.filter(|&at| series[at].life == edit.life));
-        }
-        gone.sort_unstable();
-        gone.dedup();
-        self.changes.removed.extend(gone.iter().map(|&at| Position { family: old_index, at }));
-
-        let mut definition = old.filter(|_| gone.len() < series.len()).map(|it| &it.1.definition);
-        let mut added = Vec::with_capacity(edits.added.len());
-        for edit in edits.added.values() {
             let labels = self.constants.extend(&edit.labels);
-            let at = match find(&labels) {
+            let found = series.binary_search_by(|one| one.labels.cmp(&labels)).ok();
+            edits.gone.extend(found.filter(|&at| series[at].life == edit.life));
+        }
+        edits.gone.sort_unstable();
+        edits.gone.dedup();
+        for &at in &edits.gone {
+            self.changes.removed.push(Position { family, at });
+            self.layout.free_index(definition.kind, series[at].value);
+        }
+    }
+
+    /// Appends a family with its new series.
+    fn add(&mut self, FamilyEdits { old, added: edits, gone, .. }: &FamilyEdits<'_>) -> Option<()> {
+        let none = SeriesList::default();
+        let series = old.map_or(&none, |(_, old)| &old.series);
+        let mut definition = old.filter(|_| gone.len() < series.len()).map(|it| &it.1.definition);
+        let mut added = Vec::with_capacity(edits.len());
+        for edit in edits.values() {
+            let labels = self.constants.extend(&edit.labels);
+            let at = match series.binary_search_by(|one| one.labels.cmp(&labels)) {
                 Ok(at) if series[at].life == edit.life => continue,
                 Ok(at) => gone.binary_search(&at).ok().map(|_| at)?,
                 Err(at) => at,
@@ -137,51 +134,20 @@ impl Updater<'_> {
             let (source, life, created) = (edit.source.clone()?, edit.life, self.created);
             added.push((at, SeriesLayout { labels, source, life, created, value: 0 }));
         }
-        added.sort_unstable_by(|a, b| a.1.labels.cmp(&b.1.labels));
+        added.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| a.1.labels.cmp(&b.1.labels)));
         if added.windows(2).any(|pair| pair[0].1.labels == pair[1].1.labels) {
             return None;
         }
         let Some(definition) = definition else { return Some(()) };
 
-        self.layout.push_family(definition.clone(), series.len() - gone.len() + added.len());
-        let (mut next, mut gone) = (0, gone.into_iter().peekable());
-        let added = added.into_iter().map(|(at, one)| (at, Some(one)));
-        for (at, one) in added.chain([(series.len(), None)]) {
-            while let Some(skipped) = gone.next_if(|&skipped| skipped < at) {
-                self.keep(series, next..skipped, definition.kind);
-                next = skipped + 1;
-            }
-            self.keep(series, next..at, definition.kind);
-            next = at;
-            if let Some(one) = one {
-                let family = self.layout.families.len() - 1;
-                let at = self.layout.families[family].series.len();
-                self.changes.added.push(Position { family, at });
-                self.layout.extend([one]);
-            }
+        let family = self.layout.families.len();
+        for (earlier, (at, one)) in added.iter_mut().enumerate() {
+            one.value = self.layout.take_index(definition.kind);
+            let at = *at + earlier - gone.partition_point(|gone| gone < at);
+            self.changes.added.push(Position { family, at });
         }
+        self.layout.push_family(definition.clone(), series.edited(gone, added));
         Some(())
-    }
-
-    /// Appends a run of series that have not changed.
-    fn keep(&mut self, series: &[SeriesLayout], run: Range<usize>, kind: Kind) {
-        let Some(first) = series[run.clone()].first() else { return };
-        let (runs, to) = match kind {
-            Kind::Histogram => (&mut self.changes.histograms, self.layout.histograms),
-            _ => (&mut self.changes.scalars, self.layout.scalars),
-        };
-        let (from, len) = (first.value, run.len());
-        match runs.last_mut() {
-            Some(last) if (last.from + last.len, last.to + last.len) == (from, to) => {
-                last.len += len
-            }
-            _ => runs.push(Kept { from, to, len }),
-        }
-        for chunk in series[run].chunks(64) {
-            // Loads miss the cache in parallel, whereas the atomic increments of the clones would do so one after the other.
-            black_box(chunk.iter().map(|one| Arc::strong_count(&one.labels)).sum::<usize>());
-            self.layout.extend(chunk.iter().cloned());
-        }
     }
 }
 

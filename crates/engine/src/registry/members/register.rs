@@ -1,16 +1,13 @@
 //! How a family with dynamic labels begins: registered, found as it is, or refused.
 
-use super::{Members, NONE, member_labels};
+use super::{Members, NONE};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
-use crate::registry::definition::check_label_name;
 use crate::registry::durations::DurationScale;
 use crate::registry::held::Flag;
 use crate::registry::interner::Key;
 use crate::registry::layout::Labels;
 use crate::registry::scope::Scope;
-use crate::registry::{
-    Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables, checked_labels, class_of,
-};
+use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables, class_of};
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
@@ -44,13 +41,14 @@ impl Options {
         &self,
         registry: &Registry,
         kind: Kind,
-        name: &str,
-        help: &str,
+        name: impl Into<String>,
+        help: impl Into<String>,
     ) -> Definition {
-        let precision = registry.precision_of(kind, name, self.precision);
-        let configured = (kind == Kind::Histogram).then(|| registry.buckets_of(name));
+        let (name, help) = (name.into(), help.into());
+        let precision = registry.precision_of(kind, &name, self.precision);
+        let configured = (kind == Kind::Histogram).then(|| registry.buckets_of(&name));
         let buckets = configured.flatten().unwrap_or(self.buckets);
-        Definition { precision, buckets, ..Definition::new(name, help, kind, self.unit) }
+        Definition { name, help, kind, unit: self.unit, precision, buckets }
     }
 }
 
@@ -80,10 +78,8 @@ impl Members {
         mut options: Options,
     ) -> Result<Arc<Members>, Error> {
         definition.check()?;
-        keys.iter().try_for_each(|key| check_label_name(key, definition.kind))?;
         // The names and their number, once for all members; "overflow" is the family's own.
-        let sample = keys.iter().chain([&"overflow"]).map(|k| (k.to_string(), String::new()));
-        checked_labels(registry.scope.iter().cloned().chain(sample).collect(), definition.kind)?;
+        registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
         let mut slots = locks::setup();
         let mut state = registry.inner.lock();
         let scope = state.labels.intern(registry.scope.clone());
@@ -101,8 +97,7 @@ impl Members {
         }
         let range = slots.allot(class_of(definition), DurationScale::of(definition).width())?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
-        let labels =
-            state.labels.intern(member_labels(&scope, ["overflow"].into_iter(), &["true"]));
+        let labels = state.labels.intern_in(&scope, &[("overflow", "true")]);
         let registered = state.family(definition)?.definition.clone();
         let Tables { families, scopes, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");

@@ -4,7 +4,7 @@
 //! already found the member is in the next cut, and so in the series' final value.
 
 use super::key::is_key;
-use super::{Members, Tenant, hash_of, member_labels};
+use super::{Members, Tenant, hash_of};
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
 use crate::registry::interner::Key;
@@ -73,10 +73,9 @@ impl Members {
     /// Drops the members whose series belong to `life`, which is about to end.
     pub(in crate::registry) fn dismiss(&self, life: &Arc<Life>) {
         for labels in life.labels().filter(|all| self.scope.iter().all(|it| all.contains(it))) {
-            let value = |key: &String| labels.iter().find(|it| it.0 == *key).map_or("", |it| &it.1);
+            let value = |key: &String| labels.get(key).unwrap_or_default();
             let values: Vec<&str> = self.keys.iter().map(value).collect();
-            if member_labels(&self.scope, self.keys.iter().map(String::as_str), &values) == *labels
-            {
+            if self.scope.len() + self.own_labels(&values).len() == labels.len() {
                 self.take(&values);
             }
         }

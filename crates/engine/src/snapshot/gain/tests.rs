@@ -37,7 +37,7 @@ proptest! {
                     Arc::make_mut(one).merge(&more).unwrap();
                 }
             }
-            all.iter().zip(&last).for_each(|(now, last)| told.push(now, last));
+            (0..all.len()).for_each(|at| told.push(at, &all[at], &last[at]));
             for (at, (now, last)) in all.iter().zip(&last).enumerate() {
                 let (mut found, mut known) = (Gain::default(), Gain::default());
                 let rose = found.set(now, last);

@@ -1,7 +1,7 @@
 use super::*;
 use crate::registry::outside::{Newcomer, Place};
 use crate::registry::scan::CHUNK;
-use crate::{Registry, Unit};
+use crate::{Kind, Registry, Unit};
 
 const SERIES: usize = 3 * CHUNK;
 
@@ -28,7 +28,7 @@ fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout()
         let mut reader = Reader::new(&registry.inner, Duration::ZERO);
         let (mut steps, mut copied) = (0, 0);
         while reader.step() {
-            let now = reader.families[0].series.len();
+            let now = reader.families[0].1.len();
             assert!(now - copied <= CHUNK);
             (steps, copied) = (steps + 1, now);
             // One series before the cursor and one after it.
@@ -50,7 +50,7 @@ fn a_family_that_is_replaced_during_a_build_is_left_out() {
     registry.exchange(&Arc::default(), Vec::new(), (0..SERIES).map(newcomer).collect());
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
     assert!(reader.step() && reader.step());
-    assert_eq!(reader.families[0].series.len(), CHUNK);
+    assert_eq!(reader.families[0].1.len(), CHUNK);
     registry.gauge("a_total", "Another metric.").unwrap();
     while reader.step() {}
     let first = Arc::new(reader.finish(&Labels::default(), &Layout::default()));
@@ -81,7 +81,7 @@ fn equal_label_sets_are_shared_with_and_without_constant_labels() {
         let layout = layout(&registry, None, &constant);
         let [a, b] = [0, 1].map(|family| &layout.families[family].series[0].labels);
         assert_eq!(a.len(), 1 + constant.len());
-        assert!(Arc::ptr_eq(a, b));
+        assert_eq!(a.address(), b.address());
     }
 }
 
@@ -91,6 +91,11 @@ fn sort_keys_are_in_the_order_of_their_labels() {
     let pairs = || texts.iter().flat_map(|a| texts.map(|b| (a.to_string(), b.to_owned())));
     let longer = pairs().map(|pair| Labels::from([pair, id(1).remove(0)]));
     let all: Vec<_> = pairs().map(|pair| Labels::from([pair])).chain(longer).collect();
+    let sort_key = |labels| {
+        let mut key = Vec::new();
+        push_sort_key(labels, &mut key);
+        key
+    };
     for (a, b) in all.iter().flat_map(|a| all.iter().map(move |b| (a, b))) {
         assert_eq!(sort_key(a).cmp(&sort_key(b)), a.cmp(b), "{a:?} {b:?}");
     }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::registry::layout::Identity;
-use crate::{Counter, Family, Gauge, Registry};
+use crate::{Counter, Engine, Family, Gauge, Kind, ManualClock, Registry, Snapshot};
 use proptest::prelude::*;
 
 crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } }
@@ -11,9 +11,9 @@ fn change(registry: &Registry, what: u8, group: u8, host: u8) {
     let scope = registry.scope([("group", &*group.to_string()), ("host", host)]).unwrap();
     let sent = || scope.metric("sent_total", "Sent.").family::<Counter, 1>(["peer"]).unwrap();
     match what {
-        0 => drop(scope.counter("a_total", "Counted.").unwrap()),
-        1 => drop(scope.histogram("size", "Sizes.").unwrap()),
-        2 => drop(scope.state_set::<Role>("role", "Role.").unwrap()),
+        0 => scope.counter("a_total", "Counted.").unwrap().add(1 + u64::from(group)),
+        1 => scope.histogram("size", "Sizes.").unwrap().record(group.into()),
+        2 => scope.state_set("role", "Role.").unwrap().set(Role::Follower),
         3 => drop(scope.metric("level", "Level.").enum_family::<Gauge, Role>().unwrap()),
         4 => sent().at(["x"]).inc(),
         5 => Family::clear(&sent()),
@@ -21,11 +21,11 @@ fn change(registry: &Registry, what: u8, group: u8, host: u8) {
     }
 }
 
-type Row = (String, Labels, Identity, usize);
+type Row = (String, Labels, Identity);
 
-fn row(layout: &Layout, Position { family, at }: Position) -> Row {
+fn row(layout: &Layout, Position { family, at }: Position) -> (Row, usize) {
     let (family, one) = (&layout.families[family], &layout.families[family].series[at]);
-    (family.definition.name.clone(), one.labels.clone(), one.identity(), one.value)
+    ((family.definition.name.clone(), one.labels.clone(), one.identity()), one.value)
 }
 
 fn positions(layout: &Layout) -> impl Iterator<Item = Position> {
@@ -34,30 +34,35 @@ fn positions(layout: &Layout) -> impl Iterator<Item = Position> {
 }
 
 fn rows(layout: &Layout) -> Vec<Row> {
-    positions(layout).map(|at| row(layout, at)).collect()
+    let rows = layout.series().map(|(of, it)| (of.name.clone(), it.labels.clone(), it.identity()));
+    rows.collect()
 }
 
-/// Checks that `changes` pairs up exactly the series that both layouts have.
+/// Checks that the series which `changes` does not list are the same in both layouts, and have kept their indices.
 fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
     assert_eq!(changes.since, old.id);
-    let kept_in = |layout, others: &[Position]| -> Vec<Row> {
+    let kept_in = |layout, others: &[Position]| -> Vec<_> {
         positions(layout).filter(|at| !others.contains(at)).map(|at| row(layout, at)).collect()
     };
-    let (before, after) = (kept_in(old, &changes.removed), kept_in(new, &changes.added));
-    assert_eq!(before.len(), after.len());
-    let (mut scalars, mut histograms) = (Vec::new(), Vec::new());
-    for (before, after) in before.iter().zip(&after) {
-        assert_eq!((&before.0, &before.1, before.2), (&after.0, &after.1, after.2));
-        if after.0 == "size" { &mut histograms } else { &mut scalars }.push((before.3, after.3));
+    assert_eq!(kept_in(old, &changes.removed), kept_in(new, &changes.added));
+}
+
+/// Checks that each index of the columns belongs to one series or is unused.
+fn check_indices(layout: &Layout) {
+    let mut columns = layout.unused.clone();
+    for (of, one) in layout.series() {
+        columns[usize::from(of.kind == Kind::Histogram)].push(one.value);
     }
-    let pairs = |runs: &[Kept]| -> Vec<_> {
-        runs.iter().flat_map(|run| (0..run.len).map(|at| (run.from + at, run.to + at))).collect()
-    };
-    assert_eq!((pairs(&changes.scalars), &pairs(&changes.histograms)), (scalars, &histograms));
-    for index in 0..new.histograms {
-        let earlier = histograms.iter().find(|pair| pair.1 == index).map(|pair| pair.0);
-        assert_eq!(changes.earlier_histogram(index), earlier);
+    for (mut column, len) in columns.into_iter().zip([layout.scalars, layout.histograms]) {
+        column.sort_unstable();
+        assert_eq!(column, Vec::from_iter(0..len));
     }
+}
+
+/// The series of a snapshot with their values.
+fn values(snapshot: &Snapshot) -> Vec<String> {
+    let all = snapshot.series();
+    all.map(|one| format!("{} {:?} {:?}", one.definition.name, one.labels, one.value)).collect()
 }
 
 proptest! {
@@ -81,12 +86,32 @@ proptest! {
                 prop_assert!(has_constant || derived.changes.is_some());
                 derived.changes.iter().for_each(|changes| check_changes(&last, &derived, changes));
             }
-            last = layout(None);
-            prop_assert_eq!(rows(&derived), rows(&last));
-            prop_assert_eq!(&derived.cells, &last.cells);
-            prop_assert_eq!(format!("{:?}", derived.others), format!("{:?}", last.others));
-            prop_assert_eq!(&derived.places[..last.places.len()], &last.places[..]);
+            check_indices(&derived);
+            let from_scratch = layout(None);
+            prop_assert_eq!(rows(&derived), rows(&from_scratch));
+            // The build from scratch has restarted the log.
+            inner.lock().edits.restart(derived.id, 0);
+            last = derived;
             drop(inner.remove_ended(inner.ended()));
+        }
+    }
+
+    #[test]
+    fn snapshots_of_derived_layouts_have_the_values_of_those_from_scratch(
+        rounds in prop::collection::vec((prop::collection::vec((0..8_u8, 0..4_u8, 0..5_u8), 0..6), any::<bool>()), 1..16),
+    ) {
+        let clock = ManualClock::at(Duration::ZERO);
+        let start = || Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
+        let (derived, from_scratch, mut held) = (start(), start(), Vec::new());
+        for (round, is_held) in rounds {
+            for (what, group, host) in round {
+                change(derived.registry(), what, group, host);
+                change(from_scratch.registry(), what, group, host);
+            }
+            from_scratch.registry().inner.lock().edits.stop();
+            let now = derived.refresh();
+            prop_assert_eq!(values(&now), values(&from_scratch.refresh()));
+            held.extend(is_held.then_some(now));
         }
     }
 }

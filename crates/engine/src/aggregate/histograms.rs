@@ -1,0 +1,129 @@
+//! Brings the histograms of a snapshot up to date.
+//!
+//! The columns start as those of the last complete snapshot. Most histograms have not changed since, and are passed on without a look
+//! at their memory.
+
+use super::paired;
+use super::sources::{Column, Source, Sources};
+use crate::page::{PageReader, Versioned};
+use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
+use crate::registry::outside::Place;
+use crate::snapshot::columns::{Columns, HistogramRow};
+use crate::snapshot::gain::Gains;
+use crate::{HistogramSnapshot, Kind, Precision, Unit};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::histogram::Extremes;
+
+/// The version of a row that has not been read yet.
+const UNREAD: u64 = u64::MAX;
+
+/// Rearranges the histograms of the last complete snapshot for the layout of `sources`. New series get empty rows.
+pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
+    let (layout, mut empty) = (&sources.layout, EmptyRows::new(sources));
+    if let Some(reassigned) = &sources.reassigned {
+        (columns.histograms.len()..layout.histograms).for_each(|at| columns.push(empty.row(at)));
+        for &column in reassigned {
+            if let Column::Histogram(at) = column {
+                columns.set(at as usize, empty.row(at as usize));
+            }
+        }
+    } else {
+        let before = std::mem::replace(columns, Columns::with_room_for(layout.clone()));
+        let earlier: HashMap<_, _> =
+            histograms(&before.layout).map(|one| (one.identity(), one.value)).collect();
+        (0..layout.histograms).for_each(|at| columns.push(empty.row(at)));
+        for one in histograms(layout) {
+            if let Some(&at) = earlier.get(&one.identity()) {
+                columns.set(one.value, before.histogram(at));
+            }
+        }
+    }
+    columns.extremes.fill(Extremes::default());
+}
+
+fn histograms(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
+    let families = layout.families.iter().filter(|it| it.definition.kind == Kind::Histogram);
+    families.flat_map(|family| &family.series)
+}
+
+/// Rows without values. Those of one family share their allocations.
+struct EmptyRows<'a> {
+    sources: &'a Sources,
+    /// By family; `None` stands for the unused indices.
+    rows: HashMap<Option<u32>, HistogramRow, foldhash::fast::RandomState>,
+}
+
+impl<'a> EmptyRows<'a> {
+    fn new(sources: &'a Sources) -> Self {
+        EmptyRows { sources, rows: HashMap::default() }
+    }
+
+    fn row(&mut self, at: usize) -> HistogramRow {
+        let family = self.sources.histograms[at].as_ref().map(|source| source.family);
+        let make = || match family.map(|family| &self.sources.layout.families[family as usize]) {
+            Some(of) => {
+                row(Arc::new(HistogramSnapshot::empty_of(&of.definition)), &of.bounds, UNREAD)
+            }
+            None => row(Arc::new(HistogramSnapshot::empty(Precision::One, Unit::None)), &[], 0),
+        };
+        self.rows.entry(family).or_insert_with(make).clone()
+    }
+}
+
+fn row(histogram: Arc<HistogramSnapshot>, bounds: &[u64], version: u64) -> HistogramRow {
+    let (cumulative, extremes) = (histogram.cumulative(bounds), Extremes::default());
+    HistogramRow { histogram, cumulative, version, extremes, exemplars: None }
+}
+
+/// Reads the histograms that have changed since `columns` had them, and notes in `gains` what they gained.
+pub(super) fn read(
+    sources: &Sources,
+    (cutter, pages): (&mut Cutter, &mut PageReader),
+    now: Duration,
+    columns: &mut Columns,
+    mut gains: Option<&mut Gains>,
+) {
+    for (at, source) in sources.histograms.iter().enumerate() {
+        let Some(Source { family, source }) = source else { continue };
+        let (family, known) = (&sources.layout.families[*family as usize], columns.versions[at]);
+        match source {
+            ValueSource::Head(slot) if cutter.version(*slot) != known => {
+                let last = &mut columns.histograms[at];
+                let counts = cutter.counts(*slot).filter(|it| !Arc::ptr_eq(it, last.counts()));
+                if let Some(counts) = counts {
+                    let next = HistogramSnapshot::from_counts(&family.definition, counts.clone());
+                    gains.iter_mut().for_each(|gains| gains.push(at, &next, last));
+                    columns.cumulative[at] = next.cumulative(&family.bounds);
+                    *last = Arc::new(next);
+                }
+                columns.versions[at] = cutter.version(*slot);
+                columns.extremes[at] = cutter.take_extremes(*slot);
+                columns.exemplars[at] = cutter.exemplars(*slot, now);
+            }
+            ValueSource::Pair(slot) if paired::version(cutter, *slot) != known => {
+                columns.set(at, paired::row(cutter, family, *slot, now));
+            }
+            ValueSource::Outside(foreign) => {
+                if let Place::Histogram(place) = foreign.place {
+                    read_foreign(family, &pages.values(foreign).histograms[place], at, columns);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn read_foreign(family: &FamilyLayout, read: &Versioned, at: usize, columns: &mut Columns) {
+    // The program's own series of this metric may have durations, and another source may have added bounds to it.
+    let is_same = columns.versions[at] == read.version
+        && columns.histograms[at].unit() == family.definition.unit
+        && columns.cumulative[at].len() == family.bounds.len();
+    if !is_same {
+        let scaled = read.histogram.to_billionths(family.definition.unit);
+        let histogram = scaled.map_or_else(|| read.histogram.clone(), Arc::new);
+        columns.set(at, row(histogram, &family.bounds, read.version));
+    }
+}
