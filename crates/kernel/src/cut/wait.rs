@@ -147,7 +147,7 @@ impl Waiter {
         let are_banks_stuck = stuck.banks.iter().all(|&(bank, state)| {
             let owner = bank.shard.owner();
             // The calling thread cannot close its own group while it waits.
-            (cfg!(any(target_os = "linux", windows)) && owner == thread::id())
+            (thread::HAS_IDS && owner == thread::id())
                 || (self.banks.entry(bank.key()).or_insert_with(new))
                     .is_over(timeout, || or_guess(thread::activity(owner), state != UPDATING))
         });

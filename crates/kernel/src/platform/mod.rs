@@ -4,7 +4,7 @@
 //! |---|---|---|---|---|
 //! | [`memory`] | `mmap`, opened as needed | the same | the same | `VirtualAlloc`, committed as needed |
 //! | [`barrier`] | `membarrier` | reads each thread's registers | none: updates use fences | `FlushProcessWriteBuffers` |
-//! | [`thread`] | exit hook, ID, scheduler state | exit hook | exit hook | exit hook |
+//! | [`thread`] | exit hook, ID, scheduler state | exit hook, ID | exit hook | exit hook, ID |
 //! | [`clock`] | boot time, CPU time | monotonic time, CPU time | the same | the same |
 
 #[cfg(not(any(unix, windows)))]

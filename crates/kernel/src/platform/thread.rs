@@ -10,9 +10,20 @@ pub(crate) fn id() -> u32 {
     #[cfg(windows)]
     // SAFETY: takes no arguments.
     return unsafe { windows_sys::Win32::System::Threading::GetCurrentThreadId() };
-    #[cfg(not(any(target_os = "linux", windows)))]
+    #[cfg(target_os = "macos")]
+    {
+        let mut id = 0;
+        // SAFETY: writes only to `id`.
+        unsafe { libc::pthread_threadid_np(libc::pthread_self(), &mut id) };
+        // The ID has 64 bits and counts the threads since the system started. Zero stands for no thread.
+        (id as u32).max(1)
+    }
+    #[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
     1
 }
+
+/// Whether [`id`] tells threads apart.
+pub(crate) const HAS_IDS: bool = cfg!(any(target_os = "linux", target_os = "macos", windows));
 
 /// What the scheduler knows about a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
