@@ -154,7 +154,7 @@ impl FullFamilies {
             let what = format!(
                 "new label values are merged into the series overflow=\"true\" of {names}: the \
                  family or the process has reached its limit of series, or a value is too long; \
-                 raise the family's `limit` or set `expire_after`"
+                 raise the `family_limit` setting or the family's own `limit`, or set `expire_after`"
             );
             self.condition.occurred(Level::Warn, what);
         }

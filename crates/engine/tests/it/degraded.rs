@@ -126,6 +126,7 @@ fn a_full_family_degrades_only_its_own_engine() {
     other.refresh();
     let [problem] = &problems(&full)[..] else { panic!("one problem") };
     assert!(problem.contains("overflow=\"true\" of logins_total:"), "{problem}");
+    assert!(problem.contains("`family_limit`"), "{problem}");
     assert_eq!(problems(&other), [""; 0]);
     let count = || full.refresh().gauge_with("tachometer_degradations", &[("part", "engine")]);
     assert_eq!(count(), Ok(1.0));
