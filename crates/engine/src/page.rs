@@ -1,6 +1,6 @@
 //! The values of series that were read from other programs. The registry's side is in [`crate::registry::outside`].
 
-use crate::registry::outside::{Foreign, Newcomer, Placed};
+use crate::registry::outside::{Foreign, Newcomer, Place, Placed};
 use crate::{Error, HistogramSnapshot, Registry};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -84,6 +84,25 @@ impl Page {
     /// Exchanges all values.
     pub fn set(&self, values: Values) {
         self.values.store(Arc::new(values));
+    }
+}
+
+impl Foreign {
+    /// Adds the value of `other` to that of this series. Both have ended, so nothing else sets their pages.
+    pub(crate) fn add(&self, other: &Foreign) {
+        let (page, more) = (Page::of(self), Page::of(other).values());
+        let mut values = Values::clone(&page.values());
+        match (self.place, other.place) {
+            (Place::Scalar(to), Place::Scalar(from)) => values.scalars[to] += more.scalars[from],
+            (Place::Histogram(to), Place::Histogram(from)) => {
+                let mut sum = HistogramSnapshot::clone(&values.histograms[to].histogram);
+                // Cannot fail: the series of a family have the same precision and unit.
+                let _ = sum.merge(&more.histograms[from].histogram);
+                values.histograms[to] = Versioned::new(Arc::new(sum));
+            }
+            _ => {}
+        }
+        page.set(values);
     }
 }
 

@@ -107,6 +107,12 @@ impl Collected {
                     }
                     Form::Plain
                 }
+                Some((_, CollectedValue::Counter(_))) if least == Form::Native => {
+                    // Another scope may have the same metric.
+                    let is_shared = |it: Registry| it.has_fractional_counter(&family.name);
+                    let has_fractions = update.registry().is_some_and(is_shared);
+                    counter_form(family, if has_fractions { Form::Fractional } else { least })
+                }
                 _ => counter_form(family, least),
             };
             put_scalars(&mut update, family, form, self.omits_repeated_suffixes);
@@ -115,6 +121,14 @@ impl Collected {
             }
         }
         update.finish()
+    }
+
+    /// Sets the final values, which `read` returns, and unregisters all series. Does nothing if the registry is gone.
+    pub(crate) fn end(&mut self, read: impl FnOnce() -> CollectedFamily) {
+        if let Some(registry) = self.table.registry() {
+            self.update(&[read()]);
+            self.table.end(&registry);
+        }
     }
 }
 

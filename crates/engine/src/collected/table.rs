@@ -63,6 +63,16 @@ impl Table {
         Update { table: self, values, come: Vec::new(), gone: Vec::new(), errors: Vec::new() }
     }
 
+    pub(super) fn registry(&self) -> Option<Registry> {
+        self.registry.upgrade()
+    }
+
+    /// Ends all series. The next snapshot is the last to show them.
+    pub(super) fn end(&mut self, registry: &Registry) {
+        let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.placed).collect();
+        registry.end_foreign(&all);
+    }
+
     fn free(&mut self, place: Place) {
         match place {
             Place::Scalar(at) => self.free_scalars.push(at),
@@ -73,13 +83,15 @@ impl Table {
 
 impl Drop for Table {
     fn drop(&mut self) {
-        self.begin().finish();
+        if !self.series.is_empty() {
+            self.begin().finish();
+        }
     }
 }
 
 impl Update<'_> {
     pub(super) fn registry(&self) -> Option<Registry> {
-        self.table.registry.upgrade()
+        self.table.registry()
     }
 
     /// Sets a counter or gauge. A counter that falls starts again as a new series.

@@ -13,6 +13,7 @@ use super::layout::ValueSource;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
+use crate::collected::is_summary;
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cutter;
@@ -32,7 +33,7 @@ impl Registry {
     /// that has all of its labels: series, families, gauge callbacks and [collectors](Registry::before_snapshots).
     ///
     /// The series appear with their final values in one more snapshot, and are then removed. For that snapshot, gauge callbacks are
-    /// called once more, and collectors are not. If no engine is running, the series are removed at once.
+    /// called once more, and collectors are not. Float metrics and summaries are read for the last time during this call. If no engine is running, the series are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer shown after that snapshot. Their memory is freed
     /// when they are dropped.
@@ -141,8 +142,11 @@ impl Inner {
             let tables = self.lock();
             for life in tables.ended.range(start..due.min(start + CHUNK)) {
                 let family = tables.families.get(&life.definition.name);
-                // Only counters and histograms wait.
                 let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
+                // Quantiles cannot be added.
+                if is_summary(&life.definition) {
+                    continue;
+                }
                 let width = DurationScale::of(&life.definition).width();
                 for (index, labels) in life.labels().enumerate() {
                     let shown = family
@@ -161,6 +165,7 @@ impl Inner {
                     (ValueSource::Head(from), ValueSource::Head(to), width) => {
                         (0..width).for_each(|offset| cutter.merge(from + offset, to + offset));
                     }
+                    (ValueSource::Outside(from), ValueSource::Outside(to), _) => to.add(&from),
                     _ => {}
                 }
             }

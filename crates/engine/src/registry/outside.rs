@@ -9,12 +9,13 @@
 
 use super::interner::Key;
 use super::scraped::{counter_holds, is_scraped_counter};
-use super::{Buckets, Definition, Family, Kind, Life, Registry, Tables, checked_labels};
+use super::{
+    Buckets, Definition, Family, Kind, Life, Registry, Series, Tables, Unit, checked_labels,
+};
 use crate::Error;
 use crate::page::Page;
 use crate::registry::layout::{Labels, ValueSource};
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 
@@ -97,6 +98,18 @@ impl Registry {
         placed
     }
 
+    /// [Ends](super::end) series whose page has their final values, and is not set again.
+    pub(crate) fn end_foreign(&self, all: &[Placed]) {
+        self.inner.unregister(|tables, _| all.iter().for_each(|one| tables.push_ended(&one.life)));
+    }
+
+    /// Returns `true` if `name` is a counter from outside that is stored in billionths.
+    pub(crate) fn has_fractional_counter(&self, name: &str) -> bool {
+        let _setup = locks::setup();
+        let tables = self.inner.lock();
+        tables.families.get(name).is_some_and(|it| it.outside && it.definition.counts_fractions())
+    }
+
     /// Notes that a history stores this registry's series, so that sources publish the time of each scrape.
     #[doc(hidden)]
     pub fn request_scrape_times(&self) {
@@ -111,6 +124,10 @@ impl Registry {
 }
 
 impl Definition {
+    fn counts_fractions(&self) -> bool {
+        self.kind == Kind::Counter && self.unit.divisor() > 1
+    }
+
     /// A number of a page as a snapshot has it. Counters have whole numbers of their recorded unit.
     pub(crate) fn bits_of(&self, exported: f64) -> u64 {
         match (self.kind, self.unit.divisor()) {
@@ -134,14 +151,30 @@ impl Tables {
         let labels = self.labels.intern(labels);
         self.had_outside = true;
         match self.families.get_mut(&definition.name) {
-            Some(Family { definition: known, series, outside, .. }) => {
+            Some(family) => {
+                let is_taken = family.live(&labels).is_some();
+                let Family { definition: known, series, outside, .. } = family;
                 let kinds = (known.kind, definition.kind);
                 let is_scraped = is_scraped_counter(known);
-                if *outside && !is_scraped && kinds == (Kind::Counter, Kind::Gauge) {
+                let is_from_source = Page::of(&foreign).is_scraped();
+                let fits = |series: &Series| match series.source() {
+                    ValueSource::Outside(other) => {
+                        other.number().is_some_and(|value| counter_holds(definition.unit, value))
+                    }
+                    _ => false,
+                };
+                // The same metric in another scope may have had only whole numbers so far.
+                let adds_fractions = !is_from_source
+                    && (known.kind, known.unit) == (Kind::Counter, Unit::None)
+                    && definition.counts_fractions();
+                if *outside
+                    && !is_scraped
+                    && (kinds == (Kind::Counter, Kind::Gauge)
+                        || adds_fractions && series.values().all(fits))
+                {
                     *known = Arc::new(definition.clone());
                     self.edits.stop();
                 }
-                let is_from_source = Page::of(&foreign).is_scraped();
                 let alike = match kinds {
                     (_, Kind::Counter | Kind::Gauge) if is_scraped && is_from_source => true,
                     (Kind::Counter, Kind::Counter) if is_from_source => {
@@ -158,7 +191,7 @@ impl Tables {
                 if !alike {
                     return conflict(known.to_string());
                 }
-                if series.contains_key(&Key::of(&labels)) {
+                if is_taken {
                     return conflict(format!("{known} with the same labels"));
                 }
                 if *outside
@@ -200,7 +233,7 @@ impl Tables {
             let other = |family: &Family| family.outside && *family.definition != *definition;
             if self.families.get(&name).is_some_and(other) {
                 if let Some(family) = self.families.get_mut(&name) {
-                    family.series = BTreeMap::new();
+                    (family.series, family.waiting) = Default::default();
                 }
                 self.edits.stop();
                 self.give_up(&name);
@@ -210,9 +243,11 @@ impl Tables {
 
     /// Drops the series of these interned labels, if it came from outside.
     pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
-        let family = self.had_outside.then(|| self.families.get(name)).flatten();
-        if let Some(series) = family.and_then(|family| family.series.get(&Key::of(labels)))
-            && matches!(series.source(), ValueSource::Outside(..))
+        // The series that takes its place may be from outside too.
+        while self.had_outside
+            && let Some(series) =
+                self.families.get(name).and_then(|it| it.series.get(&Key::of(labels)))
+            && series.is_foreign()
         {
             self.remove(&series.life.clone(), labels);
         }

@@ -113,6 +113,11 @@ impl Series {
         self.life.source(self.offset as usize)
     }
 
+    /// Whether it came from [`outside`](super::outside).
+    pub(super) fn is_foreign(&self) -> bool {
+        matches!(self.source(), ValueSource::Outside(..))
+    }
+
     /// The source in a layout, where a histogram that `has_durations` shows its pair of slots.
     pub(super) fn shown_source(&self, has_durations: bool) -> ValueSource {
         match self.source() {
@@ -257,8 +262,10 @@ impl Tables {
                     free.insert(series);
                 }
                 // What the ended series has counted must be shown first.
-                Entry::Occupied(_)
-                    if matches!(definition.kind, Kind::Counter | Kind::Histogram) =>
+                // The sum of a summary is a gauge from outside, and stays with its count.
+                Entry::Occupied(ended)
+                    if matches!(definition.kind, Kind::Counter | Kind::Histogram)
+                        || ended.get().is_foreign() =>
                 {
                     family.waiting.entry(Key::of(labels)).or_default().push(series);
                 }

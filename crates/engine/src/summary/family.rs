@@ -202,14 +202,13 @@ impl Distributions {
     }
 
     fn collect(&self) {
-        // Relaxed: a time that publishes nothing else.
-        let now = Some(self.time.0.load(Relaxed)).filter(|now| *now != NEVER);
+        let now = self.time.get();
         let state = &mut *self.lock();
         let State { series, is_stale, .. } = state;
         series.retain(|_, series| {
             // Before the dirty flag is read: without handles, nothing can set it afterwards.
             let has_handles = Arc::get_mut(&mut series.recorded).is_none();
-            *is_stale |= self.update(series, now.map(Duration::from_nanos));
+            *is_stale |= self.update(series, now);
             has_handles || series.value.is_some()
         });
         if state.is_stale {
@@ -278,20 +277,41 @@ impl Distributions {
 
     /// Returns the first error, if a series was left out. It is tried again before the next snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
+        let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();
+        state.is_stale = error.is_some();
+        error
+    }
+
+    fn read(&self, all: &BTreeMap<LabelPairs, Series>) -> CollectedFamily {
         let shown = |(labels, series): (&LabelPairs, &Series)| {
             series.value.clone().map(|value| (labels.clone(), value))
         };
-        let series = state.series.iter().filter_map(shown).collect();
-        let family = CollectedFamily { name: self.name.clone(), help: self.help.clone(), series };
-        let error = state.collected.update(&[family]).into_iter().next();
-        state.is_stale = error.is_some();
-        error
+        let series = all.iter().filter_map(shown).collect();
+        CollectedFamily { name: self.name.clone(), help: self.help.clone(), series }
+    }
+}
+
+/// This runs when the scope is unregistered.
+impl Drop for Distributions {
+    fn drop(&mut self) {
+        let State { series, collected, .. } = &mut *self.lock();
+        collected.end(|| {
+            series.values_mut().for_each(|series| _ = self.update(series, self.time.get()));
+            self.read(series)
+        });
+    }
+}
+
+impl SnapshotTime {
+    fn get(&self) -> Option<Duration> {
+        // Relaxed: a time that publishes nothing else.
+        Some(self.0.load(Relaxed)).filter(|now| *now != NEVER).map(Duration::from_nanos)
     }
 }
 
 impl Sweep for SnapshotTime {
     fn sweep(&self, generation: &Generation<'_>) {
-        // Relaxed: see `Distributions::collect`.
+        // Relaxed: see `SnapshotTime::get`.
         self.0.store(generation.now.as_nanos() as u64, Relaxed);
     }
 }

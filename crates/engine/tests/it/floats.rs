@@ -1,7 +1,7 @@
 //! Float counters and histograms.
 
 use std::time::Duration;
-use tachometer::{Engine, Error, Registry, TextEncoder, Unit};
+use tachometer::{Engine, Error, Registry, SummarySettings, TextEncoder, Unit};
 use test_support::by_hand;
 
 #[track_caller]
@@ -98,4 +98,56 @@ fn invalid_float_metrics_are_refused() {
     ] {
         assert!(matches!(error, Error::InvalidName { .. }), "{error}");
     }
+}
+
+#[test]
+fn float_metrics_and_summaries_show_their_final_values_once() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let scope = registry.scope([("group", "a")]).unwrap();
+    let record = |value: f64| {
+        scope.metric("spent_total", "Spent.").float_counter().unwrap().add(value);
+        scope.metric("score", "Scores.").float_histogram(&[1.0]).unwrap().record(value);
+        scope.summary("wait", "Waits.", SummarySettings::new()).unwrap().record(value);
+    };
+    let assert_totals = |sum: f64, count: u64| {
+        let sums = ["spent_total", "score_sum", "wait_sum"].map(|name| (name, sum.to_string()));
+        let counts = ["score_count", "wait_count"].map(|name| (name, count.to_string()));
+        let lines = sums.iter().chain(&counts);
+        let lines: Vec<_> =
+            lines.map(|(name, value)| format!("{name}{{group=\"a\"}} {value}")).collect();
+        assert_shows(&engine, &lines.iter().map(String::as_str).collect::<Vec<_>>());
+    };
+    record(0.25);
+    assert_totals(0.25, 1);
+    record(0.5);
+    scope.unregister();
+    assert_totals(0.75, 2);
+    assert!(engine.refresh().is_empty());
+
+    // Those that end between two snapshots are added up, and their successor appears after them.
+    for value in [2.0, 0.5] {
+        record(value);
+        scope.unregister();
+    }
+    record(4.0);
+    assert_totals(2.5, 2);
+    assert_totals(4.0, 1);
+}
+
+#[test]
+fn a_float_counter_can_have_a_fraction_in_only_some_scopes() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let [whole, fractional, later] = ["a", "b", "c"].map(|group| {
+        let scope = registry.scope([("group", group)]).unwrap();
+        scope.metric("spent_total", "Spent.").float_counter().unwrap()
+    });
+    engine.refresh();
+    whole.add(3.0);
+    fractional.add(0.25);
+    later.add(1.0);
+    let lines = [("a", "3"), ("b", "0.25"), ("c", "1")];
+    let lines = lines.map(|(group, value)| format!("spent_total{{group=\"{group}\"}} {value}"));
+    (0..2).for_each(|_| assert_shows(&engine, &lines.each_ref().map(String::as_str)));
 }

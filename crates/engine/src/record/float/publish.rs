@@ -26,6 +26,11 @@ impl Publisher {
             }
         }
     }
+
+    /// See [`Collected::end`].
+    pub(super) fn end(&mut self, read: impl FnOnce() -> CollectedFamily) {
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner).0.end(read);
+    }
 }
 
 /// Several libraries in one program may export the standard metrics of the process. One copy is enough.

@@ -23,6 +23,13 @@ struct Registered {
     hooked: Once,
 }
 
+/// This runs when the scope is unregistered.
+impl Drop for Registered {
+    fn drop(&mut self) {
+        self.publisher.end(&self.read);
+    }
+}
+
 impl MetricBuilder<'_> {
     /// Registers a counter of `f64` values.
     ///
