@@ -1,17 +1,17 @@
-//! Which alerts have one cause, and which node that is.
+//! Groups alerts by their cause, and names the node that is responsible.
 //!
-//! Replicas speak of themselves and of each other. One that died says nothing, and those that live complain, each of itself: so a
-//! list of alerts names everybody but the culprit. [`causes`] looks at who accuses whom.
+//! A dead node raises no alerts, while the remaining nodes do, so a list of alerts names every node
+//! but the faulty one. [`causes`] therefore looks at which node accuses which.
 //!
-//! - An alert with a label of [`ACCUSED`] accuses that node. Of two that accuse each other, or of a chain, it is the one that
-//!   takes part in more accusations: a node that was cut off accuses all others, and one or two of them accuse it.
-//! - What a node says of itself, in consensus and network, is a complaint: it belongs to the only culprit of the group, and if there is
-//!   none, to nobody. Who complains is never named for it.
-//! - An alert about a whole process (`instance` alone) takes in all that names the process. Once a fleet misses it, whatever it says of
-//!   others is old, too, and accuses nobody.
-//! - What is only pending may join an alert that fires, but makes nobody its culprit.
-//! - A node that has lost its quorum and accuses several peers, which no other node accuses, is cut
-//!   off. It is the cause of its own alerts.
+//! - An alert with one of the [`ACCUSED`] labels accuses that node. If the accuser is accused too,
+//!   the one that takes part in more accusations is at fault.
+//! - A node's consensus or network alert about itself is a complaint. It is attributed to the
+//!   group's only faulty node, if there is one, and never to the node that complains.
+//! - An alert about a whole process, with only an `instance` label, absorbs the other alerts of that
+//!   process. The alerts of a process that a fleet cannot reach are stale, and accuse no node.
+//! - A pending alert can join a firing one, but does not change which node is named for it.
+//! - A node that has lost its quorum and accuses several peers is cut off, and is the cause of its
+//!   own alerts. Peers do not count if another node accuses them, or if a fleet cannot reach them.
 //!
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
@@ -24,7 +24,8 @@ use tachometer_query::Labels;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
     /// The node responsible, such as `replica 2`. This is `None` if the alerts name no node, or
-    /// implicate several equally.
+    /// implicate several equally. A node that is cut off and has no label of its own is named after
+    /// its `instance`, or else `this node`.
     pub node: Option<String>,
     /// The indices of the alerts in the input. Firing alerts come first. Ties are ordered by
     /// descending severity, and then by how directly the alert identifies the cause.
@@ -56,6 +57,8 @@ impl Cause {
 const ACCUSED: [&str; 3] = ["peer", "follower", "validator"];
 /// Labels by which it says who it is.
 const SPEAKERS: [&str; 3] = ["replica", "node", "node_id"];
+/// The name of a node whose alerts identify neither it nor its process.
+const THIS_NODE: &str = "this node";
 /// Labels that identify a cluster. Nodes of different clusters are unrelated.
 const CLUSTERS: [&str; 4] = ["cluster", "job", "namespace", "region"];
 /// Labels that identify a consensus group within a cluster.
@@ -87,6 +90,8 @@ struct Said<'a> {
     fires: bool,
     group: Group<'a>,
     speaker: Option<Node<'a>>,
+    /// The node that raised the alert: `speaker`, or its process if it has no node label.
+    origin: Node<'a>,
     accused: Option<Node<'a>>,
 }
 
@@ -97,7 +102,8 @@ impl<'a> Said<'a> {
         let group = ((CLUSTERS.map(value), process), GROUPS.map(value));
         let node = |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
         let (speaker, accused) = (node(&SPEAKERS), node(&ACCUSED));
-        Said { labels, fires: state == AlertState::Firing, group, speaker, accused }
+        let origin = speaker.unwrap_or((group, process_of(labels).unwrap_or(THIS_NODE)));
+        Said { labels, fires: state == AlertState::Firing, group, speaker, origin, accused }
     }
 
     /// The alert's group and name.
@@ -153,8 +159,11 @@ fn are_told_by_instance(alerts: &[(&Labels, AlertState)]) -> bool {
 
 /// The distinct pairs of an accuser and the node that it accuses. Pending alerts count, because a
 /// node's alerts about its peers do not all fire in the same second.
-fn accusations<'a>(said: &[Said<'a>]) -> BTreeSet<(Node<'a>, Node<'a>)> {
-    let pairs = said.iter().filter_map(|one| one.speaker.zip(one.accused));
+fn accusations<'a>(
+    said: &[Said<'a>],
+    accuser: impl Fn(&Said<'a>) -> Option<Node<'a>>,
+) -> BTreeSet<(Node<'a>, Node<'a>)> {
+    let pairs = said.iter().filter_map(|one| accuser(one).zip(one.accused));
     pairs.filter(|(speaker, accused)| speaker != accused).collect()
 }
 
@@ -170,9 +179,11 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 /// Such a node has lost its quorum somewhere, and in most groups in which it accuses any peer, it
 /// accuses several that no other node accuses. A node that merely shares a few groups with two dead
 /// peers does not qualify.
-fn cut_off<'a>(said: &[Said<'a>], pairs: &BTreeSet<(Node<'a>, Node<'a>)>) -> BTreeSet<Host<'a>> {
+fn cut_off<'a>(said: &[Said<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
+    let pairs = accusations(said, |one| Some(one.origin));
     let accusers = tally(pairs.iter().map(|(_, accused)| *accused));
-    let unconfirmed = pairs.iter().filter(|(_, accused)| accusers[accused] == 1);
+    let unconfirmed =
+        pairs.iter().filter(|(_, accused)| accusers[accused] == 1 && !is_down(*accused));
     let unconfirmed = tally(unconfirmed.map(|(speaker, _)| *speaker));
     let isolated = unconfirmed.into_iter().filter(|(_, peers)| *peers > 1);
     let isolated = tally(isolated.map(|(node, _)| host_of(node)));
@@ -180,7 +191,7 @@ fn cut_off<'a>(said: &[Said<'a>], pairs: &BTreeSet<(Node<'a>, Node<'a>)>) -> BTr
     let accusing = tally(accusing.into_keys().map(host_of));
     let is_isolated = |host: &Host<'a>| isolated.get(host).is_some_and(|n| 2 * n > accusing[host]);
     let without_quorum = said.iter().filter(|one| one.has_lost_quorum());
-    without_quorum.filter_map(|one| one.speaker.map(host_of)).filter(is_isolated).collect()
+    without_quorum.map(|one| host_of(one.origin)).filter(is_isolated).collect()
 }
 
 /// Who is accused, and whose fault it is, by group.
@@ -211,8 +222,10 @@ impl<'a, 'b> Accusations<'a, 'b> {
 
     /// The node at fault for an alert that accuses a node or comes from one that is cut off.
     fn culprit(&self, said: &Said<'a>) -> Option<Node<'a>> {
-        if let Some(own) = said.speaker.filter(|own| self.cut_off.contains(&host_of(*own))) {
-            return Some(own);
+        // Without a node label, an alert about something else may not come from that node at all.
+        let is_own = said.speaker.is_some() || said.accused.is_some() || said.is_complaint();
+        if is_own && self.cut_off.contains(&host_of(said.origin)) {
+            return Some(said.origin);
         }
         let accused = said.accused?;
         let suspect = said.speaker.filter(|speaker| self.accused.contains(speaker));
@@ -245,7 +258,7 @@ impl<'a, 'b> Accusations<'a, 'b> {
 /// ```
 /// use tachometer::query::Labels;
 /// use tachometer::rules::causes;
-/// // Replica 3 died: the others miss it, and one of them makes no progress.
+/// // Replica 3 has died. The others report it as silent, and one of them makes no progress.
 /// let alerts = [
 ///     Labels::new([("alertname", "NoProgress"), ("component", "consensus"), ("replica", "1")]),
 ///     Labels::new([("alertname", "PeerSilent"), ("replica", "1"), ("peer", "3")]),
@@ -264,7 +277,7 @@ pub fn causes(alerts: &[&Labels]) -> Vec<Cause> {
 /// ```
 /// use tachometer::query::Labels;
 /// use tachometer::rules::{AlertState, causes_by_state};
-/// // Replica 1 is back, and a call to it that failed is not forgotten yet; since then the leader has changed again.
+/// // Replica 1 has recovered, but an alert about failed RPCs to it is still pending.
 /// let changes = Labels::new([("alertname", "LeaderFlapping"), ("component", "consensus"), ("replica", "3")]);
 /// let errors = Labels::new([("alertname", "RpcErrors"), ("replica", "3"), ("peer", "1")]);
 /// let causes = causes_by_state(&[(&changes, AlertState::Firing), (&errors, AlertState::Pending)]);
@@ -281,14 +294,15 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             one.accused = None;
         }
     }
-    let pairs = accusations(&said);
+    let directory = Directory::of(&said);
+    let pairs = accusations(&said, |one| one.speaker);
     let parts = tally(pairs.iter().flat_map(|(speaker, accused)| [*speaker, *accused]));
-    let cut_off = cut_off(&said, &pairs);
+    let is_down = |node| directory.process_of(node).is_some_and(|one| missed.contains(one));
+    let cut_off = cut_off(&said, is_down);
     let all = Accusations::of(said.iter(), &parts, &cut_off);
     let firing = Accusations::of(said.iter().filter(|one| one.fires), &parts, &cut_off);
     let known = |one: &Said<'_>| if one.fires { &firing } else { &all };
     let blamed: Vec<Option<Node<'_>>> = said.iter().map(|one| known(one).blamed(one)).collect();
-    let directory = Directory::of(&said);
     // The number of nodes in each group that raise an alert about themselves, without being accused.
     let reports = said.iter().zip(&blamed).filter_map(|(one, node)| {
         node.filter(|node| !known(one).has(*node)).map(|node| (one.kind(), node))
@@ -337,10 +351,10 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         // Of the worst, first who speaks of the whole process, then who accuses the node, then what it says itself, then consequences.
         cause.alerts.sort_by_cached_key(|at| {
             let (one, node) = (&said[*at], blamed[*at]);
-            let rank = match (one.process(), one.accused, one.speaker) {
+            let rank = match (one.process(), one.accused) {
                 (Some(_), ..) => 0,
-                (_, Some(accused), _) if Some(accused) == node => 1,
-                (_, None, Some(speaker)) if Some(speaker) == node => 2,
+                (_, Some(accused)) if Some(accused) == node => 1,
+                (_, None) if Some(one.origin) == node => 2,
                 _ => 3,
             };
             (!one.fires, severity(one.labels), rank)
@@ -369,13 +383,18 @@ struct Directory<'a> {
     hosts: HashMap<Host<'a>, Option<&'a str>>,
     /// The label by which the nodes of a cluster identify themselves.
     labels: HashMap<Cluster<'a>, &'static str>,
+    /// The origins of alerts without a node label.
+    unlabelled: BTreeSet<Host<'a>>,
 }
 
 impl<'a> Directory<'a> {
     fn of(said: &[Said<'a>]) -> Self {
         let mut all = Directory::default();
         for one in said {
-            let Some(node) = one.speaker else { continue };
+            let Some(node) = one.speaker else {
+                all.unlabelled.insert(host_of(one.origin));
+                continue;
+            };
             if let Some(label) = SPEAKERS.into_iter().find(|name| one.labels.get(name).is_some()) {
                 all.labels.entry(one.group.0).or_insert(label);
             }
@@ -400,6 +419,7 @@ impl<'a> Directory<'a> {
     fn name(&self, key: &Key<'a>) -> Option<String> {
         match key {
             Key::Process(process) => Some((*process).to_owned()),
+            Key::Node(host, _) if self.unlabelled.contains(host) => Some(host.1.to_owned()),
             Key::Node((cluster, id), _) => {
                 Some(format!("{} {id}", self.labels.get(cluster).unwrap_or(&"node")))
             }

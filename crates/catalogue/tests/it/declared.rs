@@ -28,8 +28,9 @@ fn the_rules_for_raft_are_those_of_the_bundle() {
                 # less than a second; adapt them to yours.\n";
     // Programs count on what the first release had.
     let rules: Vec<String> = file.to_yaml().split("\n  - ").map(str::to_owned).collect();
-    let is_later = |rule: &&String| rule.starts_with("alert: RaftFollowerSilent");
-    assert_eq!(rules.iter().filter(is_later).count(), 1);
+    let later = ["alert: RaftFollowerSilent", "alert: RaftLeaderIsolated"];
+    let is_later = |rule: &&String| later.iter().any(|alert| rule.starts_with(alert));
+    assert_eq!(rules.iter().filter(is_later).count(), later.len());
     let rules: Vec<String> = rules.iter().filter(|rule| !is_later(rule)).cloned().collect();
     holds("crates/rules/src/raft.yml", &format!("{head}{}", rules.join("\n  - ")));
 }

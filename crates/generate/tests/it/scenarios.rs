@@ -30,6 +30,9 @@ scenarios! {
         / {"raft_follower_lag_seconds{follower=\"2\"}" "0.01x200"};
     "RaftFollowerSilent": {"raft_follower_last_heartbeat_timestamp_seconds{follower=\"2\"}" "1x200"}
         / {"raft_follower_last_heartbeat_timestamp_seconds{follower=\"2\"}" "0+5x200"};
+    "RaftLeaderIsolated": {"raft_follower_last_heartbeat_timestamp_seconds{follower=\"2\"}" "1x200"}
+        / {"raft_follower_last_heartbeat_timestamp_seconds{follower=\"2\"}" "1x200"}
+        {"raft_follower_last_heartbeat_timestamp_seconds{follower=\"3\"}" "0+5x200"};
     "RaftLeaderFlapping": {"raft_leader_changes_total" "0+1x200"} / {"raft_leader_changes_total" "1x200"};
     "RaftCommitLatencyHigh":
         {"raft_commit_latency_seconds_bucket{le=\"0.25\"}" "0x200"}

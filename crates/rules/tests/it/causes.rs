@@ -211,3 +211,29 @@ fn a_node_with_two_dead_peers_is_not_cut_off_if_it_reaches_others() {
         across(1, |_| [&both[..], &["Calls node=2 peer=4", "Calls node=2 peer=5"]].concat());
     assert_eq!(named(confirmed), ["node 4", "node 5"]);
 }
+
+#[test]
+fn a_node_without_a_label_names_itself_when_it_is_cut_off() {
+    let alerts =
+        ["RpcErrors peer=1", "RpcErrors peer=3", "NoLeader component=consensus", "Watchdog"];
+    let names = ["NoLeader", "RpcErrors", "RpcErrors"];
+    assert_eq!(found(&alerts), [one("this node", &names), (None, vec!["Watchdog".to_owned()])]);
+    let scraped = alerts.map(|alert| format!("{alert} instance=n2"));
+    assert_eq!(found(&[&scraped[0], &scraped[1], &scraped[2]]), [one("n2", &names)]);
+    assert_eq!(found(&alerts[1..3]), [one("node 3", &["RpcErrors", "NoLeader"])]);
+}
+
+#[test]
+fn a_leader_whose_followers_are_known_to_be_down_is_not_cut_off() {
+    let causes = found(&[
+        "LeaderIsolated instance=n2 node=2 component=consensus severity=critical",
+        "Silent instance=n2 node=2 follower=1",
+        "Silent instance=n2 node=2 follower=3",
+        "TargetDown instance=n1 component=fleet severity=critical",
+        "TargetDown instance=n3 component=fleet severity=critical",
+        "Stale instance=n1 node=1",
+        "Stale instance=n3 node=3",
+    ]);
+    let down = |node| one(node, &["TargetDown", "Silent", "Stale"]);
+    assert_eq!(causes, [(None, vec!["LeaderIsolated".to_owned()]), down("n1"), down("n3")]);
+}

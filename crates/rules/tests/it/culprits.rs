@@ -178,6 +178,51 @@ fn a_follower_that_is_gone_is_named_within_ten_seconds() {
     (0..60).for_each(|_| assert_eq!(raft.second(1, None), [""; 0]));
 }
 
+/// The nodes that are named during the first minute in which `silent` followers do not respond to an idle leader,
+/// which is the only replica in its process.
+fn named_by_idle_leader(own: &[(&str, &str)], voters: u32, silent: &[u32]) -> Vec<String> {
+    let registry = Registry::new();
+    let raft = RaftMetrics::register(&registry.scope(own.iter().copied()).unwrap()).unwrap();
+    raft.running.set(1.0);
+    raft.current_leader.set(1.0);
+    raft.cluster_size.set(voters.into());
+    // A single voter has a learner.
+    let peers: Vec<_> = (2..=voters.max(2)).map(|id| (id, raft.peer(&id.to_string()))).collect();
+    let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
+    let mut lab = Lab::new(&registry, rules);
+    let mut named = std::collections::BTreeSet::new();
+    for second in 0..100 {
+        for (id, peer) in &peers {
+            if (30..90).contains(&second) && silent.contains(id) {
+                peer.requests(Rpc::AppendEntries).failed(RpcError::Timeout);
+            } else {
+                peer.requests(Rpc::AppendEntries).ok.inc();
+                peer.last_heartbeat.set(lab.unix_seconds() + 1.0);
+            }
+        }
+        lab.step();
+        named.extend(lab.named());
+    }
+    assert!(lab.incidents.iter().all(|one| one.resolved.is_some()), "{:?}", lab.incidents);
+    let is_isolated = lab.incidents.iter().any(|one| one.rule == "RaftLeaderIsolated");
+    assert_eq!(is_isolated, voters > 1 && silent.len() == peers.len());
+    named.into_iter().collect()
+}
+
+#[test]
+fn an_isolated_leader_without_writes_names_itself() {
+    assert_eq!(named_by_idle_leader(&[("replica", "1")], 3, &[2, 3]), ["replica 1"]);
+    assert_eq!(named_by_idle_leader(&[("group", "orders")], 3, &[2, 3]), ["this node"]);
+}
+
+#[test]
+fn an_idle_leader_that_is_not_isolated_names_its_dead_followers() {
+    assert_eq!(named_by_idle_leader(&[("replica", "1")], 3, &[3]), ["replica 3"]);
+    assert_eq!(named_by_idle_leader(&[("replica", "1")], 5, &[4, 5]), ["replica 4", "replica 5"]);
+    assert_eq!(named_by_idle_leader(&[("replica", "1")], 2, &[2]), ["replica 2"]);
+    assert_eq!(named_by_idle_leader(&[("replica", "1")], 1, &[2]), ["replica 2"]);
+}
+
 #[test]
 fn leaders_that_die_one_after_the_other_are_not_blamed_once_they_are_back() {
     let mut raft = Raft::new();

@@ -13,7 +13,7 @@
 //! raft.current_term.set(4.0);
 //! raft.commit_latency.record(48_211);
 //!
-//! // In a hot loop, keep what belongs to a peer.
+//! // For a hot loop, store the handles of each peer.
 //! let peer = raft.peer("2");
 //! peer.append_entries_sent.inc();
 //! peer.requests(Rpc::AppendEntries).ok.inc();
@@ -31,112 +31,19 @@
 //! use `RaftMetrics::register_as` to select [`Precision::One`](tachometer_engine::Precision::One),
 //! which has an eighth as many buckets.
 
+mod labels;
+mod peer;
+
+pub use labels::{
+    ConfigChange, Direction, ElectionResult, NodeState, Outcome, Rejection, Rpc, RpcError,
+    SnapshotTrigger,
+};
+pub use peer::{PeerMetrics, RequestCounters};
+
+use labels::NODE_STATES;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{
-    Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle, labels,
-};
-
-labels! {
-    /// The result of an election.
-    pub enum ElectionResult("result") {
-        /// The candidate became leader.
-        Won = "won",
-        /// Another candidate won, or the election timed out.
-        Lost = "lost",
-    }
-
-    /// How a request ended.
-    pub enum Outcome("result") {
-        /// The request succeeded.
-        Ok = "ok",
-        /// The request failed.
-        Error = "error",
-    }
-
-    /// What made a node take a snapshot.
-    pub enum SnapshotTrigger("trigger") {
-        /// The log grew past its limit.
-        Size = "size",
-        /// An interval passed.
-        Time = "time",
-        /// The snapshot was requested explicitly.
-        Manual = "manual",
-    }
-
-    /// The direction of a snapshot transfer.
-    pub enum Direction("direction") {
-        /// To a follower.
-        Send = "send",
-        /// From the leader.
-        Receive = "receive",
-    }
-
-    /// A remote procedure call of Raft.
-    pub enum Rpc("rpc") {
-        /// Log entries, or a heartbeat.
-        AppendEntries = "append_entries",
-        /// A vote in an election.
-        Vote = "vote",
-        /// A snapshot, or a part of one.
-        InstallSnapshot = "install_snapshot",
-    }
-
-    /// Why a call failed.
-    pub enum RpcError("error") {
-        /// The call timed out.
-        Timeout = "timeout",
-        /// The peer refused the connection.
-        ConnectionRefused = "connection_refused",
-        /// The connection broke.
-        Network = "network",
-        /// Anything else, the peer's own errors included.
-        Other = "other",
-    }
-
-    /// Why a follower rejected entries.
-    pub enum Rejection("reason") {
-        /// The sender's term is out of date.
-        StaleTerm = "stale_term",
-        /// The entry that precedes the first one sent is missing or does not match.
-        LogInconsistency = "log_inconsistency",
-    }
-
-    /// A membership change.
-    pub enum ConfigChange("change") {
-        /// A node was added.
-        AddNode = "add_node",
-        /// A node was removed.
-        RemoveNode = "remove_node",
-    }
-}
-
-/// The role of a node, recorded as the value of `node_state`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeState {
-    /// The node is not a member of the group, or is not running.
-    None,
-    /// The node is the leader.
-    Leader,
-    /// The node is requesting votes.
-    Candidate,
-    /// The node follows a leader.
-    Follower,
-    /// The node follows a leader but does not vote.
-    Learner,
-}
-
-impl NodeState {
-    /// Returns the exported value: 0 for none, 1 for leader, 2 for candidate, 3 for follower and 4
-    /// for learner.
-    pub fn value(self) -> f64 {
-        f64::from(self as u8)
-    }
-}
-
-/// What a person calls the values of `node_state`.
-const NODE_STATES: &[(f64, &str)] =
-    &[(0.0, "none"), (1.0, "leader"), (2.0, "candidate"), (3.0, "follower"), (4.0, "learner")];
+use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
 bundle! {
     /// Metrics of one replica of a Raft group.
@@ -267,7 +174,21 @@ bundle! {
                    .summary("Raft follower {{ $labels.follower }} is silent")
                    .description("The follower last responded to its leader {{ $value | humanizeDuration }} ago.")
                    .action("Check that its process is running, then check its latest log lines and \
-                            the network path to it."));
+                            the network path to it.")),
+               // Without writes, no other alert shows that a leader has lost its quorum. This one fires before
+               // `RaftFollowerSilent`, so that the followers are never named as the cause.
+               alert(Alert::when(
+                       "RaftLeaderIsolated",
+                       "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
+                        - (raft_follower_last_heartbeat_timestamp_seconds > 0)) > 5 unless raft_cluster_size == 1",
+                   )
+                   .hold(Duration::from_secs(2))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft leader cannot reach any follower")
+                   .description("No follower has responded to this leader for {{ $value | humanizeDuration }}. \
+                                 Either this node is isolated, or all of its followers are down.")
+                   .action("Check this node's network connection, then check that its followers are running."));
         /// Index of the last entry that the leader knows a follower to have.
         pub follower_matched_index: Family<Gauge, 1> = "follower_matched_index", keys(["follower"])
             => asks("How far has each follower replicated the log?"), titled("Follower match index");
@@ -330,7 +251,7 @@ bundle! {
         /// Time to take a snapshot.
         pub snapshot_create_duration: Histogram =
             "snapshot_create_duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How long does it take to take a snapshot?"), titled("Snapshot duration");
+            => asks("How long does creating a snapshot take?"), titled("Snapshot duration");
         /// Size of the snapshots taken.
         pub snapshot_size: Histogram = "snapshot_size_bytes", unit(Unit::Bytes)
             => asks("How large are snapshots?"), titled("Snapshot size");
@@ -413,105 +334,14 @@ bundle! {
             crate::quantile("0.99", "raft_commit_latency_seconds", "1m"), unit(Unit::Seconds)
             => asks("How slow are the slowest commits of each node?"), titled("Commit latency p99");
         "Elections":
-        /// Changes of leader within 5 minutes.
+        /// Leader changes in the last 5 minutes.
         "raft:leader_changes:increase5m" = "increase(raft_leader_changes_total[5m])"
             => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes");
         "RPC":
-        /// The part of a minute's calls to a peer that failed.
+        /// Fraction of the RPCs to a peer that failed in the last minute.
         "raft:rpc_errors:ratio1m" =
             "sum without (rpc, result) (rate(raft_rpc_requests_total{result=\"error\"}[1m])) \
              / sum without (rpc, result) (rate(raft_rpc_requests_total[1m]))", unit(Unit::Ratio), keys(["peer"])
             => asks("Which peer is unreachable?"), titled("RPC error ratio");
-    }
-}
-
-/// The handles for one peer. Created by [`RaftMetrics::peer`].
-///
-/// Store them with the code that communicates with the peer.
-#[derive(Clone, Debug)]
-pub struct PeerMetrics {
-    /// Append-entries requests sent to the peer.
-    pub append_entries_sent: Counter,
-    /// Bytes of entries sent to the peer.
-    pub append_entries_sent_bytes: Counter,
-    /// Append-entries requests received from the peer.
-    pub append_entries_received: Counter,
-    /// The number of entries that the peer is missing.
-    pub lag_entries: Gauge,
-    /// The age of the oldest entry that the peer is missing, or zero if it is up to date.
-    pub lag_seconds: Gauge,
-    /// The Unix time of the peer's last response, in seconds, or 0 if it has never responded.
-    pub last_heartbeat: Gauge,
-    /// The index of the last entry that the peer is known to have.
-    pub matched_index: Gauge,
-    /// Entries known to have been replicated to the peer.
-    pub entries_replicated: Counter,
-    requests: [RequestCounters; 3],
-}
-
-/// The counters for one type of RPC to one peer.
-#[derive(Clone, Debug)]
-pub struct RequestCounters {
-    /// RPCs that received a response.
-    pub ok: Counter,
-    /// RPCs that failed.
-    pub error: Counter,
-    errors: [Counter; 4],
-}
-
-impl RequestCounters {
-    /// Counts a failed RPC and its reason.
-    #[inline]
-    pub fn failed(&self, error: RpcError) {
-        let group = tachometer_engine::group();
-        group.add(&self.error, 1);
-        group.add(&self.errors[error as usize], 1);
-    }
-}
-
-impl PeerMetrics {
-    /// Returns the counters for one type of RPC.
-    #[inline]
-    pub fn requests(&self, rpc: Rpc) -> &RequestCounters {
-        &self.requests[rpc as usize]
-    }
-}
-
-impl RaftMetrics {
-    /// Returns the handles for a peer.
-    ///
-    /// The peer's series exist for as long as the handles do, so store the handles with the peer's
-    /// state. The series are removed within two snapshots after the last handle is dropped, and
-    /// push targets are notified. New handles then start from zero.
-    #[inline]
-    pub fn peer(&self, peer: &str) -> PeerMetrics {
-        use std::array::from_fn;
-        use tachometer_engine::LabelEnum;
-        let requests = from_fn(|rpc| {
-            let rpc = Rpc::VALUES[rpc];
-            let [ok, error] =
-                from_fn(|result| self.rpc_requests.member([rpc, peer, Outcome::VALUES[result]]));
-            let errors =
-                from_fn(|error| self.rpc_errors.member([rpc, peer, RpcError::VALUES[error]]));
-            RequestCounters { ok, error, errors }
-        });
-        PeerMetrics {
-            append_entries_sent: self.append_entries_sent.member([peer]),
-            append_entries_sent_bytes: self.append_entries_sent_bytes.member([peer]),
-            append_entries_received: self.append_entries_received.member([peer]),
-            lag_entries: self.follower_lag_entries.member([peer]),
-            lag_seconds: self.follower_lag_seconds.member([peer]),
-            last_heartbeat: self.follower_last_heartbeat.member([peer]),
-            matched_index: self.follower_matched_index.member([peer]),
-            entries_replicated: self.follower_entries_replicated.member([peer]),
-            requests,
-        }
-    }
-
-    /// Removes all series of `peer`, including those of the node with that name. A series that
-    /// still has a handle is removed when the handle is dropped.
-    #[inline]
-    pub fn forget_peer(&self, peer: &str) {
-        ["peer", "follower", "node"].iter().for_each(|label| self.forget(label, peer));
     }
 }

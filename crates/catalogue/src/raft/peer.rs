@@ -1,0 +1,95 @@
+//! The handles of the Raft bundle that belong to one peer.
+
+use super::{Outcome, RaftMetrics, Rpc, RpcError};
+use tachometer_engine::{Counter, Gauge};
+
+/// The handles for one peer. Created by [`RaftMetrics::peer`].
+///
+/// Store them with the code that communicates with the peer.
+#[derive(Clone, Debug)]
+pub struct PeerMetrics {
+    /// Append-entries requests sent to the peer.
+    pub append_entries_sent: Counter,
+    /// Bytes of entries sent to the peer.
+    pub append_entries_sent_bytes: Counter,
+    /// Append-entries requests received from the peer.
+    pub append_entries_received: Counter,
+    /// The number of entries that the peer is missing.
+    pub lag_entries: Gauge,
+    /// The age of the oldest entry that the peer is missing, or zero if it is up to date.
+    pub lag_seconds: Gauge,
+    /// The Unix time of the peer's last response, in seconds, or 0 if it has never responded.
+    pub last_heartbeat: Gauge,
+    /// The index of the last entry that the peer is known to have.
+    pub matched_index: Gauge,
+    /// Entries known to have been replicated to the peer.
+    pub entries_replicated: Counter,
+    requests: [RequestCounters; 3],
+}
+
+/// The counters for one type of RPC to one peer.
+#[derive(Clone, Debug)]
+pub struct RequestCounters {
+    /// RPCs that received a response.
+    pub ok: Counter,
+    /// RPCs that failed.
+    pub error: Counter,
+    errors: [Counter; 4],
+}
+
+impl RequestCounters {
+    /// Counts a failed RPC and its reason.
+    #[inline]
+    pub fn failed(&self, error: RpcError) {
+        let group = tachometer_engine::group();
+        group.add(&self.error, 1);
+        group.add(&self.errors[error as usize], 1);
+    }
+}
+
+impl PeerMetrics {
+    /// Returns the counters for one type of RPC.
+    #[inline]
+    pub fn requests(&self, rpc: Rpc) -> &RequestCounters {
+        &self.requests[rpc as usize]
+    }
+}
+
+impl RaftMetrics {
+    /// Returns the handles for a peer.
+    ///
+    /// The peer's series exist for as long as the handles do, so store the handles with the peer's
+    /// state. The series are removed within two snapshots after the last handle is dropped, and
+    /// push targets are notified. New handles then start from zero.
+    #[inline]
+    pub fn peer(&self, peer: &str) -> PeerMetrics {
+        use std::array::from_fn;
+        use tachometer_engine::LabelEnum;
+        let requests = from_fn(|rpc| {
+            let rpc = Rpc::VALUES[rpc];
+            let [ok, error] =
+                from_fn(|result| self.rpc_requests.member([rpc, peer, Outcome::VALUES[result]]));
+            let errors =
+                from_fn(|error| self.rpc_errors.member([rpc, peer, RpcError::VALUES[error]]));
+            RequestCounters { ok, error, errors }
+        });
+        PeerMetrics {
+            append_entries_sent: self.append_entries_sent.member([peer]),
+            append_entries_sent_bytes: self.append_entries_sent_bytes.member([peer]),
+            append_entries_received: self.append_entries_received.member([peer]),
+            lag_entries: self.follower_lag_entries.member([peer]),
+            lag_seconds: self.follower_lag_seconds.member([peer]),
+            last_heartbeat: self.follower_last_heartbeat.member([peer]),
+            matched_index: self.follower_matched_index.member([peer]),
+            entries_replicated: self.follower_entries_replicated.member([peer]),
+            requests,
+        }
+    }
+
+    /// Removes all series of `peer`, including those of the node with that name. A series that
+    /// still has a handle is removed when the handle is dropped.
+    #[inline]
+    pub fn forget_peer(&self, peer: &str) {
+        ["peer", "follower", "node"].iter().for_each(|label| self.forget(label, peer));
+    }
+}
