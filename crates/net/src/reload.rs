@@ -1,16 +1,24 @@
 //! Values that are built from files and rebuilt when those change.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
 use tachometer_engine::Error;
 use tachometer_engine::inside::{Level, tell};
 use tachometer_input::read_file;
 
 use crate::limits::MAX_PEM_BYTES;
 
+/// The coarsest resolution of file timestamps, which is that of FAT. Two writes within this time
+/// may leave the same metadata.
+const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
+
 /// A value that follows its files. While they are missing or invalid, as they may be halfway
 /// through a rotation, it keeps the last valid value.
+///
+/// Each access compares the files' metadata. Their contents are read only after a change, until the
+/// metadata has been the same for long enough to show any further write.
 pub struct Reloading<T> {
     paths: Vec<PathBuf>,
     load: Box<dyn Fn() -> Result<T, Error> + Send + Sync>,
@@ -22,6 +30,9 @@ struct State<T> {
     /// The fingerprint of the files when they were last loaded, successfully or not.
     fingerprint: u64,
     has_failed: bool,
+    stamps: Vec<Option<Stamp>>,
+    /// When `stamps` were first seen. `None` once they are known to describe the loaded contents.
+    unsettled_since: Option<Instant>,
 }
 
 impl<T: Clone> Reloading<T> {
@@ -33,33 +44,63 @@ impl<T: Clone> Reloading<T> {
         paths: Vec<PathBuf>,
         load: impl Fn() -> Result<T, Error> + Send + Sync + 'static,
     ) -> Result<Self, Error> {
-        // The fingerprint comes first, so that a change during the load is noticed later.
-        let state = State { fingerprint: fingerprint(&paths), value: load()?, has_failed: false };
+        // The files are examined first, so that a change during the load is noticed later.
+        let state = State {
+            stamps: stamps(&paths),
+            unsettled_since: Some(Instant::now()),
+            fingerprint: fingerprint(&paths),
+            value: load()?,
+            has_failed: false,
+        };
         Ok(Reloading { paths, load: Box::new(load), state: Mutex::new(state) })
     }
 
     /// Returns the value for the current contents of the files.
     pub fn get(&self) -> T {
+        self.get_with(stamps(&self.paths), Instant::now)
+    }
+
+    fn get_with(&self, stamps: Vec<Option<Stamp>>, now: impl Fn() -> Instant) -> T {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = fingerprint(&self.paths);
-        if std::mem::replace(&mut state.fingerprint, now) == now {
-            return state.value.clone();
+        if state.stamps != stamps {
+            (state.stamps, state.unsettled_since) = (stamps, Some(now()));
+        }
+        if let Some(since) = state.unsettled_since {
+            let is_settled = now().duration_since(since) > TIMESTAMP_RESOLUTION;
+            self.reload(&mut state);
+            // A failure, such as running out of descriptors, can end without a change to the files.
+            if is_settled && !state.has_failed {
+                state.unsettled_since = None;
+            }
+        }
+        state.value.clone()
+    }
+
+    /// Loads the files if their contents have changed.
+    fn reload(&self, state: &mut State<T>) {
+        let current = fingerprint(&self.paths);
+        if std::mem::replace(&mut state.fingerprint, current) == current {
+            return;
         }
         let loaded = (self.load)();
-        match (&loaded, std::mem::replace(&mut state.has_failed, loaded.is_err())) {
-            (Err(error), false) => {
-                tell(Level::Warn, format_args!("{error}; the previous contents stay in use"));
-            }
-            (Ok(_), true) => {
+        let had_failed = std::mem::replace(&mut state.has_failed, loaded.is_err());
+        match loaded {
+            Ok(value) => {
+                state.value = value;
                 let paths: Vec<_> = self.paths.iter().map(|path| path.to_string_lossy()).collect();
                 tell(Level::Info, format_args!("reloaded {}", paths.join(", ")));
             }
-            _ => {}
+            Err(_) if had_failed => {}
+            Err(error) => {
+                // The reason names the file. The builder's setting may not be the configuration's key.
+                let reason = match error {
+                    Error::InvalidSetting { reason, .. } => reason,
+                    other => other.to_string(),
+                };
+                let message = format!("reload failed: {reason}; the previous contents stay in use");
+                tell(Level::Warn, message);
+            }
         }
-        if let Ok(value) = loaded {
-            state.value = value;
-        }
-        state.value.clone()
     }
 }
 
@@ -69,7 +110,40 @@ impl<T> std::fmt::Debug for Reloading<T> {
     }
 }
 
-/// Hashes the contents, because modification times are too coarse to show every change.
+/// The metadata of a file that changes when it is written or replaced.
+#[derive(PartialEq)]
+struct Stamp {
+    length: u64,
+    modified: Option<SystemTime>,
+    /// The device, the inode and its change time, which a copy cannot preserve.
+    #[cfg(unix)]
+    inode: (u64, u64, i64, i64),
+    #[cfg(not(unix))]
+    created: Option<SystemTime>,
+}
+
+impl Stamp {
+    /// Follows symbolic links, so that pointing one at another file changes the stamp.
+    fn of(path: &Path) -> Option<Stamp> {
+        #[cfg(unix)]
+        use std::os::unix::fs::MetadataExt as _;
+        let file = path.metadata().ok().filter(|file| file.is_file())?;
+        Some(Stamp {
+            length: file.len(),
+            modified: file.modified().ok(),
+            #[cfg(unix)]
+            inode: (file.dev(), file.ino(), file.ctime(), file.ctime_nsec()),
+            #[cfg(not(unix))]
+            created: file.created().ok(),
+        })
+    }
+}
+
+fn stamps(paths: &[PathBuf]) -> Vec<Option<Stamp>> {
+    paths.iter().map(|path| Stamp::of(path)).collect()
+}
+
+/// Hashes the contents of the files.
 fn fingerprint(paths: &[PathBuf]) -> u64 {
     let mut hasher = DefaultHasher::new();
     // A pipe can be read only once.
@@ -77,4 +151,88 @@ fn fingerprint(paths: &[PathBuf]) -> u64 {
         read_file(path, MAX_PEM_BYTES).ok().hash(&mut hasher);
     }
     hasher.finish()
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+    use crate::secret::Credential;
+    use std::fs;
+    use test_support::process::stderr_of;
+
+    /// A new directory that contains the file `token`, and a value that follows that file.
+    fn token(name: &str) -> (PathBuf, Reloading<String>) {
+        let directory = std::env::temp_dir().join(format!("reload-{name}-{}", std::process::id()));
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("token"), "one").unwrap();
+        let credential = Credential::File(directory.join("token"));
+        (directory, credential.follow("bearer_token", |text| Ok(text.to_owned())).unwrap())
+    }
+
+    fn settle(value: &Reloading<String>) {
+        value.get();
+        value.get_with(stamps(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);
+        assert_eq!(value.state.lock().unwrap().unsettled_since, None);
+    }
+
+    #[test]
+    fn contents_are_read_only_until_the_metadata_has_settled() {
+        let (directory, value) = token("settled");
+        let start = value.state.lock().unwrap().unsettled_since.unwrap();
+        // Simulates a write that leaves the metadata unchanged.
+        let rewrite = |text: &str, now: Instant| {
+            fs::write(directory.join("token"), text).unwrap();
+            value.state.lock().unwrap().stamps = stamps(&value.paths);
+            value.get_with(stamps(&value.paths), || now)
+        };
+        assert_eq!(rewrite("two", start), "two");
+        assert_eq!(rewrite("six", start + 2 * TIMESTAMP_RESOLUTION), "six");
+        assert_eq!(rewrite("ten", start + 2 * TIMESTAMP_RESOLUTION), "six");
+        fs::remove_dir_all(directory).unwrap();
+    }
+
+    /// Kubernetes links `token` to `data/token`, and replaces the link `data`.
+    #[test]
+    fn a_swapped_link_is_followed_even_if_size_and_time_are_equal() {
+        let (directory, value) = token("link");
+        let swap = |text: &str| {
+            let file = directory.join(text).join("token");
+            fs::create_dir(directory.join(text)).unwrap();
+            fs::write(&file, text).unwrap();
+            fs::File::open(file).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+            std::os::unix::fs::symlink(text, directory.join("next")).unwrap();
+            fs::rename(directory.join("next"), directory.join("data")).unwrap();
+        };
+        fs::remove_file(directory.join("token")).unwrap();
+        std::os::unix::fs::symlink("data/token", directory.join("token")).unwrap();
+        for text in ["two", "six", "ten"] {
+            swap(text);
+            assert_eq!(value.get(), text);
+            settle(&value);
+        }
+        fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn each_rotation_and_the_first_failure_are_logged() {
+        let Some(log) = stderr_of(|| {
+            let (directory, value) = token("log");
+            settle(&value);
+            for (text, expected) in
+                [("second", "second"), ("", "second"), (" ", "second"), ("third", "third")]
+            {
+                fs::write(directory.join("token"), text).unwrap();
+                assert_eq!([value.get(), value.get()], [expected; 2]);
+            }
+            fs::remove_dir_all(directory).unwrap();
+        }) else {
+            return;
+        };
+        let count = |text: &str| log.matches(text).count();
+        assert_eq!((count("reloaded /"), count("reload failed: /")), (2, 1), "{log}");
+        assert!(
+            log.contains("token: the file is empty; the previous contents stay in use"),
+            "{log}"
+        );
+    }
 }

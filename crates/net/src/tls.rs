@@ -39,7 +39,7 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> 
     let begun = String::from_utf8_lossy(&text).matches(BEGIN).count();
     if begun > all.len() {
         let reason = format!(
-            "{} has {begun} certificates, of which {} can be read: each needs a line {BEGIN} and one -----END CERTIFICATE-----",
+            "{} has {begun} certificates, of which {} can be read: each must begin with the line {BEGIN} and end with the line -----END CERTIFICATE-----",
             path.display(),
             all.len()
         );
@@ -59,16 +59,20 @@ pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| unreadable("key", path, &error))
 }
 
-/// The error for a certificate and a key that rustls does not take together.
+/// The error for a certificate and a key that rustls rejects.
 pub fn unusable(certificate: &Path, key: &Path, error: &rustls::Error) -> Error {
-    Error::InvalidSetting {
-        setting: "tls",
-        reason: format!(
-            "certificate {} and key {} cannot be used: {error}; they must belong together",
-            certificate.display(),
-            key.display()
+    let (certificate, key) = (certificate.display(), key.display());
+    let reason = match error {
+        rustls::Error::InconsistentKeys(_) => format!(
+            "the key {key} does not match the certificate {certificate}; use the key that the certificate was \
+             issued for, and put that certificate before any others in its file"
         ),
-    }
+        _ => format!(
+            "the certificate {certificate} and the key {key} cannot be used: {error}; use an X.509 v3 \
+             certificate with an unencrypted RSA, ECDSA or Ed25519 key"
+        ),
+    };
+    Error::InvalidSetting { setting: "tls", reason }
 }
 
 fn unreadable(what: &str, path: &Path, error: &pem::Error) -> Error {

@@ -99,7 +99,10 @@ impl Dialer {
             return invalid("url", "https:// requires the `tls` feature of tachometer");
         }
         if let Some(setting) = settings.tls_setting().filter(|_| !url.encrypted) {
-            return invalid(setting, "it requires an https:// URL, but the URL is http://");
+            return invalid(
+                setting,
+                "this setting requires an https:// URL, but the URL is http://",
+            );
         }
         settings.proxy.as_ref().map_or(Ok(()), |proxy| Proxy::select(url, Some(proxy)).map(drop))
     }

@@ -191,10 +191,10 @@ pub fn explain(error: &rustls::Error) -> String {
     let advice = match error {
         _ if is_authority(error) => "to trust this self-signed certificate, add it to `ca_file`",
         InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature) => {
-            "no trusted authority signed it; set `ca_file` to the one that did"
+            "no trusted authority signed the certificate; set `ca_file` to the certificate of its issuer"
         }
         InvalidCertificate(Bad::Expired | Bad::ExpiredContext { .. }) => {
-            "the server needs a new one"
+            "the server needs a new certificate"
         }
         InvalidCertificate(Bad::NotValidYet | Bad::NotValidYetContext { .. }) => {
             "check the clocks of both machines"

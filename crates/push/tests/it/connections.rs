@@ -188,7 +188,7 @@ fn a_self_signed_certificate_is_trusted_only_if_it_is_listed_and_valid() {
         (&good, &good, None),
         (&unlisted, &good, Some("add it to `ca_file`")),
         (&misnamed, &misnamed, Some("subject alternative name")),
-        (&expired, &expired, Some("needs a new one")),
+        (&expired, &expired, Some("needs a new certificate")),
     ] {
         let (node, server) = (Node::new(), Rotating::start(shown, "t"));
         let target = eager(format!("https://{}/", server.address)).bearer_token("t");

@@ -411,7 +411,10 @@ fn settings_that_cannot_be_are_errors_that_say_why() {
         (https().ca_file(&one.key), ["one.key", "has no certificate"]),
         (https().client_certificate(&missing, &one.key), ["certificate", "missing.pem"]),
         (https().client_certificate(&one.certificate, &missing), ["key", "missing.pem"]),
-        (https().client_certificate(&one.certificate, &other.key), ["two.key", "belong together"]),
+        (
+            https().client_certificate(&one.certificate, &other.key),
+            ["two.key", "does not match the certificate"],
+        ),
         (eager("http://h/").ca_file(&authority.certificate), ["ca_file", "https://"]),
         (eager("http://h/").client_certificate("a", "b"), ["client_certificate", "https://"]),
         (Target::lines("h:1", TextEncoder::new()).ca_file("a"), ["ca_file", "only HTTP"]),

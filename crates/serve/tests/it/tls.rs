@@ -158,7 +158,10 @@ fn files_that_cannot_be_used_are_errors_that_say_which_and_why() {
         (error(&text, key), ["text has no certificate", "PEM file", "BEGIN CERTIFICATE"]),
         (error(certificate, certificate), ["server.crt has no key", "PEM", "BEGIN PRIVATE KEY"]),
         (error(certificate, &broken), ["broken", "not a valid PEM file", "key"]),
-        (error(certificate, &other_key), ["server.crt", "other.key", "belong together"]),
+        (
+            error(certificate, &other_key),
+            ["server.crt", "other.key", "does not match the certificate"],
+        ),
     ] {
         assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
         assert!(!text.contains("secret!!"), "{text}");
