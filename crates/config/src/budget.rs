@@ -4,7 +4,6 @@ use super::error::Problem;
 use super::tables::settings;
 use super::{Config, ConfigError};
 use std::path::Path;
-use tachometer_engine::limits::{MIN_BUDGET_MEMORY, MIN_BUDGET_PROCESSOR};
 use tachometer_engine::{Budget, Error};
 
 settings! {
@@ -34,23 +33,16 @@ impl BudgetConfig {
     /// # Errors
     /// Returns an error if a limit is below its minimum.
     pub fn apply(&self) -> Result<(), Error> {
-        let budget = Budget::new();
-        let budget = self.memory.map_or(budget, |bytes| budget.memory(bytes));
-        self.processor.map_or(budget, |share| budget.processor(share)).apply()
+        self.budget().apply()
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        if let Some(bytes) = self.memory.filter(|bytes| *bytes < MIN_BUDGET_MEMORY) {
-            let reason = format!("{bytes} bytes are below the minimum of {MIN_BUDGET_MEMORY}");
-            return Err(Problem::at(&["budget", "memory"], reason));
-        }
-        let is_valid = |share: &f64| (MIN_BUDGET_PROCESSOR..f64::INFINITY).contains(share);
-        if let Some(share) = self.processor.filter(|share| !is_valid(share)) {
-            let reason = format!(
-                "{share} is invalid; expected a fraction of one CPU from {MIN_BUDGET_PROCESSOR} up, such as 0.05"
-            );
-            return Err(Problem::at(&["budget", "processor"], reason));
-        }
-        Ok(())
+        self.budget().check().map_err(|error| Problem::of(&["budget"], error, &[]))
+    }
+
+    fn budget(&self) -> Budget {
+        let budget = Budget::new();
+        let budget = self.memory.map_or(budget, |bytes| budget.memory(bytes));
+        self.processor.map_or(budget, |share| budget.processor(share))
     }
 }

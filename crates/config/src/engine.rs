@@ -19,40 +19,41 @@ settings! {
         /// Address space reserved for each recording thread, in bytes.
         #[serde(deserialize_with = "crate::size::some")]
         pub arena_bytes: Option<usize>,
-        /// How recording threads and cuts are ordered; by default as the system allows.
+        /// How recording threads synchronize with snapshots. The default is `membarrier` if the
+        /// system supports it.
         pub barrier: Option<Barrier>,
     }
 }
 
-/// See [`Mode`].
+/// How recording threads synchronize with snapshots. See [`Mode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Barrier {
-    /// The kernel's barrier: records pay nothing.
+    /// The operating system's process-wide barrier, which adds no cost to updates.
     Membarrier,
-    /// A fence in every record.
+    /// A memory fence in every update.
     Fence,
 }
 
 settings! {
-    /// The aggregator: see [`EngineBuilder`].
+    /// The `[engine]` section. See [`EngineBuilder`].
     pub struct EngineConfig {
-        /// How often a snapshot is made.
+        /// The interval between snapshots.
         pub interval: Span = Span(DEFAULT_INTERVAL),
-        /// How long a cut waits for a thread that stopped inside a record.
+        /// How long a snapshot waits for a thread that is stuck inside an update or a group.
         pub cut_timeout: Span = Span(DEFAULT_CUT_TIMEOUT),
         /// Whether the engine records its own metrics.
         pub own_metrics: bool = true,
-        /// Labels that every series gets.
+        /// Labels to add to every series.
         pub labels: BTreeMap<String, String>,
     }
 }
 
 impl ProcessConfig {
-    /// Makes the settings; nothing if none is set.
+    /// Applies these settings to the process. Does nothing if none is set.
     ///
     /// # Errors
-    /// Those of [`ProcessSettings::apply`].
+    /// Returns the errors of [`ProcessSettings::apply`].
     pub fn apply(&self) -> Result<(), Error> {
         if *self == ProcessConfig::default() {
             return Ok(());
@@ -87,7 +88,7 @@ impl ProcessConfig {
 }
 
 impl EngineConfig {
-    /// An engine of these settings, still to be started.
+    /// Returns an engine builder with these settings.
     pub fn builder(&self) -> EngineBuilder {
         let builder = Engine::builder()
             .interval(self.interval.0)
@@ -106,7 +107,7 @@ impl EngineConfig {
             // Histograms too get the label.
             let checked = check_label_name(name, Kind::Histogram);
             let checked = checked.and_then(|()| check_label_value(name, value));
-            checked.map_err(|error| Problem::at(&["engine", "labels", name], error.to_string()))?;
+            checked.map_err(|error| Problem::at_key(&["engine", "labels", name], error))?;
         }
         Ok(())
     }

@@ -35,9 +35,16 @@ impl Problem {
         ConfigError::new(format!("`{}`: {}", self.path.join("."), self.reason))
     }
 
-    /// What a room says of one of its settings, as a problem of the key in the table at `path` that sets it; `names` has the keys that
-    /// are called otherwise.
-    #[cfg(any(feature = "http", feature = "history", feature = "notify", feature = "source"))]
+    /// A component's error, attributed to the key at `path` instead of the builder's setting.
+    pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> Problem {
+        match error {
+            tachometer_engine::Error::InvalidSetting { reason, .. } => Problem::at(path, reason),
+            other => Problem::at(path, other.to_string()),
+        }
+    }
+
+    /// A component's error, attributed to the key of the table at `path` that has the setting's
+    /// name. `names` maps settings to keys where the two differ.
     pub(super) fn of(
         path: &[&str],
         error: tachometer_engine::Error,
@@ -118,16 +125,32 @@ impl ConfigError {
 
 /// `message`, without the value that it quotes if there may be a secret at `path`, or seems to have been meant for one.
 pub(super) fn hidden(path: &[String], message: &str) -> String {
-    let message = message.trim_end();
+    let message = in_toml_terms(message.trim_end());
     // By name alone: a secret may have been written under the wrong table.
     let is_secret = path.iter().any(|key| SECRETS.contains(&&**key));
     if !message.starts_with("invalid ") || !is_secret {
-        return message.to_owned();
+        return message;
     }
     match message.rfind(", expected ") {
         Some(end) => format!("a value of the wrong type (not shown){}", &message[end..]),
         None => "an invalid value (not shown)".to_owned(),
     }
+}
+
+/// Replaces serde's name for the expected type with one that the author of a TOML file knows.
+fn in_toml_terms(message: &str) -> String {
+    let Some((found, expected)) = message.rsplit_once(", expected ") else {
+        return message.to_owned();
+    };
+    let expected = match expected {
+        "a sequence" => "a list; put the values in square brackets, even if there is only one",
+        "a map" => "a table, such as { name = \"value\" }",
+        "u16" | "u32" | "u64" | "usize" => "a whole number that is not negative",
+        "a nonzero u32" | "a nonzero u64" => "a whole number above 0",
+        "f64" => "a number",
+        other => other,
+    };
+    format!("{found}, expected {expected}")
 }
 
 fn line_and_column(text: &str, at: usize) -> (usize, usize) {

@@ -151,27 +151,17 @@ impl HistoryConfig {
     #[cfg(feature = "backend")]
     fn assemble_backend(&self, secrets: Secrets) -> Result<Option<Backend>, Problem> {
         let Some(url) = &self.backend else { return Ok(None) };
-        let requests = self.requests();
-        if requests.user.is_some()
-            && (requests.bearer_token.is_some() || requests.has_authorization())
-        {
-            let reason =
-                "expected one of `backend_user`, `backend_token` and the header Authorization";
-            return Err(Problem::at(&["history", "backend_user"], reason));
-        }
-        let mut builder = requests.apply(Backend::builder(url.reveal()), secrets, &["history"])?;
+        let builder = Backend::builder(url.reveal());
+        let mut builder = self.requests().apply(builder, secrets, &["history"])?;
         given!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
-        let wrong = |reason: String| Problem::at(&["history", "backend"], reason);
-        builder.build().map(Some).map_err(|error| match error {
-            Error::InvalidSetting { reason, .. } => wrong(reason),
-            other => wrong(other.to_string()),
-        })
+        builder.build().map(Some).map_err(|error| Problem::at_key(&["history", "backend"], error))
     }
 
     fn requests(&self) -> Requests<'_> {
         let (headers, bearer_token) = (&self.backend_headers, &self.backend_token);
         let connection = self.backend.as_ref().map(TargetUrl::connection);
         Requests {
+            prefix: "backend_",
             headers,
             user: connection.map_or(&None, |connection| &connection.user),
             password: connection.map_or(&None, |connection| &connection.password),
@@ -181,7 +171,7 @@ impl HistoryConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.requests().check_pairs(&["history"], "backend_")?;
+        self.requests().check(None, &["history"])?;
         let of_backend = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = of_backend.filter(|_| self.backend.is_none()) {
             return Err(Problem::at(&["history", key], "this key requires `backend`"));
@@ -193,7 +183,7 @@ impl HistoryConfig {
             HistoryConfig { backend, ..self.clone() }.assemble_backend(Secrets::Assumed)?;
         }
         if self.tiers.is_empty() {
-            let reason = "expected at least one, as { step = \"1s\", span = \"15m\" }";
+            let reason = "expected at least one tier, such as { step = \"1s\", span = \"15m\" }";
             return Err(Problem::at(&["history", "tiers"], reason));
         }
         #[cfg(feature = "history")]

@@ -13,6 +13,8 @@ use {
 
 #[derive(Clone, Debug)]
 pub(super) struct Requests<'a> {
+    /// The prefix of these keys in their table.
+    pub(super) prefix: &'static str,
     pub(super) headers: &'a BTreeMap<String, Secret>,
     pub(super) user: &'a Option<String>,
     pub(super) password: &'a Option<Secret>,
@@ -21,48 +23,50 @@ pub(super) struct Requests<'a> {
 }
 
 impl Requests<'_> {
+    /// The name of a key in its table. A prefix replaces the first word of `bearer_token`.
+    fn key(&self, name: &str) -> String {
+        match self.prefix {
+            "" => name.to_owned(),
+            prefix => format!("{prefix}{}", name.trim_start_matches("bearer_")),
+        }
+    }
+
     /// Checks that the table at `path` has at most one kind of credentials, and no half of a pair.
     /// `token` is whether the key `token` is set, if the table has such a key.
     pub(super) fn check(&self, token: Option<bool>, path: &[&str]) -> Result<(), Problem> {
-        let at = |key: &str, reason: &str| Problem::at(&[path, &[key]].concat(), reason);
-        self.check_pairs(path, "")?;
-        let ways = [
-            self.user.is_some(),
-            self.bearer_token.is_some(),
-            token == Some(true),
-            self.has_authorization(),
-        ];
-        if ways.iter().filter(|way| **way).count() > 1 {
-            let token = if token.is_some() { " `token`," } else { "" };
-            let reason = format!(
-                "expected one of `user` with `password`, `bearer_token`,{token} and the header Authorization"
-            );
-            return Err(at("bearer_token", &reason));
-        }
-        Ok(())
-    }
-
-    pub(super) fn has_authorization(&self) -> bool {
-        self.headers.keys().any(|header| header.eq_ignore_ascii_case("authorization"))
-    }
-
-    /// Checks that a user comes with a password, and a client certificate with its key. The table's
-    /// keys start with `prefix`.
-    pub(super) fn check_pairs(&self, path: &[&str], prefix: &str) -> Result<(), Problem> {
+        let wrong = |key: &str, reason| Err(Problem::at(&[path, &[key]].concat(), reason));
         let Connection { client_certificate, client_key, .. } = &self.connection;
-        for (first, second, is_whole) in [
-            ("user", "password", self.user.is_some() == self.password.is_some()),
+        for (pair, is_whole) in [
+            (["user", "password"], self.user.is_some() == self.password.is_some()),
             (
-                "client_certificate",
-                "client_key",
+                ["client_certificate", "client_key"],
                 client_certificate.is_some() == client_key.is_some(),
             ),
         ] {
             if !is_whole {
-                let key = format!("{prefix}{first}");
-                let reason = format!("expected both `{key}` and `{prefix}{second}`, or neither");
-                return Err(Problem::at(&[path, &[&key]].concat(), reason));
+                let [first, second] = pair.map(|name| self.key(name));
+                return wrong(
+                    &first,
+                    format!("expected both `{first}` and `{second}`, or neither"),
+                );
             }
+        }
+        let ways = [
+            ("bearer_token", self.bearer_token.is_some()),
+            ("token", token == Some(true)),
+            ("user", self.user.is_some()),
+            ("headers", self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"))),
+        ];
+        let mut ways = ways.into_iter().filter(|(_, is_set)| *is_set);
+        if let (Some((first, _)), Some(_)) = (ways.next(), ways.next()) {
+            let [user, password, bearer] =
+                ["user", "password", "bearer_token"].map(|name| self.key(name));
+            let token = if token.is_some() { " `token`," } else { "" };
+            let reason = format!(
+                "the credentials conflict; expected one of `{user}` with `{password}`, `{bearer}`,{token} or an \
+                 Authorization header"
+            );
+            return wrong(&self.key(first), reason);
         }
         Ok(())
     }
@@ -75,11 +79,9 @@ impl Requests<'_> {
         secrets: Secrets,
         path: &[&str],
     ) -> Result<B, Problem> {
-        let (http, is_backend) = (builder.http_mut(), path == ["history"]);
-        let [headers, token, password_key, proxy] = match is_backend {
-            true => ["backend_headers", "backend_token", "backend_password", "backend_proxy"],
-            false => ["headers", "bearer_token", "password", "proxy"],
-        };
+        let http = builder.http_mut();
+        let keys = ["headers", "bearer_token", "password", "proxy"].map(|name| self.key(name));
+        let [headers, token, password_key, proxy] = keys.each_ref().map(String::as_str);
         let get = |key, secret| secrets.credential(secret, &[path, &[key]].concat());
         for (name, value) in self.headers {
             http.header(name, get(headers, value)?);

@@ -254,7 +254,8 @@ impl Config {
             ("targets", self.targets.len(), MAX_PUSH_TARGETS),
         ] {
             if count > limit {
-                let reason = format!("there are {count}, the limit is {limit}");
+                let reason =
+                    format!("there are {count} of these sections, but the limit is {limit}");
                 return Err(Problem::at(&[section], reason));
             }
         }
@@ -338,7 +339,9 @@ fn read(path: &Path) -> Result<String, ConfigError> {
         ))
     })?;
     let text = read_at_most(file, MAX_CONFIG_BYTES)
-        .map_err(|error| ConfigError::new(format!("it cannot be read: {error}")))?
-        .ok_or_else(|| ConfigError::new(format!("it is longer than {MAX_CONFIG_BYTES} bytes")))?;
+        .map_err(|error| ConfigError::new(format!("the file cannot be read: {error}")))?
+        .ok_or_else(|| {
+            ConfigError::new(format!("the file is longer than {MAX_CONFIG_BYTES} bytes"))
+        })?;
     decoded(&text).map_err(ConfigError::new)
 }

@@ -110,11 +110,15 @@ impl ListenerConfig {
             return wrong("tls", NO_TLS);
         }
         #[cfg(feature = "http")]
-        self.assemble(Secrets::Assumed)?
-            .check_settings()
-            .map_err(|error| Problem::of(&["listener"], error, &[("basic_auth", "users")]))?;
+        self.assemble(Secrets::Assumed)?.check_settings().map_err(problem)?;
         Ok(())
     }
+}
+
+/// Attributes an error of the builder to its key.
+#[cfg(feature = "http")]
+fn problem(error: Error) -> Problem {
+    Problem::of(&["listener"], error, &[("basic_auth", "users"), ("bearer_token", "bearer_tokens")])
 }
 
 const NO_TLS: &str = "this program was built without TLS; enable the feature `tls` of tachometer, or remove `certificate` and `key`";
@@ -162,7 +166,9 @@ impl ListenerConfig {
         if !self.enabled {
             return Ok(None);
         }
-        self.bind_builder(self.builder()?, engine).map(Some)
+        let builder = self.builder()?;
+        builder.check_settings().map_err(|error| problem(error).of_setting("listener"))?;
+        self.bind_builder(builder, engine).map(Some)
     }
 
     /// Binds `builder` to the configured address, regardless of `enabled`.
@@ -189,9 +195,8 @@ impl ListenerConfig {
             return Ok(());
         }
         let builder = self.assemble(Secrets::LookedUp)?;
-        // A password or token that cannot be one is told of by its key.
-        builder.check_settings().map_err(|error| Problem::at(&["listener"], error.to_string()))?;
-        builder.check_files().map_err(|error| Problem::at(&["listener", "tls"], error.to_string()))
+        builder.check_settings().map_err(problem)?;
+        builder.check_files().map_err(|error| Problem::at_key(&["listener", "tls"], error))
     }
 
     fn assemble(&self, secrets: Secrets) -> Result<ListenerBuilder, Problem> {

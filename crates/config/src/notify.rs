@@ -94,7 +94,7 @@ impl NotifyConfig {
     fn requests(&self) -> Requests<'_> {
         let NotifyConfig { headers, user, password, bearer_token, .. } = self;
         let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.urls) };
-        Requests { headers, user, password, bearer_token, connection }
+        Requests { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {

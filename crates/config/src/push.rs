@@ -164,7 +164,7 @@ impl TargetConfig {
 #[cfg(not(all(feature = "grpc", feature = "json", feature = "remote-write")))]
 fn not_built(name: &str, key: &str, feature: &str) -> Problem {
     let reason = format!(
-        "this program was built without support for it; enable the feature `{feature}` of tachometer"
+        "this program was built without support for this value; enable the feature `{feature}` of tachometer"
     );
     Problem::at(&["targets", name, key], reason)
 }

@@ -85,7 +85,7 @@ impl<'de> Deserialize<'de> for Figures {
         match u8::deserialize(deserializer) {
             Ok(figures @ 1..=3) => Ok(Figures(Precision::of(figures))),
             // Without the value: where any key may stand, a secret may have been written by mistake.
-            Ok(_) | Err(_) => Err(D::Error::custom("expected 1, 2 or 3: significant figures")),
+            Ok(_) | Err(_) => Err(D::Error::custom("expected 1, 2 or 3 significant figures")),
         }
     }
 }

@@ -48,7 +48,10 @@ impl RulesConfig {
             return Err(Problem::at(&["rules", "interval"], "expected more than 0s"));
         }
         if self.files.len() > MAX_RULE_FILES {
-            let reason = format!("there are {}, the limit is {MAX_RULE_FILES}", self.files.len());
+            let reason = format!(
+                "there are {} rule files, but the limit is {MAX_RULE_FILES}",
+                self.files.len()
+            );
             return Err(Problem::at(&["rules", "files"], reason));
         }
         Ok(())
@@ -61,7 +64,7 @@ impl RulesConfig {
         let files: Vec<_> = self.files.iter().map(|file| file.display().to_string()).collect();
         let mut line = format!("rules: {}, every {}", files.join(", "), self.interval);
         if let Some(file) = &self.state_file {
-            line += &format!("; alerts are kept in {}", file.display());
+            line += &format!("; alert state is saved in {}", file.display());
         }
         Some(line)
     }

@@ -65,7 +65,8 @@ impl Secret {
         };
         // A line's end is there because something was piped in, and can be in no header.
         let text = text.map(|text| text.trim_end_matches(['\r', '\n']).to_owned());
-        let text = text.map_err(|error| format!("no secret {}: {error}", self.place()))?;
+        let text =
+            text.map_err(|error| format!("cannot read the secret {}: {error}", self.place()))?;
         if text.is_empty() {
             Err(format!("the secret {} is empty", self.place()))
         } else {

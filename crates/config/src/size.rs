@@ -16,12 +16,12 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
         return Err(format!("invalid size {text:?}, expected {text}iB or {text}B"));
     }
     ::parse_size::parse_size(text).map_err(|_| {
-        format!("invalid size {text:?}, expected a number of bytes, or a size as in \"256MiB\"")
+        format!("invalid size {text:?}, expected a number of bytes, or a size such as \"256MiB\"")
     })
 }
 
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "expected a number of bytes, or a size as in \"256MiB\"")]
+#[serde(untagged, expecting = "expected a number of bytes, or a size such as \"256MiB\"")]
 enum Size<N> {
     Bytes(N),
     Text(String),

@@ -156,7 +156,7 @@ impl SourceConfig {
     fn requests(&self) -> Requests<'_> {
         let SourceConfig { headers, user, password, bearer_token, .. } = self;
         let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.url) };
-        Requests { headers, user, password, bearer_token, connection }
+        Requests { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {

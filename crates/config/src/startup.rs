@@ -60,7 +60,7 @@ impl Config {
         shared.scrape.check()?;
         let labels = shared.external_labels.clone().into_iter().collect();
         checked_labels(labels, Kind::Gauge)
-            .map_err(|error| Problem::at(&["rules", "external_labels"], error.to_string()))?;
+            .map_err(|error| Problem::at_key(&["rules", "external_labels"], error))?;
         self.check_history()?;
         #[cfg(feature = "http")]
         self.listener.check_outside()?;

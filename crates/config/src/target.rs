@@ -228,7 +228,7 @@ impl TargetConfig {
             client_key: self.client_key.clone(),
             ..Connection::of(&self.url)
         };
-        Requests { headers, user, password, bearer_token, connection }
+        Requests { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {

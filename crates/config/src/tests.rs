@@ -39,7 +39,11 @@ fn the_example_has_every_key_and_no_other() {
         not(feature = "push"),
         all(feature = "grpc", feature = "remote-write", feature = "tls")
     ))]
-    Config::parse(&text).unwrap();
+    // The example shows both kinds of credentials for the backend, of which a file may set one.
+    for unset in [&["backend_token"][..], &["backend_user", "backend_password"]] {
+        let lines = text.lines().filter(|line| !unset.iter().any(|key| line.starts_with(key)));
+        Config::parse(&lines.collect::<Vec<_>>().join("\n")).unwrap();
+    }
 }
 
 #[test]

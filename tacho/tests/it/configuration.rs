@@ -113,7 +113,7 @@ fn a_file_is_checked_with_what_it_names() {
     };
     fails(
         &[],
-        "tacho.toml, line 16, column 1: `targets.store.bearer_token`: no secret in the variable",
+        "tacho.toml, line 16, column 1: `targets.store.bearer_token`: cannot read the secret in the variable",
     );
     fails(
         &[token, ("TACHOMETER_TARGETS_STORE_JOB", SECRET)],
@@ -124,7 +124,10 @@ fn a_file_is_checked_with_what_it_names() {
         "the variable TACHOMETER_LISTENER_USERS",
     );
     std::fs::remove_file(&password).expect("the file is there");
-    fails(&[token], "tacho.toml, line 12, column 1: `listener.users.ann`: no secret in the file");
+    fails(
+        &[token],
+        "tacho.toml, line 12, column 1: `listener.users.ann`: cannot read the secret in the file",
+    );
     std::fs::write(&password, "").expect("the file is written");
     fails(&[token], "is empty");
     std::fs::write(&file, text.replace("[engine]", "[engine")).expect("the file is written");

@@ -39,7 +39,10 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
         assert_eq!(Config::parse(&written).unwrap(), config);
     }
     let both = "backend_user = 'u'\nbackend_password = 'p'\nbackend_token = 't'";
-    assert!(startup_error(&format!("{}\n{both}", SECTIONS[3].0)).contains("expected one of"));
+    let error = startup_error(&format!("{}\n{both}", SECTIONS[3].0));
+    let expected = "`history.backend_token`: the credentials conflict; expected one of `backend_user` with \
+                    `backend_password`, `backend_token`, or an Authorization header";
+    assert!(error.ends_with(expected), "{error}");
     let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
     assert!(error.contains("no `url`"), "{error}");
 }

@@ -1,12 +1,9 @@
-//! The configuration: every key, its default, and what is said of wrong ones.
+//! The configuration: every key, its default, and the errors for invalid values.
 
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use tachometer::config::{Config, ConfigError, Secret};
+use tachometer::config::{Config, ConfigError};
 
-const NOTHING: [(&str, &str); 0] = [];
-
-fn error_of(text: &str) -> ConfigError {
+pub fn error_of(text: &str) -> ConfigError {
     Config::parse(text).expect_err(text)
 }
 
@@ -35,7 +32,7 @@ fn a_wrong_value_is_named_with_its_key_and_what_was_expected() {
             "own_metrics = \"yes\"",
             "`own_metrics`: invalid type: string \"yes\", expected a boolean",
         ),
-        ("labels = 3", "`labels`: invalid type: integer `3`, expected a map"),
+        ("labels = 3", "`labels`: invalid type: integer `3`, expected a table"),
         ("labels = { node = 3 }", "expected a string"),
     ];
     for (line, expected) in wrong {
@@ -47,43 +44,6 @@ fn a_wrong_value_is_named_with_its_key_and_what_was_expected() {
     assert!(text.contains("expected `membarrier` or `fence`"), "{text}");
     let error = error_of("[engine]\ninterval = \n");
     assert_eq!(error.place.map(|place| place.0), Some(2), "{error}");
-}
-
-#[test]
-fn the_environment_overrides_single_keys() {
-    let environment = [
-        ("TACHOMETER_ENGINE_INTERVAL", "250ms"),
-        ("TACHOMETER_ENGINE_OWN_METRICS", "false"),
-        ("TACHOMETER_ENGINE_LABELS", "{ node = \"n2\" }"),
-        ("TACHOMETER_LISTENER_ADDRESS", "[::1]:0"),
-        ("TACHOMETER_PROCESS_MAX_SHARDS", "7"),
-        ("HOME", "/root"),
-    ];
-    let text = "[engine]\ninterval = \"3s\"\ncut_timeout = \"5ms\"\n";
-    let (config, names) = Config::parse_with(text, environment).unwrap();
-    assert_eq!(config.engine.interval.0, Duration::from_millis(250));
-    assert_eq!(config.engine.cut_timeout.0, Duration::from_millis(5), "kept");
-    assert!(!config.engine.own_metrics);
-    assert_eq!(config.engine.labels["node"], "n2");
-    assert_eq!(config.listener.address, "[::1]:0");
-    assert_eq!(config.process.max_shards, Some(7));
-    assert_eq!(names.len(), 5);
-    assert_eq!(Config::parse_with(text, NOTHING).unwrap().0, Config::parse(text).unwrap());
-}
-
-#[test]
-fn a_wrong_variable_is_named() {
-    let wrong = [
-        ("TACHOMETER_ENGINE_INTERVALL", "1s", "unknown field `intervall`"),
-        ("TACHOMETER_ENGINE_INTERVAL", "5", "5 has no unit"),
-        ("TACHOMETER_ENGINE_OWN_METRICS", "perhaps", "expected a boolean"),
-        ("TACHOMETER_MOTOR_SPEED", "1", "unknown field `motor`"),
-        ("TACHOMETER_SPEED", "1", "does not name a configuration key"),
-    ];
-    for (name, value, expected) in wrong {
-        let error = Config::parse_with("", [(name, value)]).unwrap_err().to_string();
-        assert!(error.contains(name) && error.contains(expected), "{error}");
-    }
 }
 
 #[test]
@@ -132,13 +92,13 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         ),
         ("[process]\narena_bytes = 1", 2, "`process.arena_bytes`: 1 is outside the range"),
         ("[recording]\ndefault_precision = 4", 2, "`default_precision`: expected 1, 2 or 3"),
-        ("[recording]\ndefault_precision = \"two\"", 2, "expected 1, 2 or 3: significant figures"),
+        ("[recording]\ndefault_precision = \"two\"", 2, "expected 1, 2 or 3 significant figures"),
         ("[recording.precision]\n\"raft*x\" = 1", 2, "expected a metric name"),
         ("[recording]\nfamily_limit = 0", 2, "`recording.family_limit`: 0 is not between 1 and"),
         (
             "[recording]\nsample_every = 0",
             2,
-            "`sample_every`: invalid value: integer `0`, expected a nonzero u32",
+            "`sample_every`: invalid value: integer `0`, expected a whole number above 0",
         ),
         ("[recording]\nsample_every = 2000000", 2, "is outside the range 1 to 1048576"),
         ("[history]\n\ntiers = []", 3, "`history.tiers`: expected at least one"),
@@ -154,151 +114,6 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
     config.recording.family_limit = 0;
     let error = config.check().unwrap_err();
     assert!(error.place.is_none() && error.reason.contains("`recording.family_limit`"), "{error}");
-}
-
-#[test]
-fn keys_inside_of_tables_are_overridden_too() {
-    let text =
-        "[engine.labels]\ndata_center = \"a\"\n[targets.my-store]\ntype = \"victoria-metrics\"\n";
-    let environment = [
-        ("TACHOMETER_ENGINE_LABELS_DATA_CENTER", "b"),
-        ("TACHOMETER_ENGINE_LABELS_NODE", "n7"),
-        ("TACHOMETER_RECORDING_PRECISION", "{ \"raft_*\" = 1 }"),
-        ("TACHOMETER_RECORDING_DEFAULT_PRECISION", "3"),
-        ("TACHOMETER_RECORDING_SAMPLE_EVERY", "64"),
-        ("TACHOMETER_LISTENER_ALLOW", "[\"10.0.0.0/8\"]"),
-        ("TACHOMETER_LISTENER_REQUEST_TIME", "2s"),
-        ("TACHOMETER_LISTENER_USERS_ANN", "12345"),
-        ("TACHOMETER_PUSH_FLUSH_WITHIN", "3s"),
-        ("TACHOMETER_TARGETS_MY_STORE_URL", "http://store:8428"),
-        ("TACHOMETER_TARGETS_MY_STORE_SPOOL_BYTES", "4096"),
-        ("TACHOMETER_TARGETS_EDGE_GATEWAY_TYPE", "pushgateway"),
-        ("TACHOMETER_TARGETS_EDGE_GATEWAY_URL", "http://gateway:9091"),
-        ("TACHOMETER_TARGETS_EDGE_GATEWAY_JOB", "nightly"),
-        ("TACHOMETER_TARGETS_EDGE_GATEWAY_GROUPING_INSTANCE", "i-1"),
-    ];
-    let (config, names) = Config::parse_with(text, environment).unwrap();
-    assert_eq!(names.len(), environment.len());
-    assert_eq!(config.engine.labels["data_center"], "b");
-    assert_eq!(config.engine.labels["node"], "n7");
-    assert_eq!(config.recording.precision["raft_*"].0, tachometer::Precision::One);
-    assert_eq!(config.recording.default_precision.0, tachometer::Precision::Three);
-    assert_eq!(config.recording.sample_every.get(), 64);
-    assert_eq!(config.listener.allow, ["10.0.0.0/8"]);
-    assert_eq!(config.listener.request_time.0, Duration::from_secs(2));
-    assert_eq!(
-        config.listener.users["ann"].reveal().unwrap(),
-        "12345",
-        "a password of digits is a text"
-    );
-    assert_eq!(config.push.flush_within.0, Duration::from_secs(3));
-    assert_eq!(config.targets.len(), 2);
-    assert_eq!(config.targets["my-store"].url.as_ref().unwrap().to_string(), "http://store:8428");
-    assert_eq!(config.targets["my-store"].spool_bytes, 4096);
-    assert_eq!(config.targets["edge_gateway"].job.as_deref(), Some("nightly"));
-    assert_eq!(config.targets["edge_gateway"].grouping["instance"], "i-1");
-}
-
-#[test]
-fn who_is_to_blame_is_named_variable_or_line() {
-    let text = "[targets.store]\ntype = \"victoria-metrics\"\njob = \"j\"\nurl = \"http://h\"\n";
-    let error = Config::parse_with(text, NOTHING).unwrap_err();
-    assert_eq!(error.place, Some((3, 1)), "{error}");
-    // The variable sets the very key.
-    let text = text.replace("job = \"j\"\n", "");
-    let error =
-        Config::parse_with(&text, [("TACHOMETER_TARGETS_STORE_INTERVAL", "1ms")]).unwrap_err();
-    assert!(
-        error.reason.contains("TACHOMETER_TARGETS_STORE_INTERVAL") && error.place.is_none(),
-        "{error}"
-    );
-    assert!(error.reason.contains("`targets.store.interval`: 1ms is below 10ms"), "{error}");
-    // The variables make a target that lacks something.
-    let error = Config::parse_with("", [("TACHOMETER_TARGETS_EDGE_URL", "http://h")]).unwrap_err();
-    assert!(error.reason.contains("TACHOMETER_TARGETS_EDGE_URL"), "{error}");
-    assert!(error.reason.contains("has no `type`; expected one of \"http\""), "{error}");
-}
-
-/// Wherever a secret stands, and however wrong what stands around it is, nothing shows it.
-#[test]
-fn no_error_shows_a_secret() {
-    let secret = "hunter2";
-    let texts = [
-        "[listener.users]\nann = hunter2",
-        "[listener.users]\nann = \"hunter2",
-        "[listener.users]\nann = [\"hunter2\"]",
-        "[listener.users]\nann = { text = \"hunter2\" }",
-        "[listener]\nusers = \"ann:hunter2\"",
-        "[listener]\nusers = [\"ann:hunter2\"]",
-        "[listener]\nbearer_tokens = \"hunter2\"",
-        "[listener]\nbearer_tokens = [\"hunter2\", 7]",
-        "[listener]\nbearer_tokens = [\"hunter2\"\n",
-        "listener = \"hunter2\"",
-        "[listener.users]\nann = \"\"\"\nx=hunter2=y\n",
-        "[listener.users]\nann = \"\"\"\nx=1\nhunter2=\\q\n\"\"\"",
-        "[listener.users]\n\"ann:x\" = \"hunter2\"",
-        "[targets.t]\npassword = \"hunter2\"",
-        "[targets.t]\ntype = \"graphite\"\naddress = \"a:1\"\nbearer_token = \"hunter2\"",
-        "[targets.t]\nheaders = \"Authorization: hunter2\"",
-        "[targets.t.headers]\nAuthorization = 7\nCookie = \"hunter2\"",
-        "[targets.t]\ntype = \"http\"\nurl = \"http://me:hunter2@host/\"\nformat = \"text\"",
-        "[targets.t]\ntype = \"http\"\nurl = \"http://h/?token=hunter2 x\"\nformat = \"text\"",
-        "[targets.t]\ntype = \"http\"\nurl = \"hunter2\"\nformat = \"text\"",
-        "[targets.t]\ntype = \"http\"\nurl = \"http://h\"\nformat = \"text\"\nuser = \"a\"\npassword = \"hunter2\"\n\
-         bearer_token = \"hunter2\"",
-        "targets = \"hunter2\"",
-    ];
-    for text in texts {
-        let error = error_of(text);
-        for shown in [error.to_string(), format!("{error:?}")] {
-            assert!(!shown.contains(secret), "{text}: {shown}");
-        }
-        assert!(error.place.is_some(), "{text}: {error}");
-    }
-    let variables = [
-        ("TACHOMETER_LISTENER_USERS", "hunter2"),
-        ("TACHOMETER_LISTENER_BEARER_TOKENS", "hunter2"),
-        ("TACHOMETER_LISTENER_USER_ANN", "hunter2"),
-        ("TACHOMETER_TARGETS_T_HEADERS", "Bearer hunter2"),
-        ("TACHOMETER_TARGETS_T_PASSWORD", "hunter2"),
-        ("TACHOMETER_TARGETS_T", "hunter2"),
-        ("TACHOMETER_TARGETS", "hunter2"),
-        ("TACHOMETER_TARGETS_T_URL", "http://me:hunter2@h"),
-    ];
-    for (name, value) in variables {
-        let error = Config::parse_with("", [(name, value)]).unwrap_err().to_string();
-        assert!(error.contains(name) && !error.contains(secret), "{error}");
-    }
-}
-
-#[test]
-fn a_secret_is_in_nothing_that_is_shown_of_a_configuration() {
-    let text = r#"
-        [listener]
-        bearer_tokens = ["hunter2", { env = "TOKEN" }]
-        users = { ann = "hunter2" }
-        [targets.t]
-        type = "http"
-        url = "http://h/p?token=hunter2"
-        format = "text"
-        user = "me"
-        password = "hunter2"
-        headers = { Cookie = "hunter2" }
-    "#;
-    let config = Config::parse(text).unwrap();
-    let written = toml::to_string(&config).unwrap();
-    for shown in
-        [format!("{config:?}"), format!("{config:#?}"), config.description(), written.clone()]
-    {
-        assert!(!shown.contains("hunter2"), "{shown}");
-        assert!(
-            shown.contains("TOKEN") && shown.contains("http://h/p"),
-            "where it is may be shown: {shown}"
-        );
-    }
-    // What was written is a configuration, whose secrets are to be filled in.
-    let again = Config::parse(&written).unwrap();
-    assert_eq!(toml::to_string(&again).unwrap(), written);
 }
 
 #[test]
@@ -428,7 +243,7 @@ fn rules_handlers_health_and_backend_are_configured() {
     for expected in [
         "alerts are sent to a: webhook at https://chat",
         "queries are answered by http://h:9090",
-        "rules: a.yml, every 1s; alerts are kept in s.json",
+        "rules: a.yml, every 1s; alert state is saved in s.json",
     ] {
         assert!(description.contains(expected), "{description}");
     }
@@ -470,56 +285,4 @@ fn rule_files_that_are_named_are_read_and_checked() {
     notifier.shutdown(Duration::ZERO);
     std::fs::remove_dir_all(&folder).unwrap();
     assert!(Config::default().rule_manager().unwrap().is_none());
-}
-
-#[test]
-fn a_secret_under_the_wrong_table_is_not_shown() {
-    for (text, key) in [
-        ("[recording.precision]\npassword = \"hunter2\"", "`password`"),
-        ("[recording.precision]\ntoken = [\"hunter2\"]", "`token`"),
-        ("[recording]\nprecision = { headers = { x = \"hunter2\" } }", "`headers`"),
-        ("[recording.precision]\nurl = \"http://me:hunter2@h\"", "`url`"),
-        ("[engine]\nlabels = { password = 1234567 }", "`password`"),
-        ("[engine]\npassword = \"hunter2\"", "`password`"),
-        ("password = \"hunter2\"", "`password`"),
-    ] {
-        let error = Config::parse(text).unwrap_err();
-        assert!(error.to_string().contains(key), "{error}");
-        assert!(!format!("{error} {error:?}").contains("hunter2"), "{error}");
-        assert!(!error.reason.contains("1234567"), "{error}");
-    }
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-struct Holder {
-    password: Secret,
-}
-
-#[test]
-fn a_secret_is_read_from_where_it_is_and_shown_nowhere() {
-    let folder = std::env::temp_dir().join(format!("tachometer-secret-{}", std::process::id()));
-    std::fs::write(&folder, "hunter2\n").unwrap();
-    let places =
-        ["password = \"hunter2\"".to_owned(), format!("password = {{ file = {folder:?} }}")];
-    for text in places {
-        let holder: Holder = toml::from_str(&text).unwrap();
-        assert_eq!(holder.password.reveal().unwrap(), "hunter2");
-        assert!(!format!("{holder:?}").contains("hunter2"));
-        assert!(!toml::to_string(&holder).unwrap().contains("hunter2"));
-    }
-    std::fs::write(&folder, "\n").unwrap();
-    let error = Secret::file(&folder).reveal().unwrap_err();
-    assert!(error.contains("is empty"), "{error}");
-    std::fs::remove_file(&folder).unwrap();
-    let error = Secret::file(&folder).reveal().unwrap_err();
-    assert!(error.contains(folder.to_str().unwrap()), "{error}");
-    let error = Secret::env("TACHOMETER_NO_SUCH_VARIABLE").reveal().unwrap_err();
-    assert!(error.contains("TACHOMETER_NO_SUCH_VARIABLE"), "{error}");
-    for number in ["12345678", "1.25", "true", "-7", "[7]", "1979-05-27"] {
-        let error = toml::from_str::<Holder>(&format!("password = {number}")).unwrap_err();
-        let message = error.message();
-        assert!(message.contains("expected") && !message.contains(number), "{message}");
-    }
-    let error = toml::from_str::<Holder>("password = { fil = \"x\" }").unwrap_err();
-    assert!(error.to_string().contains("expected `file` or `env`"), "{error}");
 }

@@ -112,13 +112,13 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
         ("address = \"localhost:99999\"", "address", "expected an address and a port"),
         ("address = \"unix:\"", "address", "\"unix:/run/tachometer.sock\""),
         ("socket_mode = 0o1777", "socket_mode", "from 0o000 to 0o777"),
-        ("socket_mode = \"rw\"", "socket_mode", "expected u32"),
+        ("socket_mode = \"rw\"", "socket_mode", "expected a whole number"),
         ("prefix = \"no slash\"", "prefix", "begins with a slash"),
         ("allow = [\"10.0.0.0/8\", \"10.1.2.3/8\"]", "allow", "write 10.0.0.0/8"),
-        ("allow = \"everybody\"", "allow", "expected a sequence"),
+        ("allow = \"everybody\"", "allow", "expected a list; put the values in square brackets"),
         ("users = { \"a:b\" = \"x\" }", "users", "must not contain a colon"),
         ("connections = 0", "connections", "0 is not between 1 and 65536"),
-        ("connections = -1", "connections", "expected usize"),
+        ("connections = -1", "connections", "expected a whole number that is not negative"),
         ("header_bytes = 1", "header_bytes", "1 is not between 256 and 1048576"),
         ("request_time = \"1h\"", "request_time", "is not between 10ms and 90s"),
         ("request_time = 5", "request_time", "5 has no unit"),
@@ -155,7 +155,11 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
         "{error}"
     );
     let error = bind("bearer_tokens = [\"hunter\u{e9}2\"]");
-    assert!(error.contains("visible ASCII") && !error.contains("hunter"), "{error}");
+    let expected =
+        "`listener.bearer_tokens`: a token must consist of one or more visible ASCII characters";
+    assert_eq!(error, format!("setting listener: {expected}"));
+    let config = Config::parse("listener.bearer_tokens = ['hunter\u{e9}2']").unwrap();
+    assert_eq!(config.check_for_startup(&Default::default()).unwrap_err().reason, expected);
 }
 
 /// A file that sets up encryption and credentials, with a real Prometheus that has what it takes to scrape it, and one that

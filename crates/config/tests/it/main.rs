@@ -2,10 +2,12 @@
 
 mod budget;
 mod connections;
+mod environment;
 mod keys;
 mod listener;
 mod queries;
 mod rule_files;
 mod scrape;
+mod secrets;
 mod targets;
 mod written;

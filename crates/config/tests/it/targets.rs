@@ -176,7 +176,12 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
             4,
             "graphite targets do not have this key",
         ),
-        (gateway, "ca_file = \"/c\"", 5, "`targets.t.ca_file`: it requires an https:// URL"),
+        (
+            gateway,
+            "ca_file = \"/c\"",
+            5,
+            "`targets.t.ca_file`: this setting requires an https:// URL",
+        ),
         (gateway, "client_key = \"/c\"", 1, "both `client_certificate` and `client_key`"),
         (gateway, "gzip = \"yes\"", 5, "expected a boolean"),
     ];
@@ -202,7 +207,10 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
     }
     let many: String = (0..33).map(|n| format!("[targets.t{n}]\n{gateway}\n")).collect();
     let error = Config::parse(&many).unwrap_err().to_string();
-    assert!(error.contains("`targets`: there are 33, the limit is 32"), "{error}");
+    assert!(
+        error.contains("`targets`: there are 33 of these sections, but the limit is 32"),
+        "{error}"
+    );
     // Known only when it is looked up.
     let text = format!(
         "[targets.t]\n{gateway}\nbearer_token = {{ env = \"TACHOMETER_NO_SUCH_VARIABLE\" }}"

@@ -77,6 +77,17 @@ impl Budget {
     /// # Errors
     /// Returns an error if a limit is below its minimum, or if the CPU fraction is not finite.
     pub fn apply(self) -> Result<(), Error> {
+        self.check()?;
+        memory::set(self.memory);
+        processor::set(self.processor);
+        Ok(())
+    }
+
+    /// Validates the budget without applying it.
+    ///
+    /// # Errors
+    /// Returns the errors of [`Budget::apply`].
+    pub fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if let Some(bytes) = self.memory.filter(|bytes| *bytes < MIN_BUDGET_MEMORY) {
             return invalid(
@@ -92,8 +103,6 @@ impl Budget {
             );
             return invalid("processor", reason);
         }
-        memory::set(self.memory);
-        processor::set(self.processor);
         Ok(())
     }
 }

@@ -1,0 +1,115 @@
+//! Environment variables that override keys.
+
+use std::time::Duration;
+use tachometer::config::Config;
+
+const NOTHING: [(&str, &str); 0] = [];
+
+#[test]
+fn the_environment_overrides_single_keys() {
+    let environment = [
+        ("TACHOMETER_ENGINE_INTERVAL", "250ms"),
+        ("TACHOMETER_ENGINE_OWN_METRICS", "false"),
+        ("TACHOMETER_ENGINE_LABELS", "{ node = \"n2\" }"),
+        ("TACHOMETER_LISTENER_ADDRESS", "[::1]:0"),
+        ("TACHOMETER_PROCESS_MAX_SHARDS", "7"),
+        ("HOME", "/root"),
+    ];
+    let text = "[engine]\ninterval = \"3s\"\ncut_timeout = \"5ms\"\n";
+    let (config, names) = Config::parse_with(text, environment).unwrap();
+    assert_eq!(config.engine.interval.0, Duration::from_millis(250));
+    assert_eq!(config.engine.cut_timeout.0, Duration::from_millis(5), "kept");
+    assert!(!config.engine.own_metrics);
+    assert_eq!(config.engine.labels["node"], "n2");
+    assert_eq!(config.listener.address, "[::1]:0");
+    assert_eq!(config.process.max_shards, Some(7));
+    assert_eq!(names.len(), 5);
+    assert_eq!(Config::parse_with(text, NOTHING).unwrap().0, Config::parse(text).unwrap());
+}
+
+#[test]
+fn a_wrong_variable_is_named() {
+    let wrong = [
+        ("TACHOMETER_ENGINE_INTERVALL", "1s", "unknown field `intervall`"),
+        ("TACHOMETER_ENGINE_INTERVAL", "5", "5 has no unit"),
+        ("TACHOMETER_ENGINE_OWN_METRICS", "perhaps", "expected a boolean"),
+        ("TACHOMETER_MOTOR_SPEED", "1", "unknown field `motor`"),
+        ("TACHOMETER_SPEED", "1", "does not name a configuration key"),
+    ];
+    for (name, value, expected) in wrong {
+        let error = Config::parse_with("", [(name, value)]).unwrap_err().to_string();
+        assert!(error.contains(name) && error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn keys_inside_of_tables_are_overridden_too() {
+    let text =
+        "[engine.labels]\ndata_center = \"a\"\n[targets.my-store]\ntype = \"victoria-metrics\"\n";
+    let environment = [
+        ("TACHOMETER_ENGINE_LABELS_DATA_CENTER", "b"),
+        ("TACHOMETER_ENGINE_LABELS_NODE", "n7"),
+        ("TACHOMETER_RECORDING_PRECISION", "{ \"raft_*\" = 1 }"),
+        ("TACHOMETER_RECORDING_DEFAULT_PRECISION", "3"),
+        ("TACHOMETER_RECORDING_SAMPLE_EVERY", "64"),
+        ("TACHOMETER_LISTENER_ALLOW", "[\"10.0.0.0/8\"]"),
+        ("TACHOMETER_LISTENER_REQUEST_TIME", "2s"),
+        ("TACHOMETER_LISTENER_USERS_ANN", "12345"),
+        ("TACHOMETER_PUSH_FLUSH_WITHIN", "3s"),
+        ("TACHOMETER_TARGETS_MY_STORE_URL", "http://store:8428"),
+        ("TACHOMETER_TARGETS_MY_STORE_SPOOL_BYTES", "4096"),
+        ("TACHOMETER_TARGETS_EDGE_GATEWAY_TYPE", "pushgateway"),
+        ("TACHOMETER_TARGETS_EDGE_GATEWAY_URL", "http://gateway:9091"),
+        ("TACHOMETER_TARGETS_EDGE_GATEWAY_JOB", "nightly"),
+        ("TACHOMETER_TARGETS_EDGE_GATEWAY_GROUPING_INSTANCE", "i-1"),
+    ];
+    let (config, names) = Config::parse_with(text, environment).unwrap();
+    assert_eq!(names.len(), environment.len());
+    assert_eq!(config.engine.labels["data_center"], "b");
+    assert_eq!(config.engine.labels["node"], "n7");
+    assert_eq!(config.recording.precision["raft_*"].0, tachometer::Precision::One);
+    assert_eq!(config.recording.default_precision.0, tachometer::Precision::Three);
+    assert_eq!(config.recording.sample_every.get(), 64);
+    assert_eq!(config.listener.allow, ["10.0.0.0/8"]);
+    assert_eq!(config.listener.request_time.0, Duration::from_secs(2));
+    assert_eq!(
+        config.listener.users["ann"].reveal().unwrap(),
+        "12345",
+        "a password of digits is a text"
+    );
+    assert_eq!(config.push.flush_within.0, Duration::from_secs(3));
+    assert_eq!(config.targets.len(), 2);
+    assert_eq!(config.targets["my-store"].url.as_ref().unwrap().to_string(), "http://store:8428");
+    assert_eq!(config.targets["my-store"].spool_bytes, 4096);
+    assert_eq!(config.targets["edge_gateway"].job.as_deref(), Some("nightly"));
+    assert_eq!(config.targets["edge_gateway"].grouping["instance"], "i-1");
+}
+
+#[test]
+fn who_is_to_blame_is_named_variable_or_line() {
+    let text = "[targets.store]\ntype = \"victoria-metrics\"\njob = \"j\"\nurl = \"http://h\"\n";
+    let error = Config::parse_with(text, NOTHING).unwrap_err();
+    assert_eq!(error.place, Some((3, 1)), "{error}");
+    // The variable sets the very key.
+    let text = text.replace("job = \"j\"\n", "");
+    let error =
+        Config::parse_with(&text, [("TACHOMETER_TARGETS_STORE_INTERVAL", "1ms")]).unwrap_err();
+    assert!(
+        error.reason.contains("TACHOMETER_TARGETS_STORE_INTERVAL") && error.place.is_none(),
+        "{error}"
+    );
+    assert!(error.reason.contains("`targets.store.interval`: 1ms is below 10ms"), "{error}");
+    // The variables make a target that lacks something.
+    let error = Config::parse_with("", [("TACHOMETER_TARGETS_EDGE_URL", "http://h")]).unwrap_err();
+    assert!(error.reason.contains("TACHOMETER_TARGETS_EDGE_URL"), "{error}");
+    assert!(error.reason.contains("has no `type`; expected one of \"http\""), "{error}");
+}
+
+#[test]
+fn a_single_value_for_a_list_is_explained() {
+    let advice = "expected a list; put the values in square brackets, even if there is only one";
+    for name in ["TACHOMETER_RULES_FILES", "TACHOMETER_LISTENER_BEARER_TOKENS"] {
+        let error = Config::parse_with("", [(name, "value")]).unwrap_err();
+        assert!(error.reason.contains(name) && error.reason.ends_with(advice), "{error}");
+    }
+}
