@@ -1,16 +1,17 @@
 //! The history, the rules that read it, and the notifications that they send.
 
 use crate::error::{StartError, of};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_config::Config;
+use tachometer_engine::declare::Bundle;
 use tachometer_engine::inside::{Level, Subscriber, tell};
 use tachometer_engine::{Engine, Error, Registry, Snapshot};
 use tachometer_health::Health;
 use tachometer_history::History;
 use tachometer_notify::{Handler, Log, Notifier};
-use tachometer_rules::{RuleFile, RuleManager, RuleObserver};
+use tachometer_rules::{RuleFile, RuleManager, RuleObserver, Rules};
 
 /// What the application adds to the configured alerting.
 #[derive(Default)]
@@ -28,7 +29,7 @@ impl Additions {
         if config.history.enabled || self.files.is_empty() {
             return Ok(());
         }
-        let reason = "the application's rules are evaluated over the history; enable it".to_owned();
+        let reason = "the application has rules, which need the history; set `enabled = true` under [history]".to_owned();
         Err(of("history")(Error::InvalidSetting { setting: "enabled", reason }))
     }
 }
@@ -59,10 +60,8 @@ impl Alerting {
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
         let configured = config.rule_manager().map_err(of("rules"))?;
-        if configured.is_some() && defaults.is_none() {
-            tell(Level::Info, "the configured rules replace the alerts of registered bundles");
-        }
-        let follows_bundles = configured.is_none() && defaults.is_none();
+        let watches_bundles = defaults.is_none();
+        let follows_bundles = configured.is_none() && watches_bundles;
         let builder = configured
             .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
             .files(files.clone())
@@ -74,12 +73,16 @@ impl Alerting {
             if follows_bundles { bundle_rules(registry) } else { (0, Vec::new()) };
         let rules = builder.files(of_bundles).start(engine, &history).map_err(of("rules"))?;
         let rules = Arc::new(rules);
-        let bundles = follows_bundles.then(|| {
+        let bundles = watches_bundles.then(|| {
             let (registry, rules) = (registry.clone(), rules.clone());
+            let mode = match follows_bundles {
+                true => Mode::Evaluate(files),
+                false => Mode::Report(BTreeSet::new()),
+            };
             let watch = Arc::new(BundleWatch {
                 count: AtomicUsize::new(count),
                 is_manual: engine.handle().is_by_hand(),
-                reload: Arc::new(Reload { registry, rules, files: Mutex::new(files) }),
+                reload: Arc::new(Reload { registry, rules, mode: Mutex::new(mode) }),
             });
             let subscriber = Arc::downgrade(&watch);
             engine.handle().subscribe(subscriber, |_, _| {});
@@ -117,7 +120,7 @@ fn bundle_rules(registry: &Registry) -> (usize, Vec<RuleFile>) {
     (bundles.len(), files.filter(|file| !file.groups().is_empty()).collect())
 }
 
-/// Reloads the rules when the registry gains a bundle.
+/// Runs a [`Reload`] when the registry gains a bundle.
 #[derive(Debug)]
 struct BundleWatch {
     count: AtomicUsize,
@@ -129,14 +132,54 @@ struct BundleWatch {
 struct Reload {
     registry: Registry,
     rules: Arc<RuleManager>,
-    /// The application's own rules. Locked during a reload, so that the last reload has the latest bundles.
-    files: Mutex<Vec<RuleFile>>,
+    /// Locked during a reload, so that the last reload has the latest bundles.
+    mode: Mutex<Mode>,
 }
+
+/// What happens to the rules of bundles.
+#[derive(Debug)]
+enum Mode {
+    /// They are evaluated together with these rules of the application.
+    Evaluate(Vec<RuleFile>),
+    /// Configured rules replace them, which is logged once per bundle. Holds the IDs already seen.
+    Report(BTreeSet<String>),
+}
+
+/// The prefixes of the bundles that a monitor registers itself, which the application may not know of.
+const BUILT_IN: [&str; 2] = ["process_", "tachometer_"];
 
 impl Reload {
     fn run(&self) {
-        let files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
-        self.rules.replace(files.iter().cloned().chain(bundle_rules(&self.registry).1));
+        match &mut *self.mode.lock().unwrap_or_else(PoisonError::into_inner) {
+            Mode::Evaluate(files) => {
+                self.rules.replace(files.iter().cloned().chain(bundle_rules(&self.registry).1));
+            }
+            Mode::Report(seen) => {
+                let bundles = self.registry.bundles();
+                let new = bundles.iter().filter(|bundle| seen.insert(bundle.id()));
+                new.for_each(|bundle| self.report(bundle));
+            }
+        }
+    }
+
+    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include some.
+    fn report(&self, bundle: &Bundle) {
+        if BUILT_IN.iter().any(|prefix| bundle.prefix().starts_with(prefix)) {
+            return;
+        }
+        let alerts: BTreeSet<&str> = bundle.alerts().map(|alert| alert.name).collect();
+        let is_evaluated = |rules: &Rules| {
+            let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
+            rules.any(|rule| alerts.contains(rule.name()))
+        };
+        if !alerts.is_empty() && !self.rules.read(is_evaluated) {
+            let message = format!(
+                "the alerts of the bundle {:?} are not evaluated, because the rules configured under [rules] or \
+                 [alerts] replace them; to evaluate both, pass `RuleFile::of_bundles` to `MonitorBuilder::rules`",
+                bundle.title()
+            );
+            tell(Level::Info, message);
+        }
     }
 }
 

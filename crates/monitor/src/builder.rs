@@ -106,7 +106,8 @@ impl MonitorBuilder {
         self
     }
 
-    /// Drives the engine by hand, for tests. See [`EngineBuilder::manual`](tachometer_engine::EngineBuilder::manual).
+    /// Runs the engine on a manual clock, for tests. See
+    /// [`EngineBuilder::manual`](tachometer_engine::EngineBuilder::manual).
     pub fn manual(mut self, clock: &ManualClock) -> Self {
         self.clock = Some(clock.clone());
         self

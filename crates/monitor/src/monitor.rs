@@ -62,7 +62,9 @@ impl Monitor {
         customize: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
     ) -> Result<Listener, Error> {
         if self.listener.is_some() {
-            let reason = "it is already running; use `start_without_listener`".to_owned();
+            let reason =
+                "the listener is already running; start the monitor with `start_without_listener`"
+                    .to_owned();
             return Err(Error::InvalidSetting { setting: "listener", reason });
         }
         let mut builder = self.config.listener.builder()?.health(&self.health);

@@ -66,6 +66,33 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
 }
 
 #[test]
+fn replaced_alerts_are_reported_once_their_bundle_is_registered() {
+    let Some(log) = stderr_of(|| {
+        let file = config_file("replaced", "rules.files = ['queue.yml']");
+        std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
+        for keeps_alerts in [true, false] {
+            let registry = Registry::new();
+            let (mut builder, clock) = manual(&registry);
+            if keeps_alerts {
+                let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]);
+                builder = builder.rules(rules.unwrap());
+            }
+            let monitor = builder.config_file(&file).start().unwrap();
+            advance(&monitor, &clock, 2);
+            eprintln!("registering");
+            let _raft = leaderless(&registry);
+            advance(&monitor, &clock, 3);
+        }
+    }) else {
+        return;
+    };
+    let (before, after) = log.rsplit_once("registering").unwrap();
+    assert!(!before.contains("are not evaluated"), "{log}");
+    let message = "the alerts of the bundle \"Raft\" are not evaluated";
+    assert_eq!(after.matches(message).count(), 1, "{log}");
+}
+
+#[test]
 fn alerts_are_logged_if_nothing_else_receives_them() {
     let Some(log) = stderr_of(|| {
         let registry = Registry::new();
