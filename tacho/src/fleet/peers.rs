@@ -17,6 +17,7 @@ struct Measure {
     floor: f64,
 }
 
+/// Each histogram is queried in both its native and its classic form, since a backend may store either.
 const MEASURES: [Measure; 3] = [
     Measure {
         name: "follower_lag",
@@ -27,14 +28,16 @@ const MEASURES: [Measure; 3] = [
     },
     Measure {
         name: "peer_latency",
-        query: "histogram_quantile(0.5, sum by (instance, node, peer) (rate(hotstuff_peer_latency_seconds[1m])))",
+        query: "histogram_quantile(0.5, sum by (instance, node, peer) (rate(hotstuff_peer_latency_seconds[1m]))) or \
+                histogram_quantile(0.5, sum by (instance, node, peer, le) (rate(hotstuff_peer_latency_seconds_bucket[1m])))",
         peer: &["peer"],
         own_group: true,
         floor: 0.000_1,
     },
     Measure {
         name: "log_append",
-        query: "histogram_quantile(0.5, sum by (instance, node) (rate(raft_log_append_duration_seconds[1m])))",
+        query: "histogram_quantile(0.5, sum by (instance, node) (rate(raft_log_append_duration_seconds[1m]))) or \
+                histogram_quantile(0.5, sum by (instance, node, le) (rate(raft_log_append_duration_seconds_bucket[1m])))",
         peer: &["node", "instance"],
         own_group: false,
         floor: 0.000_01,
@@ -103,6 +106,53 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::Arc;
+    use tachometer::query::{Distribution, Labels, Matcher, Series};
+
+    /// A classic bucket that gains one observation per second.
+    #[derive(Clone)]
+    struct Bucket(Labels);
+
+    impl Series for Bucket {
+        fn labels(&self) -> &Labels {
+            &self.0
+        }
+
+        fn floats(&self, _: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+            out.extend([(to_ms - 30_000, 70.0), (to_ms, 100.0)]);
+        }
+
+        fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
+    }
+
+    struct Buckets(Vec<Bucket>);
+
+    impl Source for Buckets {
+        fn select(
+            &self,
+            matchers: &[Matcher],
+            _: i64,
+            _: i64,
+        ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+            let all = self.0.iter().filter(|one| matchers.iter().all(|m| m.matches(&one.0)));
+            Ok(all.map(|one| Arc::new(one.clone()) as Arc<dyn Series>).collect())
+        }
+    }
+
+    #[test]
+    fn classic_histograms_are_ranked() {
+        for (name, label, measure) in [
+            ("hotstuff_peer_latency_seconds_bucket", "peer", "peer_latency"),
+            ("raft_log_append_duration_seconds_bucket", "node", "log_append"),
+        ] {
+            let buckets = [("1", "0.25"), ("2", "1"), ("3", "0.25")].map(|(peer, bound)| {
+                [bound, "+Inf"]
+                    .map(|le| Bucket(Labels::new([("__name__", name), (label, peer), ("le", le)])))
+            });
+            let ranks = rank(&Buckets(buckets.concat()), 100_000, &Settings::default()).unwrap();
+            assert_eq!((&*ranks[0].peer, ranks[0].measure, ranks[0].ratio), ("2", measure, 4.0));
+        }
+    }
 
     #[test]
     fn every_query_can_be_read() {

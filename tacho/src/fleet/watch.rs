@@ -15,7 +15,7 @@ use tachometer::config::Config;
 use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
-use tachometer::rules::{AlertState, Rules};
+use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
 use tachometer_input::read_file;
 
@@ -28,8 +28,6 @@ const TICK: Duration = Duration::from_secs(1);
 /// For so long after a target went or came, each look makes a snapshot: rules see it at once, and fire when they should, not with the
 /// next polls.
 const NEWS: Duration = Duration::from_secs(5);
-/// The fleet bundle's alert for a dead target.
-const TARGET_DOWN: &str = "FleetTargetDown";
 /// How often it ranks peers, which takes queries.
 const RANKS: Duration = Duration::from_secs(5);
 
@@ -138,16 +136,13 @@ impl Watcher {
         }
     }
 
-    /// Whether rules should be evaluated before the next poll. On a busy machine, the alert for a dead target can still be pending
-    /// after [`NEWS`].
+    /// Whether rules should be evaluated before the next poll: a target has just changed state, or
+    /// one is down and an alert is due to fire.
     fn needs_snapshot(&self) -> bool {
-        let is_pending = |rules: &Rules| {
-            let mut alerts = rules.alerts();
-            alerts.any(|(_, rule, alert)| rule == TARGET_DOWN && alert.state == AlertState::Pending)
-        };
+        let is_due = |rules: &Rules| has_due_alert(rules, dashboard::now_ms());
         self.changed.is_some_and(|at| at.elapsed() < NEWS)
             || (self.up.values().any(|up| !up)
-                && self.following.monitor.rules().is_some_and(|rules| rules.read(is_pending)))
+                && self.following.monitor.rules().is_some_and(|rules| rules.read(is_due)))
     }
 
     /// Prints what is wrong with targets, when it changes.
@@ -235,6 +230,16 @@ impl Watcher {
     }
 }
 
+/// Whether an alert has been pending for the `for` duration of its rule, so that the next evaluation fires it.
+fn has_due_alert(rules: &Rules, now_ms: i64) -> bool {
+    let mut pending = rules.alerts().filter(|(_, _, alert)| alert.state == AlertState::Pending);
+    pending.any(|(group, name, alert)| {
+        let elapsed = Duration::from_millis((now_ms - alert.active_at_ms).max(0).unsigned_abs());
+        let groups = rules.status().map(|(_, one, _)| one).filter(|one| one.name() == group);
+        groups.flat_map(Group::rules).any(|rule| rule.name() == name && rule.hold() <= elapsed)
+    })
+}
+
 /// Whether some of a bundle's series are among `names`.
 fn is_recorded(bundle: &Bundle, names: &BTreeSet<&str>) -> bool {
     let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
@@ -242,4 +247,25 @@ fn is_recorded(bundle: &Bundle, names: &BTreeSet<&str>) -> bool {
     recorded
         .map(|series| series.full_name())
         .any(|name| names.contains(name) || names.contains(&*format!("{name}_bucket")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer::rules::{RuleFile, RuleSettings};
+    use tachometer::{History, Registry};
+
+    #[test]
+    fn any_alert_is_due_after_its_for_duration() {
+        let text = "groups: [{name: g, rules: [{alert: Down, expr: 'absent(up)', for: 20s}]}]";
+        let file = RuleFile::parse("own.yml", text).unwrap();
+        let mut rules = Rules::new([file], RuleSettings::default());
+        let engine = test_support::by_hand(&Registry::new());
+        let history = History::builder().start(&engine).unwrap();
+        rules.evaluate(1_000, &history);
+        assert!(!has_due_alert(&rules, 20_999));
+        assert!(has_due_alert(&rules, 21_000));
+        rules.evaluate(21_000, &history);
+        assert!(!has_due_alert(&rules, 22_000), "the alert has fired");
+    }
 }
