@@ -5,7 +5,7 @@ use metrics::{Unit, counter, describe_histogram, gauge, histogram};
 use std::time::Duration;
 use tachometer::{Engine, Error, ManualClock, Registry, TextEncoder, facade::metrics::Recorder};
 
-/// Knows nothing of the engine.
+/// Library code that uses only the `metrics` crate.
 fn somebody_elses_library() {
     describe_histogram!("query.duration", Unit::Milliseconds, "How long queries take.");
     for i in 0..100_u32 {
@@ -18,7 +18,7 @@ fn somebody_elses_library() {
 
 fn main() -> Result<(), Error> {
     let registry = Registry::new();
-    // Series that nobody has recorded in for an hour leave the page, and come back with their next record.
+    // A series that is idle for an hour is no longer exported, until its next update.
     Recorder::new(&registry)?.idle_timeout(Duration::from_secs(3600)).install()?;
     somebody_elses_library();
     let clock = ManualClock::at(Duration::ZERO);

@@ -6,7 +6,8 @@ use tachometer::{Engine, Error, ManualClock, Registry, TextEncoder, facade::proc
 fn main() -> Result<(), Error> {
     let registry = Registry::new();
     process::register(&registry)?;
-    // By hand, so that the page has nothing but the process; a service would just `start()` an engine.
+    // A manual engine keeps the output to the process's metrics. A service would call `start()`
+    // instead.
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let mut page = Vec::new();

@@ -10,10 +10,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let registry = Registry::new();
     let app = Router::new()
         .route("/users/{id}", get(|| async { "a user" }))
-        // A slow bucket of an OpenMetrics page leads to the trace of one of its requests.
+        // In OpenMetrics output, each bucket links to the trace of one of its requests.
         .layer(HttpLayer::new(&registry)?.exemplars(traceparent));
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-    // In place of a socket, so that the example ends.
+    // Call the router directly instead of listening on a socket, so that the example ends.
     for path in ["/users/1", "/users/2", "/nowhere"] {
         let trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
         let request = http::Request::builder().uri(path).header("traceparent", trace);

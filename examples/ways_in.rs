@@ -1,4 +1,5 @@
-//! All ways in at once: what is instrumented for other libraries records into one engine. docs/facades.md shows these lines.
+//! Installs several adapters, so that code instrumented for other libraries records into one
+//! engine. docs/facades.md shows these lines.
 //! `cargo run --example ways_in --features axum,metrics,opentelemetry,process,tokio,tracing`.
 
 use axum::{Router, routing::get};

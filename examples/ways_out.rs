@@ -1,5 +1,6 @@
-//! All ways out. The pages under docs/ show these lines. Prints a snapshot in every format; with the word `pull`, `push`, `notify` or
-//! `configured` behind it, does that for ten seconds: `cargo run --example ways_out --all-features -- pull`.
+//! Shows each way to export metrics; the pages under docs/ quote these lines. It prints a snapshot
+//! in every format. With the argument `pull`, `push`, `notify` or `configured`, it runs that part
+//! for ten seconds: `cargo run --example ways_out --all-features -- pull`.
 
 use std::error::Error;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use tachometer::{
     RemoteWriteVersion, StatsdEncoder, Target, Temporality, TextEncoder, Unit,
 };
 
-/// Keeps what it is given for a while.
+/// Keeps a value alive for a while.
 fn run<T>(running: T) -> Result<(), Box<dyn Error>> {
     std::thread::sleep(Duration::from_secs(10));
     drop(running);
@@ -22,8 +23,8 @@ fn run<T>(running: T) -> Result<(), Box<dyn Error>> {
 
 fn formats(engine: &Engine) -> Result<(), Box<dyn Error>> {
     let snapshot = engine.refresh();
-    let mut page = Vec::new(); // used again and again: once warm, a page costs no allocation
-    TextEncoder::new().encode(&snapshot, &mut page); // keep the encoder too: it remembers names
+    let mut page = Vec::new(); // reuse the buffer, so that encoding does not allocate
+    TextEncoder::new().encode(&snapshot, &mut page); // reuse the encoder, which caches names
 
     let delta = OtlpEncoder::protobuf().resource("service.name", "orders")?;
     let encoders: [(&str, Box<dyn Encoder>); 10] = [
@@ -92,16 +93,16 @@ fn notify(engine: &Engine, token: &str) -> Result<(), Box<dyn Error>> {
 
 fn configured(path: &str) -> Result<(), Box<dyn Error>> {
     let (config, shared) = Config::load_all(Some(path.as_ref()))?; // an error names file, line, key and what was expected
-    shared.apply()?; // [budget], [queries] and [formats]: they hold for the whole process
-    config.recording.apply(Registry::global())?; // precision, limits: before anything is registered
+    shared.apply()?; // the process-wide sections, such as [budget]
+    config.recording.apply(Registry::global())?; // call this before registering any metric
     Budget::new().memory(256 << 20).processor(0.05).apply()?; // or [budget] in a configuration
     let engine = config.engine.builder().start()?;
-    let listener = config.listener.bind(&engine)?; // `None` if it is switched off
+    let listener = config.listener.bind(&engine)?; // `None` if it is disabled
     let pusher = config.pusher(&engine)?.map(|pusher| pusher.start()).transpose()?;
     run((listener, pusher))
 }
 
-/// The rule file of a configuration's thresholds, and of two recipes more.
+/// Builds a rule file from the configured thresholds and two further recipes.
 fn thresholds(path: &str) -> Result<(), Box<dyn Error>> {
     let (config, ten_minutes) = (Config::load(path)?, Duration::from_secs(600));
     let mut recipes = config.alerts.recipes()?;

@@ -1,18 +1,19 @@
-//! The load: clients that ask over real connections, and remember what they asked and what they were answered.
+//! The load: clients that send requests over real connections, and count their requests and
+//! responses.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use ureq::http::Request;
 
-/// Rounds that each client works at least.
+/// The minimum number of rounds for each client.
 const ROUNDS: u64 = 100;
 
 pub type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// An answered request as the page should count it: method, route template, status.
+/// The labels under which a request should be counted: method, route template and status.
 pub type Seen = (&'static str, &'static str, u16);
 
-/// One client, and what it did.
+/// A client and the counts of its requests.
 pub struct Client {
     agent: ureq::Agent,
     base: String,
@@ -28,7 +29,7 @@ impl Client {
         Client { agent: config.build().into(), base, done: BTreeMap::new() }
     }
 
-    /// Asks for `path`, which `route` is the template of.
+    /// Sends a request for `path`, whose template is `route`.
     pub fn ask(
         &mut self,
         method: &'static str,
@@ -37,7 +38,8 @@ impl Client {
     ) -> Result<(u16, String), Error> {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.base));
         let mut response = match method {
-            // An empty one has a length, too: chunked, its end may come after the answer, and then the server closes the connection.
+            // Send a length even for an empty body. If it were chunked, the server could respond
+            // before it ends and close the connection.
             "POST" => self.agent.run(request.body(body.to_owned())?)?,
             _ => self.agent.run(request.body(())?)?,
         };
@@ -48,7 +50,7 @@ impl Client {
         Ok((status, answer))
     }
 
-    /// Everything that a user does with the store, again and again until `end`.
+    /// Exercises the store repeatedly until `end`.
     pub fn work(mut self, number: u64, end: Instant) -> Result<BTreeMap<Seen, u64>, Error> {
         const EVENTS: &str = "/api/v1/events";
         let entity = format!("order-{number}");
@@ -67,7 +69,7 @@ impl Client {
             if round % 16 == 0 {
                 self.rare(round, &entity, &snapshots, count.parse::<u64>()?)?;
             }
-            // A slow machine takes the time that it takes for all to have happened.
+            // On a slow machine, continue past `end` until every kind of request has been sent.
             if round >= ROUNDS && Instant::now() >= end {
                 break;
             }
@@ -75,7 +77,7 @@ impl Client {
         Ok(self.done)
     }
 
-    /// What is asked now and then, mistakes among it.
+    /// Sends the less frequent requests, including invalid ones.
     fn rare(&mut self, round: u64, entity: &str, snapshots: &str, count: u64) -> Result<(), Error> {
         const EVENTS: &str = "/api/v1/events";
         const LISTEN: &str = "/api/v1/listen/{from}";
@@ -90,7 +92,7 @@ impl Client {
         self.ask("POST", ("/api/v1/compactions", "/api/v1/compactions"), "")?;
         self.ask("GET", (LISTEN, &format!("/api/v1/listen/{}", count - 1)), "")?;
         self.ask("GET", (LISTEN, "/api/v1/listen/1000000000"), "")?;
-        // No route, and no method: neither may make a series of its own.
+        // Neither an unknown route nor an unknown method may create a series.
         self.ask("GET", ("unmatched", &format!("/nowhere/{entity}/{round}")), "")?;
         self.ask("BREW", (EVENTS, EVENTS), "")?;
         Ok(())

@@ -3,9 +3,9 @@
 //!
 //! `cargo run --release --example event_store --features axum -- --for 10s`
 //!
-//! Its page is served at `/metrics` meanwhile. At the end it is read once more: every count on it has to be what the clients
-//! did, or the example fails. In the place of WebSockets, which axum has only with a stack of crates, clients listen by long
-//! polls.
+//! The metrics are served at `/metrics` during the run. At the end, the example fails unless every
+//! count matches what the clients did. Clients subscribe by long polling, because WebSockets would
+//! need many more dependencies.
 
 mod client;
 mod page;
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
 use tachometer::{Engine, Registry, serve};
 
-/// Clients that ask at the same time.
+/// The number of concurrent clients.
 const CLIENTS: u64 = 4;
 
 const OVERVIEW: &str = "/api/v1/dashboard/overview";
@@ -34,7 +34,8 @@ fn main() -> Result<(), Error> {
 
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    // The page's own requests are not the store's: they are merged outside of its layer.
+    // The metrics routes are merged outside the layer, so scrapes do not count as requests to the
+    // store.
     let core = serve_on(&runtime, routes::store(&store).merge(serve::router(&engine)?))?;
     let plane = serve_on(&runtime, routes::control_plane(&control))?;
     println!("http://{core}/metrics");
@@ -45,7 +46,7 @@ fn main() -> Result<(), Error> {
     let seconds = began.elapsed().as_secs_f64();
     println!("{asked} requests in {seconds:.1} s: {:.0} a second", asked as f64 / seconds);
 
-    // The control plane looks at the one core node there is.
+    // The control plane monitors the only core node.
     let node = control.core_node("core-1");
     let mut client = Client::new(format!("http://{core}"));
     let (status, count) = client.ask("GET", ("/api/v1/events", "/api/v1/events"), "")?;
@@ -67,7 +68,7 @@ fn main() -> Result<(), Error> {
     Ok(())
 }
 
-/// The argument of `--for`, in seconds: 2 unless given.
+/// Returns the value of `--for` in seconds, which defaults to 2.
 fn span() -> Result<Duration, Error> {
     let mut arguments = std::env::args().skip(1);
     let text = match (arguments.next().as_deref(), arguments.next()) {
@@ -86,7 +87,7 @@ fn serve_on(runtime: &tokio::runtime::Runtime, router: axum::Router) -> Result<S
     Ok(address)
 }
 
-/// Has all clients work until `end`; returns what they did together.
+/// Runs all clients until `end`, and returns their combined counts.
 fn work(address: SocketAddr, end: Instant) -> Result<BTreeMap<Seen, u64>, Error> {
     let mut done = BTreeMap::new();
     std::thread::scope(|scope| {
@@ -108,7 +109,8 @@ fn add(all: &mut BTreeMap<Seen, u64>, more: BTreeMap<Seen, u64>) {
     }
 }
 
-/// Every request is there once, by route template; none without its time, none still in flight.
+/// Every request is counted once under its route template, has a duration, and is no longer in
+/// flight.
 fn check_http(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
     let mut by_route = BTreeMap::<_, u64>::new();
     for ((method, route, status), count) in done {
@@ -120,12 +122,12 @@ fn check_http(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
         page.equals("allsource_http_request_duration_seconds_count", &[method, route], *count)?;
     }
     page.equals("allsource_http_requests_in_flight", &[], 0)?;
-    // And nothing else: a path or a method of a client's making is no series.
+    // Paths and methods that a client invented have no series.
     page.has_series("allsource_http_requests_total", done.len())?;
     page.has_series("allsource_http_request_duration_seconds_count", by_route.len())
 }
 
-/// What the store did is what its clients were answered.
+/// The store's metrics match the responses that the clients received.
 fn check_store(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
     let of = |method: &str, route: &str, wanted: u16| -> u64 {
         let of = done.iter().filter(|((m, r, s), _)| (*m, *r, *s) == (method, route, wanted));
@@ -171,9 +173,9 @@ fn check_store(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
     page.equals("allsource_schema_validations_total", &["placed", "invalid"], invalid)
 }
 
-/// Every series of both bundles tells something.
+/// Every series of both bundles has a value.
 fn check_names(page: &Page) -> Result<(), Error> {
-    // Nothing is in flight, and nobody listens, when all is over.
+    // At the end, no request is in flight and no client is subscribed.
     let is_zero =
         |name: &&str| matches!(*name, "http_requests_in_flight" | "websocket_connections_active");
     let names = EventStoreMetrics::NAMES.iter().chain(ControlPlaneMetrics::NAMES);

@@ -1,9 +1,9 @@
-//! A page in Prometheus's text format, read to be compared.
+//! Parses a scrape in the Prometheus text format, for assertions.
 
 use crate::client::Error;
 use std::cell::Cell;
 
-/// The samples of a page.
+/// The samples of a scrape.
 pub struct Page<'a> {
     samples: Vec<(&'a str, &'a str, f64)>,
     compared: Cell<usize>,
@@ -37,7 +37,7 @@ impl<'a> Page<'a> {
         self.compared.get()
     }
 
-    /// The series of `name` whose labels have these values.
+    /// Asserts the value of the series of `name` with these label values.
     pub fn equals(&self, name: &str, values: &[&str], expected: u64) -> Result<(), Error> {
         let has =
             |labels: &str| values.iter().all(|value| labels.contains(&format!("=\"{value}\"")));
@@ -46,7 +46,7 @@ impl<'a> Page<'a> {
         self.compare(name, values, &found, expected)
     }
 
-    /// All series of `name` together.
+    /// Asserts the sum of all series of `name`.
     pub fn adds_up(&self, name: &str, expected: u64) -> Result<(), Error> {
         let found =
             if self.of(name).next().is_none() { vec![] } else { vec![self.sum(name) as f64] };
@@ -61,7 +61,7 @@ impl<'a> Page<'a> {
         Err(format!("{name} {of:?}: {found:?} on the page, {expected} were done").into())
     }
 
-    /// There are as many series of `name`.
+    /// Asserts the number of series of `name`.
     pub fn has_series(&self, name: &str, expected: usize) -> Result<(), Error> {
         let found = self.of(name).count();
         if found == expected {
@@ -70,7 +70,8 @@ impl<'a> Page<'a> {
         Err(format!("{name}: {found} series, {expected} were expected").into())
     }
 
-    /// Whether a series of `name`, or of what a histogram is written as, is not zero.
+    /// Returns `true` if any series of `name`, including a histogram's suffixed series, is not
+    /// zero.
     pub fn tells(&self, name: &str) -> bool {
         let is_more = |(_, value): (&str, f64)| value != 0.0;
         self.of(name).any(is_more) || self.of(&format!("{name}_count")).any(is_more)

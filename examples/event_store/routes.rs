@@ -1,4 +1,4 @@
-//! The HTTP of the store and of its control plane, with axum.
+//! The axum routes of the store and its control plane.
 
 use crate::store::{Refused, Store};
 use axum::Router;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
 use tachometer::facade::tower::HttpLayer;
 
-/// How long one who listens waits for the next event.
+/// How long a subscriber waits for the next event.
 const LISTEN: Duration = Duration::from_millis(200);
 
 type Answer = (StatusCode, String);
@@ -32,7 +32,7 @@ pub fn store(metrics: &EventStoreMetrics) -> Router {
         .layer(HttpLayer::event_store(metrics))
 }
 
-/// The control plane's.
+/// The control plane's routes.
 pub fn control_plane(metrics: &ControlPlaneMetrics) -> Router {
     Router::new()
         .route("/api/v1/dashboard/overview", get(|| async { "{\"cluster\":{\"nodes\":1}}" }))

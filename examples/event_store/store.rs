@@ -1,5 +1,5 @@
-//! An event store in miniature, in memory: it really validates, logs, projects, filters, replays and compacts, and records
-//! each through the catalogue's bundle.
+//! A small in-memory event store. It validates, logs, projects, filters, replays and compacts
+//! events, and records each of these in the catalogue's bundle.
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,13 +10,13 @@ use tachometer::catalogue::event_store::{
 };
 use tokio::sync::watch;
 
-/// A segment of the write-ahead log this large is closed, and becomes a file.
+/// The size at which a segment of the write-ahead log is closed and becomes a file.
 const SEGMENT_BYTES: usize = 4 << 10;
 
-/// What a file begins with.
+/// The header of a file.
 const FILE_HEAD: &[u8; 32] = b"event store in miniature, file\r\n";
 
-/// Orders below this are of no interest to the pipeline.
+/// The pipeline filters out orders below this amount.
 const LARGE: i64 = 500;
 
 struct Event {
@@ -44,7 +44,7 @@ pub struct Store {
     totals: ProjectionMetrics,
     large: PipelineMetrics,
     inner: Mutex<Inner>,
-    /// How many events there are, for those who wait for the next.
+    /// The number of events, which subscribers watch.
     news: watch::Sender<usize>,
 }
 
@@ -74,7 +74,7 @@ impl Store {
         self.metrics.schemas_registered.set(inner.schemas.len() as f64);
     }
 
-    /// Stores the event that `body` is; returns how many there are.
+    /// Stores the event in `body`, and returns the number of events.
     pub fn ingest(&self, body: &[u8]) -> Result<usize, Refused> {
         let _timer = self.metrics.ingestion_duration.start();
         let stored = self.parse(body).and_then(|(event, value)| self.store(event, &value, body));
@@ -137,11 +137,11 @@ impl Store {
         let files: usize = inner.files.iter().map(Vec::len).sum();
         self.metrics.storage_size.set((files + inner.segment.len()) as f64);
         self.metrics.parquet_files.set(inner.files.len() as f64);
-        // There is always the one that is written to.
+        // The open segment always exists.
         self.metrics.wal_segments.set(1.0);
     }
 
-    /// The sum of amounts of each entity; an event without one is an error of the projection's.
+    /// Sums the amounts of each entity. An event without an amount is a projection error.
     fn project(&self, inner: &mut Inner, event: &Event) {
         let _timer = self.totals.processing_duration.start();
         self.totals.events_processed.inc();
@@ -159,7 +159,7 @@ impl Store {
         }
     }
 
-    /// How many events there are: of an entity, of a type, or all.
+    /// Counts the events of an entity, of a type, or of the whole store.
     pub fn query(&self, by: &str, value: &str) -> usize {
         let query_type = match by {
             "entity" | "type" => by,
@@ -179,12 +179,12 @@ impl Store {
         found
     }
 
-    /// What the projection has of an entity.
+    /// Returns the projected total of an entity.
     pub fn total(&self, entity: &str) -> Option<i64> {
         self.inner().totals.get(entity).copied()
     }
 
-    /// Builds a projection anew from all events; `None` if there is no such projection.
+    /// Rebuilds a projection from all events. Returns `None` if there is no such projection.
     pub fn replay(&self, projection: &str) -> Option<usize> {
         self.metrics.replays_started.inc();
         if projection != "totals" {
@@ -202,7 +202,7 @@ impl Store {
         Some(inner.events.len())
     }
 
-    /// Keeps what an entity's total is now; `None` if there is no such entity.
+    /// Takes a snapshot of an entity's total. Returns `None` if there is no such entity.
     pub fn take_snapshot(&self, entity: &str) -> Option<i64> {
         let timer = self.metrics.snapshot_creation_duration.start();
         let mut inner = self.inner();
@@ -214,7 +214,7 @@ impl Store {
         Some(total)
     }
 
-    /// Makes one file of all; returns how many there were.
+    /// Merges all files into one, and returns how many there were.
     pub fn compact(&self) -> usize {
         let _timer = self.metrics.compaction_duration.start();
         let mut inner = self.inner();
@@ -233,8 +233,8 @@ impl Store {
         files.len()
     }
 
-    /// Waits until there are more than `from` events, as a WebSocket would be told of the next. `None` if the request makes no
-    /// sense: there are not that many yet.
+    /// Waits until there are more than `from` events. Returns `None` if `from` exceeds the current
+    /// number of events.
     pub async fn listen(&self, from: usize) -> Option<usize> {
         let _connection = Connection::open(&self.metrics);
         let mut news = self.news.subscribe();
@@ -248,7 +248,7 @@ impl Store {
     }
 }
 
-/// One who listens, until it goes or its request is dropped.
+/// Counts a subscriber until its request ends or is dropped.
 struct Connection<'a>(&'a EventStoreMetrics);
 
 impl<'a> Connection<'a> {

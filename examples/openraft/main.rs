@@ -1,7 +1,7 @@
-//! Three real `openraft` nodes that are recorded: `cargo run --example openraft --features openraft`.
+//! Instruments three `openraft` nodes: `cargo run --example openraft --features openraft`.
 //!
-//! `store` and `network` are what any host of openraft has. What it takes to record all of the catalogue's `raft` bundle is in
-//! `start_node`: register a probe, wrap, follow.
+//! `store` and `network` contain what any openraft application has. All of the instrumentation is
+//! in `start_node`, which registers a probe, wraps the node's parts and follows the node.
 
 mod network;
 mod store;
@@ -27,9 +27,9 @@ async fn start_node(
     let config = Arc::new(config.validate()?);
     let (network, log, machine) = (nodes.of(id), Log::default(), Machine::default());
 
-    // Three nodes in one process, so each says which it is; a process with one node has no need to.
+    // This process has three nodes, so each gets a label. A process with one node needs none.
     let registry = registry.scope([("group", "sums/0"), ("replica", &id.to_string())])?;
-    // a real openraft node: elections, lag, commits, calls, snapshots
+    // openraft: elections, lag, commits, RPCs and snapshots
     let probe = Probe::<Types>::register(&registry, id)?;
     let (network, log) = (probe.network(network), probe.log(log));
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;

@@ -1,4 +1,5 @@
-//! The network of a host: here the nodes of one process call each other directly, where others have sockets.
+//! The application's network. The nodes share a process, so they call each other directly instead
+//! of using sockets.
 
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
@@ -15,12 +16,12 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 use tachometer::facade::openraft::{Plain, ProbedRaft};
 
-/// A node that counts what comes in.
+/// A node that counts incoming RPCs.
 pub type Node = ProbedRaft<Types, Plain>;
 
 type CallError<E = openraft::error::Infallible> = RPCError<u64, (), RaftError<u64, E>>;
 
-/// Who can be called.
+/// The nodes that can be called.
 #[derive(Clone, Debug, Default)]
 pub struct Switchboard(Arc<RwLock<Ports>>);
 
@@ -36,7 +37,7 @@ impl Switchboard {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The network as `node` has it.
+    /// Returns the network from the point of view of `node`.
     pub fn of(&self, node: u64) -> Network {
         Network { node, switchboard: self.clone() }
     }
@@ -57,7 +58,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// One node's way to another.
+/// A connection from one node to another.
 #[derive(Debug)]
 pub struct Link {
     target: u64,

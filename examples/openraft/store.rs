@@ -1,4 +1,5 @@
-//! What a host of openraft brings: its types, a log and a state machine, here in memory. Nothing in it knows of metrics.
+//! The application's openraft types, log and state machine, all in memory. This file has no metrics
+//! code.
 
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftStateMachine};
 use openraft::{
@@ -12,14 +13,14 @@ use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 openraft::declare_raft_types!(
-    /// A number is proposed, and the sum of all numbers is answered.
+    /// A client proposes a number, and the response is the sum of all numbers.
     pub Types: D = u64, R = u64, NodeId = u64, Node = ()
 );
 
 type Meta = SnapshotMeta<u64, ()>;
 type Membership = StoredMembership<u64, ()>;
 
-/// A log; a clone is the same one.
+/// A log. Clones share their contents.
 #[derive(Clone, Debug, Default)]
 pub struct Log(Arc<Mutex<Entries>>);
 
@@ -93,7 +94,7 @@ impl RaftLogStorage<Types> for Log {
     }
 }
 
-/// The sum; a clone is the same one.
+/// The state machine, which holds a sum. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Machine(Arc<Mutex<State>>);
 

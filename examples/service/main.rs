@@ -23,7 +23,7 @@ use tachometer::rules::RuleFile;
 use tachometer::{Counter, Family, Histogram, Monitor, Registry, Unit, bundle};
 
 bundle! {
-    /// What the service records of orders.
+    /// The service's order metrics.
     pub struct OrderMetrics("orders_", "Orders") {
         /// Orders by shop.
         pub placed: Family<Counter, 1> = "placed_total", keys(["shop"])
@@ -31,7 +31,7 @@ bundle! {
         /// Orders that were refused.
         pub refused: Counter = "refused_total"
             => asks("Are orders refused?"), titled("Refused orders");
-        /// From an order to its answer.
+        /// Time from receiving an order to responding.
         pub duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a shop wait?"), titled("Time to answer"), headline();
     }

@@ -9,7 +9,7 @@
 //! store.ingestion_duration.record(1_200_000);
 //! store.http_requests.at(["POST", "/api/v1/events", "201"]).inc();
 //!
-//! // In a hot loop, keep what belongs to a projection.
+//! // For a hot loop, store the handles of each projection.
 //! let orders = store.projection("orders");
 //! orders.events_processed.inc();
 //! # Ok::<(), tachometer::Error>(())

@@ -5,7 +5,7 @@
 //! use tachometer::catalogue::fleet::{FleetMetrics, Reload};
 //! let fleet = FleetMetrics::register(&Registry::new())?;
 //! fleet.targets.set(1.0);
-//! // Kept: the series lives as long as the target is one.
+//! // The series exists for as long as this handle does.
 //! let up = fleet.target_up.member(["n1:9464"]);
 //! up.set(1.0);
 //! fleet.reloads.at(Reload::Applied).inc();
@@ -87,7 +87,7 @@ bundle! {
                    .hold(Duration::from_secs(60))
                    .component("consensus")
                    .summary("{{ $labels.peer }} is slower than its peers")
-                   .description("By {{ $labels.measure }}, {{ $labels.peer }} has been {{ $value | humanize }} times as slow as \
+                   .description("Measured by {{ $labels.measure }}, {{ $labels.peer }} has been {{ $value | humanize }} times as slow as \
                                  the median of the others for a minute.")
                    .action("Check its disk, its load and the network path to it."));
     }

@@ -25,7 +25,7 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("host")
                    .summary("Nodes were lost")
-                   .description("{{ $value }} nodes remain, fewer than 5 minutes ago.")
+                   .description("The number of nodes has fallen to {{ $value }} within the last 5 minutes.")
                    .action("Find the missing node, and check whether it was removed deliberately."));
         /// Active deployments.
         pub active_deployments: Gauge = "active_deployments"

@@ -67,7 +67,8 @@ impl ProcessSettings {
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if has_recorded() {
-            let reason = "a thread has recorded already; make the settings first thing in main()";
+            let reason =
+                "a thread has already recorded; apply the process settings at the start of main()";
             return invalid("process", reason.to_owned());
         }
         const LEAST: usize = ProcessSettings::MIN_ARENA_BYTES;

@@ -69,13 +69,13 @@ impl<'a> Value<'a> {
     pub fn bytes(self) -> Result<&'a [u8], String> {
         match self {
             Value::Bytes(bytes) => Ok(bytes),
-            other => Err(other.instead_of("a text or a message")),
+            other => Err(other.instead_of("a string or a message")),
         }
     }
 
     /// Returns a UTF-8 string.
     pub fn text(self) -> Result<String, String> {
-        let text = std::str::from_utf8(self.bytes()?).map_err(|_| "a text is not UTF-8")?;
+        let text = std::str::from_utf8(self.bytes()?).map_err(|_| "a string is not valid UTF-8")?;
         Ok(text.to_owned())
     }
 
@@ -100,7 +100,11 @@ impl<'a> Value<'a> {
         }
         let (doubles, rest) = self.bytes()?.as_chunks::<8>();
         out.extend(doubles.iter().map(|double| f64::from_le_bytes(*double)));
-        if rest.is_empty() { Ok(()) } else { Err("packed doubles end within one".to_owned()) }
+        if rest.is_empty() {
+            Ok(())
+        } else {
+            Err("the length of the packed doubles is not a multiple of 8".to_owned())
+        }
     }
 
     fn instead_of(self, expected: &str) -> String {
@@ -171,8 +175,11 @@ pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
             return Ok(value);
         }
     }
-    let reason =
-        if bytes.len() < 10 { "it ends within a number" } else { "a number has over 64 bits" };
+    let reason = if bytes.len() < 10 {
+        "the data ends in the middle of a number"
+    } else {
+        "a number exceeds 64 bits"
+    };
     Err(reason.to_owned())
 }
 
@@ -184,8 +191,8 @@ pub fn delimited<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], String> {
 
 fn take<'a>(bytes: &mut &'a [u8], len: u64) -> Result<&'a [u8], String> {
     let split = usize::try_from(len).ok().and_then(|len| bytes.split_at_checked(len));
-    let (taken, rest) =
-        split.ok_or_else(|| format!("a field has {len} bytes, and {} are left", bytes.len()))?;
+    let (taken, rest) = split
+        .ok_or_else(|| format!("a field declares {len} bytes, but only {} remain", bytes.len()))?;
     *bytes = rest;
     Ok(taken)
 }

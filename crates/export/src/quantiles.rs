@@ -46,7 +46,10 @@ impl Quantiles {
     pub(crate) fn new(list: &[f64]) -> Result<Self, Error> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "quantiles", reason });
         if list.len() > MAX_QUANTILES {
-            return invalid(format!("there are {}, the limit is {MAX_QUANTILES}", list.len()));
+            return invalid(format!(
+                "there are {} quantiles, but the limit is {MAX_QUANTILES}",
+                list.len()
+            ));
         }
         let mut all = Quantiles(Vec::with_capacity(list.len()));
         for &q in list {

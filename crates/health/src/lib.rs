@@ -17,7 +17,7 @@
 //! let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
 //! let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start()?;
 //! let (interval, time_limit) = (Duration::from_secs(10), Duration::from_secs(1));
-//! let mut free = vec![0.5, 0.04].into_iter(); // a real check would ask the system
+//! let mut free = vec![0.5, 0.04].into_iter(); // a real check would query the system
 //! let health = Health::builder()
 //!     .component("ledger")
 //!     .check("storage", "disk space", interval, time_limit, move || match free.next().unwrap_or_default() {
@@ -28,7 +28,7 @@
 //! assert!(!health.report().ready, "nobody has said anything yet");
 //!
 //! engine.refresh();
-//! health.run_checks(); // an engine with a thread has them run by themselves
+//! health.run_checks(); // only needed with a manual clock
 //! assert_eq!(health.report().status, HealthState::Healthy);
 //! clock.advance(Duration::from_secs(3));
 //! engine.refresh();
@@ -38,7 +38,7 @@
 //! assert_eq!((storage.state, storage.since_ms), (HealthState::Critical, 1_700_000_003_000));
 //! assert_eq!(storage.issues[0].what, "the disk is almost full");
 //!
-//! // Stale data are never healthy.
+//! // Stale data is never reported as healthy.
 //! clock.advance(Duration::from_secs(60));
 //! assert_eq!(health.report().status, HealthState::Failing);
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -159,7 +159,7 @@ impl HistoryBuilder {
     /// clock.advance(Duration::from_secs(1));
     /// engine.refresh();
     /// history.flush(Duration::from_secs(5))?;
-    /// // Elsewhere, while that goes on:
+    /// // In another process, while the first one is running:
     /// let seen = History::builder().directory(&folder).open()?;
     /// assert_eq!(seen.window("jobs_total", &[], Duration::from_secs(60))?.increase()?, 5);
     /// # std::fs::remove_dir_all(folder)?;
@@ -181,7 +181,7 @@ impl HistoryBuilder {
     ///
     /// Returns the same errors as [`open`](Self::open).
     pub fn open_with_progress(self, mut progress: impl FnMut(u64, u64)) -> Result<History, Error> {
-        let reason = "none was set; name the one that a process keeps its history in".to_owned();
+        let reason = "no directory is set; specify the history directory of a process".to_owned();
         let path = self.directory.ok_or(Error::InvalidSetting { setting: "directory", reason })?;
         let claim = Claim::new(Kept::History, self.max_bytes);
         let (store, opened) = look(&path, claim.limit(), &mut progress)?;

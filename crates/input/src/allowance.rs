@@ -35,13 +35,13 @@ impl Allowance {
     /// Counts `bytes`.
     ///
     /// # Errors
-    /// The limit is exceeded. Every later call fails too.
+    /// Returns an error if the limit is exceeded. Every later call then fails too.
     pub fn take(&self, bytes: usize) -> Result<(), Exceeded> {
         self.used.set(self.used.get().saturating_add(bytes));
         if self.is_exceeded() { Err(Exceeded { limit: self.limit }) } else { Ok(()) }
     }
 
-    /// As [`Allowance::take`], for memory that is freed again before the next call.
+    /// Like [`Allowance::take`], for memory that is freed before the next call.
     pub fn borrow(&self, bytes: usize) -> Result<(), Exceeded> {
         self.take(bytes)?;
         self.used.set(self.used.get() - bytes);
@@ -66,7 +66,7 @@ impl Allowance {
 
 impl fmt::Display for Exceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "it expands to more than {} bytes in memory", self.limit)
+        write!(f, "the input expands to more than {} bytes in memory", self.limit)
     }
 }
 

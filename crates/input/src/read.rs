@@ -14,7 +14,8 @@ pub fn read_at_most(reader: impl Read, limit: usize) -> io::Result<Option<Vec<u8
 /// Reads a file, which may also be a pipe or a device.
 ///
 /// # Errors
-/// [`ErrorKind::FileTooLarge`] if it has more than `limit` bytes, or the operating system's error.
+/// Returns [`ErrorKind::FileTooLarge`] if the file has more than `limit` bytes, or the operating
+/// system's error.
 pub fn read_file(path: &Path, limit: usize) -> io::Result<Vec<u8>> {
     read_at_most(File::open(path)?, limit)?.ok_or_else(|| {
         io::Error::new(ErrorKind::FileTooLarge, format!("the file is larger than {limit} bytes"))

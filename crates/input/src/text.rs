@@ -1,4 +1,5 @@
-//! Text as editors, Windows and spreadsheets save it: with a byte order mark, in UTF-16, with line ends of any system.
+//! Decodes text files, which may have a byte order mark, be in UTF-16, or use any system's line
+//! endings.
 
 use std::borrow::Cow;
 
@@ -8,10 +9,10 @@ pub fn truncate(text: &str, bytes: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-/// The text of a file.
+/// Decodes the contents of a text file.
 ///
 /// # Errors
-/// It is in another encoding, which nothing in it names: the line, and what to do.
+/// Returns the line number and advice if the text is in an unsupported encoding.
 pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     String::from_utf8(utf8(bytes).into_owned()).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
@@ -20,8 +21,8 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     })
 }
 
-/// The same text in UTF-8 without a byte order mark, if it is in the encoding that its mark says, or has none. Lines that end in a
-/// carriage return alone end in `\n`.
+/// Converts text to UTF-8 according to its byte order mark, and removes the mark. A lone carriage
+/// return becomes `\n`.
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let utf16 = |unit: fn([u8; 2]) -> u16, bytes: &[u8]| {
         let units: Vec<u16> =
@@ -40,7 +41,8 @@ pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
-/// The first quote or space that only looks like a plain one, with its line: text programs put them in.
+/// Returns the line number and value of the first typographic quote or space, which word processors
+/// substitute for the ASCII character.
 pub fn typographic(text: &str) -> Option<(usize, char)> {
     const ODD: [char; 8] = [
         '\u{a0}', '\u{200b}', '\u{202f}', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}',

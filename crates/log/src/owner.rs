@@ -87,7 +87,7 @@ static ALL: Mutex<Vec<Weak<Keeping>>> = Mutex::new(Vec::new());
 impl Keeping {
     /// Tracks the file at `path`, in which `part` of `engine` stores `what`.
     pub fn new(what: &'static str, path: &Path, engine: &EngineHandle, part: Part) -> Arc<Keeping> {
-        let recovery = format!("{what} ({}) is written again", path.display());
+        let recovery = format!("{what} ({}) can be written again", path.display());
         let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
         let new = Arc::new(Keeping { what, path, trouble: Mutex::default(), condition });
         let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);

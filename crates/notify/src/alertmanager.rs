@@ -77,7 +77,7 @@ impl Alertmanager {
     /// Where its API is, for each URL.
     pub(super) fn endpoints(&self) -> Result<Vec<Url>, Error> {
         if self.urls.is_empty() {
-            let reason = "there is none; list one URL for each Alertmanager".to_owned();
+            let reason = "the list is empty; give one URL for each Alertmanager".to_owned();
             return Err(Error::InvalidSetting { setting: "urls", reason });
         }
         let endpoint = |text: &String| {

@@ -146,7 +146,10 @@ impl NotifierBuilder {
     pub fn start(self) -> Result<Notifier, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.handlers.is_empty() {
-            return invalid("handlers", "there is none; add one with `handler`".to_owned());
+            return invalid(
+                "handlers",
+                "the notifier has no handler; add one with `handler`".to_owned(),
+            );
         }
         for (at, (name, _)) in self.handlers.iter().enumerate() {
             if name.is_empty() || self.handlers[..at].iter().any(|(other, _)| other == name) {

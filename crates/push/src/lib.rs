@@ -278,7 +278,10 @@ impl PusherBuilder {
             ));
         }
         if self.targets.is_empty() {
-            return invalid("targets", "there is none; add one with `target`".to_owned());
+            return invalid(
+                "targets",
+                "the pusher has no target; add one with `target`".to_owned(),
+            );
         }
         if self.targets.len() > MAX_PUSH_TARGETS {
             return Err(Error::TooMany {

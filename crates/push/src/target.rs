@@ -86,7 +86,7 @@ pub enum Method {
 ///     .target("agent", Target::statsd("127.0.0.1:8125"))
 ///     .flush_within(Duration::from_millis(10))
 ///     .start()?;
-/// // What is wrong with a target is said at once.
+/// // An invalid target is reported at startup.
 /// let bad = Target::http("http://user:secret@store:8428/write", TextEncoder::new());
 /// let error = Pusher::builder(&engine).target("bad", bad).start().unwrap_err();
 /// assert!(error.to_string().contains("basic_auth"));
@@ -393,7 +393,9 @@ impl Address {
         let (url, place) = match self {
             Address::Lines(text) => return Ok((Way::Lines(address(text)?), String::new())),
             Address::Datagrams(_, 0) => {
-                return Err(invalid("datagram_bytes")("it must be more than 0".to_owned()));
+                return Err(invalid("datagram_bytes")(
+                    "the value must be greater than 0".to_owned(),
+                ));
             }
             Address::Datagrams(text, bytes) => {
                 return Ok((Way::Datagrams(address(text)?, *bytes), String::new()));

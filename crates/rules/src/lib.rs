@@ -37,7 +37,7 @@
 //! ")?;
 //! let mut rules = Rules::new([file], RuleSettings::default());
 //! let mut said = Vec::new();
-//! // The leader goes at second 5.
+//! // The leader is lost at second 5.
 //! for second in 0..=20 {
 //!     # leader.set(f64::from(second < 5));
 //!     # engine.refresh();

@@ -70,8 +70,7 @@ impl ListenerBuilder {
         let segments = prefix.is_empty() || (prefix.starts_with('/') && !prefix.contains("//"));
         if !segments || !prefix.bytes().all(fine) {
             let reason = format!(
-                "{prefix:?} is not a path of letters, digits, '-', '.', '_' and '~' that begins with a slash, as \
-                 /internal does"
+                "{prefix:?} is invalid; use a path that begins with a slash and contains only letters, digits, '-', '.', '_' and '~', such as /internal"
             );
             self.wrong.get_or_insert(Error::InvalidSetting { setting: "prefix", reason });
         }

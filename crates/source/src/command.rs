@@ -68,7 +68,7 @@ impl CommandSource {
         let program = program.into();
         if !program.is_absolute() {
             let reason = format!(
-                "{program:?} is no absolute path; write out where the program is, and each argument by itself: no shell looks at it"
+                "{program:?} is not an absolute path; give the program's full path and each argument separately, because no shell is used"
             );
             return Err(Error::InvalidSetting { setting: "command", reason });
         }

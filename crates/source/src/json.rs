@@ -31,7 +31,7 @@ pub struct JsonSource {
 
 /// A builder for a [`JsonSource`].
 #[derive(Clone, Debug)]
-#[must_use = "there is no source until `build`"]
+#[must_use = "the source is not created until `build` is called"]
 pub struct JsonSourceBuilder {
     name: String,
     url: String,

@@ -24,19 +24,19 @@
 //! let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
 //! let mut height = 100.0;
 //! let chain = from_fn("chain", move |_limits| {
-//!     height += 1.0; // a real one would ask somebody
+//!     height += 1.0; // a real source would send a request
 //!     let mut samples = Samples::new();
 //!     samples.family("chain_height", SampleKind::Gauge, "Blocks.").series.push(Sample::number([], height));
 //!     Ok(samples)
 //! });
 //! let sources = Sources::builder().source(chain, PollSettings::new()).start(&engine)?;
-//! sources.poll_due(); // an engine with a thread has them polled by themselves
+//! sources.poll_due(); // only needed with a manual clock
 //! assert_eq!(engine.refresh().gauge_with("chain_height", &[("source", "chain")])?, 101.0);
 //! clock.advance(Duration::from_secs(15));
 //! sources.poll_due();
 //! assert_eq!(engine.refresh().gauge("chain_height")?, 102.0);
 //!
-//! // Nobody polls any more: the series end, instead of lying on.
+//! // When polling stops, the series end instead of keeping stale values.
 //! clock.advance(Duration::from_secs(60));
 //! assert!(engine.refresh().gauge("chain_height").is_err());
 //! # Ok::<(), tachometer::Error>(())

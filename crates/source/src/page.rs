@@ -34,7 +34,7 @@ pub struct PageSource {
 
 /// A builder for a [`PageSource`].
 #[derive(Clone, Debug)]
-#[must_use = "there is no source until `build`"]
+#[must_use = "the source is not created until `build` is called"]
 pub struct PageSourceBuilder {
     name: String,
     url: String,

@@ -146,7 +146,9 @@ impl Sources {
         let entry = {
             let mut entries = lock(&shared.entries);
             if entries.iter().any(|entry| entry.name == name) {
-                return invalid(format!("there are two of the name {name:?}"));
+                return invalid(format!(
+                    "the name {name:?} is used twice; give each source a unique name"
+                ));
             }
             if entries.len() >= MAX_SOURCES {
                 return Err(Error::TooMany {

@@ -20,11 +20,11 @@
 //! use tachometer::testing::Collector;
 //! let test = Collector::new();
 //! let requests = test.registry().counter("requests_total", "Requests.")?;
-//! requests.add(2); // what is tested does this, through the same registry
+//! requests.add(2); // the code under test would do this, through the same registry
 //! let recorded = test.cut();
 //! recorded.assert_counter("requests_total", &[], 2);
 //! recorded.assert_only_changed(&[("requests_total", &[])]);
-//! test.cut().assert_counter("requests_total", &[], 0); // since the cut before
+//! test.cut().assert_counter("requests_total", &[], 0); // since the previous cut
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!

@@ -14,7 +14,7 @@ use tachometer_limits::{MAX_LOAD_RATE, MIN_LOAD_RATE};
 ///
 /// ```
 /// use tachometer::testing::{Random, Values};
-/// let latency_ns = Values::log_normal(1_000_000.0, 0.5)?; // half of all take more than a millisecond
+/// let latency_ns = Values::log_normal(1_000_000.0, 0.5)?; // the median is one millisecond
 /// let mut random = Random::new(7);
 /// let drawn: Vec<u64> = (0..3).map(|number| latency_ns.draw(&mut random, number)).collect();
 /// assert!(drawn.iter().all(|ns| (10_000..100_000_000).contains(ns)));
@@ -237,7 +237,7 @@ pub struct Operation {
 /// use std::time::Duration;
 /// use tachometer::testing::{Arrivals, OpenLoop, Values};
 /// let mut load = OpenLoop::new(42, Arrivals::poisson(1_000.0)?, Values::exponential(2_000.0)?);
-/// let first: Vec<_> = load.due(Duration::from_millis(100)).collect(); // those of the first tenth of a second
+/// let first: Vec<_> = load.due(Duration::from_millis(100)).collect(); // the operations of the first 100 ms
 /// let next = load.due(Duration::from_millis(200)).count();
 /// assert!((70..130).contains(&first.len()) && (70..130).contains(&next));
 /// # Ok::<(), tachometer::Error>(())
@@ -297,7 +297,7 @@ impl Iterator for OpenLoop {
 /// ```
 /// use tachometer::testing::{ClosedLoop, Values};
 /// let load = ClosedLoop::new(42, Values::exponential(5e6)?, Values::fixed(1));
-/// let mut client = load.client(3); // an iterator: how long it thinks, then what it asks
+/// let mut client = load.client(3); // yields a think time and an operation
 /// let step = client.next().expect("it has no end");
 /// assert_eq!(Some(step), load.client(3).next());
 /// # Ok::<(), tachometer::Error>(())

@@ -24,8 +24,8 @@ use tachometer_limits::{MAX_NETWORK_NODES, MAX_NETWORK_PARTITIONS};
 ///     .build()?;
 /// let mut link = network.link(0, 1)?;
 /// match link.send(Duration::ZERO) {
-///     Fate::Delivered { at, .. } => assert!(at > Duration::ZERO), // deliver it then
-///     Fate::Lost | Fate::Partitioned => {}                        // or never
+///     Fate::Delivered { at, .. } => assert!(at > Duration::ZERO), // deliver the message at that time
+///     Fate::Lost | Fate::Partitioned => {}                        // drop the message
 /// }
 /// assert_eq!(link.send(start), Fate::Partitioned);
 /// # Ok::<(), tachometer::Error>(())
@@ -275,7 +275,7 @@ fn check_count(partitions: usize) -> Result<(), Error> {
 fn add_random(of: &mut Conditions, [every, lasts, until]: [Duration; 3]) -> Result<(), Error> {
     let mut random = Random::stream(of.seed, "partitions", 0);
     if every.is_zero() || of.nodes < 2 {
-        let reason = "they need two nodes, and some time between them".to_owned();
+        let reason = "partitions need at least two nodes and a nonzero interval".to_owned();
         return invalid("random_partitions", reason);
     }
     let mut from = Duration::ZERO;

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 /// let requests = Registry::new().counter("requests_total", "Requests.")?;
 /// let work = |from: u64| (from..from + 100_000).fold(0, |sum: u64, n| sum.wrapping_mul(31) ^ n);
 /// let cost = overhead(5, || { requests.inc(); std::hint::black_box(work(1)); }, || { std::hint::black_box(work(1)); });
-/// println!("{cost}"); // the median of the pairs, the least and the greatest
+/// println!("{cost}"); // the median, minimum and maximum of the pairs
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 pub fn overhead(pairs: u32, mut with: impl FnMut(), mut without: impl FnMut()) -> Overhead {

@@ -111,32 +111,42 @@ impl fmt::Display for Happening {
         match self {
             Self::LeaderKilled { node } => write!(f, "node {node}, the leader, was shut down"),
             Self::LeaderElected { node, took } => {
-                write!(f, "node {node} leads, {} ms after the loss", took.as_millis())
+                write!(
+                    f,
+                    "node {node} became the leader, {} ms after the previous one stopped",
+                    took.as_millis()
+                )
             }
-            Self::NodeRestarted { node } => write!(f, "node {node} is back"),
+            Self::NodeRestarted { node } => write!(f, "node {node} was restarted"),
             Self::FollowerIsolated { node } => {
                 write!(f, "node {node}, a follower, was cut off from its peers")
             }
-            Self::FollowerBack { node } => write!(f, "node {node} has its peers back"),
+            Self::FollowerBack { node } => write!(f, "node {node} was reconnected to its peers"),
             Self::GroupCreated { group } => write!(f, "group {group} was created"),
             Self::GroupRemoved { group } => write!(f, "group {group} was removed"),
             Self::ReplicaStopped { replica } => write!(f, "replica {replica} was stopped"),
-            Self::ReplicaRestarted { replica } => write!(f, "replica {replica} runs again"),
+            Self::ReplicaRestarted { replica } => write!(f, "replica {replica} was restarted"),
             Self::ReplicaIsolated { replica } => {
                 write!(f, "replica {replica} was cut off from its peers")
             }
-            Self::ReplicaBack { replica } => write!(f, "replica {replica} has its peers back"),
-            Self::ReplicaUnheard { replica } => write!(f, "replica {replica} is heard by nobody"),
-            Self::ReplicaHeard { replica } => write!(f, "replica {replica} is heard again"),
+            Self::ReplicaBack { replica } => {
+                write!(f, "replica {replica} was reconnected to its peers")
+            }
+            Self::ReplicaUnheard { replica } => {
+                write!(f, "messages from replica {replica} are dropped")
+            }
+            Self::ReplicaHeard { replica } => {
+                write!(f, "messages from replica {replica} are delivered again")
+            }
             Self::ReplicaLies { replica } => {
-                write!(f, "replica {replica} votes for what nobody proposed")
+                write!(f, "replica {replica} votes for blocks that were never proposed")
             }
             Self::ReplicaHonest { replica } => write!(f, "replica {replica} votes honestly again"),
             Self::StorageCrowded { replica } => {
-                write!(f, "the storage of replica {replica} was nearly filled by others")
+                write!(f, "the storage of replica {replica} is nearly full")
             }
             Self::StorageFree { replica } => {
-                write!(f, "the storage of replica {replica} has room again")
+                write!(f, "the storage of replica {replica} has free space again")
             }
             Self::NetworkSlow => f.write_str("the network is slow"),
             Self::NetworkFast => f.write_str("the network is fast again"),

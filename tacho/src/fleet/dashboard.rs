@@ -106,7 +106,7 @@ impl Dashboard {
     /// histograms the p95.
     pub fn timeseries(&self, request: &EndpointRequest<'_>) -> Answered {
         let name = request.parameter("metric").ok_or_else(|| {
-            bad("the parameter `metric` is not given: the name of a series, as events_ingested_total")
+            bad("the parameter `metric` is required; give a metric name, such as events_ingested_total")
         })?;
         let series = self.series(name)?;
         let range = range(request, Duration::from_secs(3_600))?;
@@ -147,12 +147,12 @@ impl Dashboard {
         let known = ENTITIES_BY.iter().find(|(name, ..)| *name == by);
         let Some((_, counter, label)) = known else {
             let names: Vec<_> = ENTITIES_BY.iter().map(|(name, ..)| *name).collect();
-            return Err(bad(format!("`by` is {by:?}; there are {}", names.join(", "))));
+            return Err(bad(format!("`by` is {by:?}; expected one of {}", names.join(", "))));
         };
         let limit = request.parameter("limit").unwrap_or("10");
         let limit = limit.parse().ok().filter(|limit| (1..=ENTITIES).contains(limit));
         let limit =
-            limit.ok_or_else(|| bad(format!("`limit` is a number from 1 to {ENTITIES}")))?;
+            limit.ok_or_else(|| bad(format!("`limit` must be a number from 1 to {ENTITIES}")))?;
         let range = range(request, Duration::from_secs(300))?;
         let (p, w) = (self.bundle.prefix(), seconds(range));
         let counter = format!("{p}{counter}");
@@ -185,7 +185,7 @@ impl Dashboard {
             let names: Vec<_> = names.map(Series::name).collect();
             let shown: String = name.chars().take(80).collect();
             EndpointError::NotFound(format!(
-                "there is no metric {shown:?}; there are {}",
+                "there is no metric {shown:?}; expected one of {}",
                 names.join(", ")
             ))
         })
@@ -241,6 +241,6 @@ fn range(request: &EndpointRequest<'_>, default: Duration) -> Result<Duration, E
     let range = text.parse::<Span>().map_err(wrong)?.0;
     match (SHORTEST..=LONGEST).contains(&range) {
         true => Ok(range),
-        false => Err(wrong("it is from 1m to 30d".to_owned())),
+        false => Err(wrong("the range must be from 1m to 30d".to_owned())),
     }
 }

@@ -194,7 +194,7 @@ fn the_command_stops_a_replica_and_tells_of_alerts() {
     std::fs::write(&file, rules).expect("the file is written");
     let line = "hotstuff --clients 8 --for 90s --stop-replica 3s --listen off --json --rules";
     let (output, out, err) = output_once(tacho(line).arg(&file), |err| {
-        let course = ["was stopped", "firing: PeerGone{", "runs again", "resolved: PeerGone{"];
+        let course = ["was stopped", "firing: PeerGone{", "was restarted", "resolved: PeerGone{"];
         has_in_order(err, &course) && has_in_order(err, &["was stopped", "firing: ViewsFail"])
     });
     assert!(output.status.success(), "{err}");

@@ -85,7 +85,7 @@ fn files_that_expand_are_refused_within_bounded_memory() {
     write("c.toml", "[rules]\nfiles = [\"r.yml\"]\n");
     assert_refused(directory.path(), "config check c.toml", "the file expands to more than");
     write("a.json", &format!("{{\"x\":[{}0]}}", "{\"a\":0},".repeat(2_000_000)));
-    assert_refused(directory.path(), "artifact show a.json", "it has no \"format\"");
+    assert_refused(directory.path(), "artifact show a.json", "the field \"format\" is missing");
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn endless_files_are_refused() {
         fs::write(directory.path().join("c.toml"), config).unwrap();
         assert_refused(directory.path(), "config check c.toml", "the file is larger than");
     }
-    assert_refused(directory.path(), "config check /dev/zero", "it is longer than");
+    assert_refused(directory.path(), "config check /dev/zero", "the file is longer than");
     assert_refused(directory.path(), "artifact show /dev/zero", "the file is too large");
 }
 

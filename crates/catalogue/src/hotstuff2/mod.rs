@@ -12,7 +12,7 @@
 //! hotstuff.consensus.blocks_committed.inc();
 //! hotstuff.storage.storage_size.set(48e6);
 //!
-//! // In a hot loop, keep what belongs to a peer.
+//! // For a hot loop, store the handles of each peer.
 //! let peer = hotstuff.peer("2");
 //! peer.sent(Message::Vote).inc();
 //! peer.latency.record(2_311_000);

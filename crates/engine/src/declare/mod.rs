@@ -38,12 +38,12 @@
 //! assert_eq!(store.series()[1].full_name(), "store_write_duration_seconds");
 //! let latency = store.series()[1].panel();
 //! assert_eq!((latency.title.as_str(), latency.kind), ("Write latency", PanelKind::Heatmap));
-//! // The panel of a series with an alert plots the alert's expression and threshold; if the expression is in another unit, a
-//! // second panel does (`Alert::plotted_apart`).
+//! // The panel of a series with an alert plots the alert's expression and threshold. If the expression has
+//! // another unit, `Alert::plotted_apart` gives it a separate panel.
 //! let failed = store.series()[0].panel();
 //! assert_eq!(failed.targets[0].expression("1m"), "rate(store_write_errors_total[1m])");
 //! assert_eq!(failed.thresholds[0].bound, Bound::Above(0.0));
-//! // Under another prefix, expressions have that prefix.
+//! // Registering under another prefix also rewrites the expressions.
 //! let orders = StoreMetrics::declaration_as("orders_");
 //! assert_eq!(orders.series()[2].expression(), Some("rate(orders_write_duration_seconds_count[10s])"));
 //! ```

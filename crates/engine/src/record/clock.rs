@@ -14,7 +14,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// A moment on the clock of timers: one word, to be carried through a request and read where it ends.
+/// A reading of the clock that timers use. It is a single word, so a request can carry it from
+/// where it starts to where it ends.
 ///
 /// It is meaningful only in the process that took it.
 ///
@@ -30,25 +31,25 @@ use std::time::{Duration, Instant};
 pub struct Stamp(u64);
 
 impl Stamp {
-    /// Now.
+    /// Returns the current time.
     #[inline(always)]
     pub fn now() -> Stamp {
         Stamp(ticks())
     }
 
-    /// Nanoseconds from `earlier` to this; zero if they are the other way round.
+    /// Returns the nanoseconds from `earlier` to this stamp, or zero if `earlier` is later.
     #[inline(always)]
     pub fn ns_since(self, earlier: Stamp) -> u64 {
         ns_between(earlier.0, self.0)
     }
 
-    /// Nanoseconds from this to now.
+    /// Returns the nanoseconds that have elapsed since this stamp.
     #[inline(always)]
     pub fn elapsed_ns(self) -> u64 {
         elapsed_ns(self.0)
     }
 
-    /// The stamp as a number, to be put into a message.
+    /// Returns the stamp as a number, for example to put it into a message.
     #[inline(always)]
     pub fn to_bits(self) -> u64 {
         self.0

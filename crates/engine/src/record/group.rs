@@ -62,7 +62,8 @@ impl Group {
         self.record_n(histogram, value, 1);
     }
 
-    /// Records `value` `n` times in a histogram: a sampled value counts as many.
+    /// Records `value` `n` times in a histogram. Use this to record a sampled value with its
+    /// weight.
     #[inline(always)]
     pub fn record_n<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: u64, n: u64) {
         let slot = histogram.into().slot;
@@ -84,7 +85,7 @@ impl Group {
         gauge.into().set(value);
     }
 
-    /// Records `value` in a histogram, with where it came from; see
+    /// Records `value` in a histogram with an exemplar; see
     /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
     pub fn record_with_exemplar<'a>(
         &self,

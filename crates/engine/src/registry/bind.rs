@@ -270,7 +270,7 @@ fn check_and_sort<S: AsRef<str> + Ord>(
     for (at, (name, _)) in labels.iter().enumerate() {
         let is_repeated = labels.get(at + 1).is_some_and(|next| next.0 == *name);
         if is_repeated || scope.iter().any(|other| other.0 == name.as_ref()) {
-            let reason = "the label is there twice (constant labels count too)".to_owned();
+            let reason = "the label occurs twice, counting constant labels".to_owned();
             return Err(Error::InvalidName { name: name.as_ref().to_owned(), reason });
         }
     }

@@ -36,15 +36,18 @@ impl Collector {
 }
 
 impl Registry {
-    /// Has `collect` called before each cut, on the same thread as gauge callbacks, until this scope is unregistered: the
-    /// place to read once what many series show (a file of /proc, a library's statistics) and to record it through
-    /// handles. What it records is in that very snapshot, series that it registers included.
+    /// Registers `collect` to be called before each snapshot, until this scope is unregistered. It
+    /// runs on the same thread as gauge callbacks. Use it to read a source of many series once,
+    /// such as a file in `/proc` or a library's statistics, and to record the values through
+    /// handles. That snapshot includes its updates and any series that it registers.
     ///
-    /// A snapshot waits for it, up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take microseconds. A
-    /// panic in it is caught and counted in `tachometer_callback_panics_total`. It must not ask for a snapshot itself. If it registers
-    /// series, it should have the registry [weakly](Registry::downgrade), or neither is ever freed; handles do no harm.
+    /// A snapshot waits for the callback, up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT),
+    /// so it should take only microseconds. A panic is caught and counted in
+    /// `tachometer_callback_panics_total`. The callback must not request a snapshot. If it registers
+    /// series, it should hold a [weak reference](Registry::downgrade) to the registry, or neither is
+    /// ever freed. Holding handles is harmless.
     ///
-    /// To remove one callback by itself, use [`Registry::add_collector`].
+    /// To remove a single callback later, register it with [`Registry::add_collector`].
     ///
     /// ```
     /// use std::time::Duration;

@@ -65,13 +65,13 @@ pub enum Unit {
     Bytes,
     /// A ratio from 0 to 1; the name ends in `_ratio`.
     Ratio,
-    /// Recorded in billionths and exported in whole units: for histograms of fractional values
-    /// without a known unit.
+    /// Recorded in billionths and exported in whole units. This suits histograms of fractional
+    /// values without a known unit.
     Billionths,
 }
 
 impl Unit {
-    /// The suffix that a name with this unit must have, before any `_total`.
+    /// Returns the suffix that a name with this unit must have, before any `_total`.
     pub fn suffix(self) -> Option<&'static str> {
         match self {
             Unit::None | Unit::Billionths => None,
@@ -81,7 +81,7 @@ impl Unit {
         }
     }
 
-    /// How many recorded units make one exported unit.
+    /// Returns the number of recorded units in one exported unit.
     pub fn divisor(self) -> u64 {
         match self {
             Unit::Nanoseconds | Unit::Billionths => 1_000_000_000,
@@ -100,8 +100,8 @@ impl Unit {
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Buckets {
-    /// By unit: [`Buckets::LATENCY`] for nanoseconds, [`Buckets::SIZE`] for bytes, [`Buckets::FRACTION`] for billionths,
-    /// and [`Buckets::COUNT`] otherwise.
+    /// Bounds that depend on the unit: [`Buckets::LATENCY`] for nanoseconds, [`Buckets::SIZE`] for
+    /// bytes, [`Buckets::FRACTION`] for billionths, and [`Buckets::COUNT`] otherwise.
     Auto,
     /// The given bounds.
     Fixed(&'static [f64]),
@@ -184,16 +184,19 @@ impl Buckets {
 /// The precision of a histogram in significant decimal figures, as in HdrHistogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Precision {
-    /// Buckets at most 6.25 % wide; 192 bytes an octave and bank.
+    /// Buckets are at most 6.25 % wide. A thread's buffer needs 192 bytes for each power-of-two
+    /// range in use.
     One,
-    /// Buckets at most 0.8 % wide; about 1 KiB an octave and bank. The default.
+    /// Buckets are at most 0.8 % wide. A thread's buffer needs about 1 KiB for each power-of-two
+    /// range in use. This is the default.
     Two,
-    /// Buckets at most 0.1 % wide; about 8 KiB an octave and bank.
+    /// Buckets are at most 0.1 % wide. A thread's buffer needs about 8 KiB for each power-of-two
+    /// range in use.
     Three,
 }
 
 impl Precision {
-    /// Significant figures: 1, 2 or 3.
+    /// Returns the number of significant figures: 1, 2 or 3.
     pub const fn figures(self) -> u8 {
         match self {
             Precision::One => 1,

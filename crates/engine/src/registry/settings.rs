@@ -20,7 +20,7 @@ use tachometer_kernel::locks;
 ///     .precision_of("raft_*", Precision::One)
 ///     .family_limit(5_000);
 /// registry.configure(settings)?;
-/// registry.histogram("raft_commit_batch_entries", "Entries a commit.")?; // one figure
+/// registry.histogram("raft_commit_batch_entries", "Entries a commit.")?; // one significant figure
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
@@ -69,8 +69,9 @@ impl RegistrySettings {
         self
     }
 
-    /// Sets the bounds with which the histograms of `pattern` are exported, whatever they say themselves. Patterns are those of
-    /// [`RegistrySettings::precision_of`]. This is how to choose bounds for histograms that an adapter or a library registers.
+    /// Sets the exported bounds of the histograms that match `pattern`, overriding their own
+    /// setting. See [`RegistrySettings::precision_of`] for the syntax of patterns. Use this to
+    /// choose bounds for histograms that an adapter or a library registers.
     pub fn buckets_of(mut self, pattern: impl Into<String>, bounds: &[f64]) -> Self {
         let pattern = pattern.into();
         self.buckets.retain(|(other, _)| *other != pattern);

@@ -28,9 +28,11 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct HdrInterval {
-    /// Distinguishes the series of one log. It must not contain commas, spaces or line breaks.
+    /// A tag that distinguishes the series of one log. It must not contain commas, spaces or line
+    /// breaks.
     pub tag: Option<String>,
-    /// When the interval began: since 1970-01-01 UTC if the log has a start or base time, and otherwise as logged.
+    /// The start of the interval. It is relative to the Unix epoch if the log has a start or base
+    /// time, and otherwise as logged.
     pub start: Duration,
     /// The length of the interval.
     pub duration: Duration,

@@ -96,8 +96,8 @@ impl HistogramSnapshot {
         self.precision
     }
 
-    /// The unit of the metric's definition, whatever values were recorded. Divide by its [`divisor`](Unit::divisor) to get exported
-    /// values.
+    /// Returns the unit of the metric's definition, which does not depend on the recorded values.
+    /// Divide by its [`divisor`](Unit::divisor) to get exported values.
     ///
     /// There is one exception: a histogram that was declared in whole units of time changes to a finer unit with its first
     /// [duration](crate::Histogram::record_duration).
@@ -125,22 +125,22 @@ impl HistogramSnapshot {
         self.counts.sum()
     }
 
-    /// The sum in the exported unit: seconds for nanoseconds.
+    /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
     pub fn sum_exported(&self) -> f64 {
         self.sum() as f64 / self.unit.divisor() as f64
     }
 
-    /// The mean value, in the recorded unit.
+    /// Returns the mean value, in the recorded unit.
     pub fn mean(&self) -> Option<f64> {
         (!self.is_empty()).then(|| self.sum() as f64 / self.count() as f64)
     }
 
-    /// The exact smallest value.
+    /// Returns the exact smallest value.
     pub fn min(&self) -> Option<u64> {
         (!self.is_empty()).then_some(!self.counts.extremes().not_min)
     }
 
-    /// The exact largest value.
+    /// Returns the exact largest value.
     pub fn max(&self) -> Option<u64> {
         (!self.is_empty()).then_some(self.counts.extremes().max)
     }
@@ -161,7 +161,8 @@ impl HistogramSnapshot {
         Some(self.counts.bound_at_rank(rank)?.max(self.min()?).min(self.max()?))
     }
 
-    /// A quantile of a histogram of nanoseconds or of [durations](crate::Histogram::record_duration), as a duration.
+    /// Returns a quantile as a duration, for a histogram of nanoseconds or of
+    /// [durations](crate::Histogram::record_duration).
     pub fn quantile_duration(&self, q: f64) -> Option<Duration> {
         self.quantile(q).map(|value| self.scale.duration(value))
     }

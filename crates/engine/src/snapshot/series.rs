@@ -39,7 +39,7 @@ impl<'a> SeriesView<'a> {
         self.exemplars
     }
 
-    /// The value of a label; `None` if the series lacks it or was given an empty value for it.
+    /// Returns the value of a label, or `None` if the series lacks the label or its value is empty.
     pub fn label(&self, name: &str) -> Option<&str> {
         self.labels.iter().find(|label| label.0 == name).map(|label| label.1.as_str())
     }
@@ -62,7 +62,7 @@ pub enum Value<'a> {
     Counter(u64),
     /// A count that can increase and decrease.
     UpDownCounter(i64),
-    /// A value that was set; 1 for an info metric, 0 or 1 for a state.
+    /// A value that was set. It is 1 for an info metric, and 0 or 1 for a state.
     Gauge(f64),
     /// A distribution.
     Histogram(&'a Arc<HistogramSnapshot>),

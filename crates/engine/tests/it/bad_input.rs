@@ -77,7 +77,7 @@ fn labels_that_are_there_twice() {
     ];
     for error in errors {
         assert!(matches!(error, Error::InvalidName { .. }), "{error:?}");
-        assert!(error.to_string().contains("the label is there twice"), "{error}");
+        assert!(error.to_string().contains("the label occurs twice"), "{error}");
     }
 }
 

@@ -263,6 +263,6 @@ fn settings_are_checked_and_come_first() {
         settings.clone().apply().expect("nobody has recorded");
         Registry::new().counter("count_total", "Counted.").unwrap().inc();
         let error = settings.apply().unwrap_err();
-        assert!(error.to_string().contains("first thing in main()"), "{error}");
+        assert!(error.to_string().contains("at the start of main()"), "{error}");
     });
 }

@@ -55,7 +55,8 @@ impl fmt::Write for Excerpt {
 pub fn parse(page: &[u8], what: &'static str) -> Result<Document, Error> {
     let unreadable = |at: String, reason| Error::Unreadable { what, at, reason };
     if page.len() > MAX_JSON_BYTES {
-        let reason = format!("the page has {} bytes, the limit is {MAX_JSON_BYTES}", page.len());
+        let reason =
+            format!("the document has {} bytes, but the limit is {MAX_JSON_BYTES}", page.len());
         return Err(unreadable("its end".to_owned(), reason));
     }
     Document::parse(page).map_err(|error| {
@@ -86,7 +87,8 @@ impl Node<'_> {
     /// Returns a required member of an object.
     pub fn field<'b>(&'b self, name: &'b str) -> Result<Node<'b>, Error> {
         let object = self.value.as_object().ok_or_else(|| self.expected("an object"))?;
-        let value = object.get(name).ok_or_else(|| self.error(format!("it has no {name:?}")))?;
+        let value =
+            object.get(name).ok_or_else(|| self.error(format!("the field {name:?} is missing")))?;
         Ok(Node { value, parent: Some(self), step: Step::Field(name), what: self.what })
     }
 
@@ -166,7 +168,7 @@ impl Node<'_> {
     pub(crate) fn sum(&self) -> Result<u128, Error> {
         let sum = self.digits(self.as_u64().map(u128::from), "an integer, as a string,")?;
         let most = u128::from(MAX_JSON_COUNT) << 64;
-        if sum > most { Err(self.error(format!("it is above {most}"))) } else { Ok(sum) }
+        if sum > most { Err(self.error(format!("the value exceeds {most}"))) } else { Ok(sum) }
     }
 
     /// Returns a duration, written as a string of nanoseconds.
@@ -184,7 +186,7 @@ impl Node<'_> {
     ) -> Result<BTreeMap<String, T>, Error> {
         let object = self.value.as_object().ok_or_else(|| self.expected("an object"))?;
         if object.count() > MAX_JSON_MEMBERS {
-            return Err(self.error(format!("it has more than {MAX_JSON_MEMBERS} members")));
+            return Err(self.error(format!("the value has more than {MAX_JSON_MEMBERS} members")));
         }
         let entry = |(name, value): (&str, Json<'_>)| {
             let node = Node { value, parent: Some(self), step: Step::Field(name), what: self.what };

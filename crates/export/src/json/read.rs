@@ -111,7 +111,7 @@ impl JsonSnapshot {
     pub fn of(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
         if root.field("format")?.text()? != "tachometer" || root.field("version")?.unsigned()? != 1
         {
-            return Err(root.error("it does not say format \"tachometer\", version 1"));
+            return Err(root.error("expected format \"tachometer\" and version 1"));
         }
         Ok(JsonSnapshot {
             generation: root.field("generation")?.unsigned()?,
@@ -225,7 +225,8 @@ fn histogram(
     let count = node.field("count")?;
     let counted: u64 = buckets.iter().map(|(_, count)| count).sum();
     if count.unsigned()? != counted {
-        return Err(count.error(format!("the buckets in hdr have {counted} values")));
+        return Err(count
+            .error(format!("the count differs from the {counted} values in the buckets of hdr")));
     }
     let sum = node.field("sum")?;
     let total = sum.sum()?;
@@ -234,12 +235,16 @@ fn histogram(
         Some(sums) => {
             let wanted = HistogramSnapshot::octaves_of(precision, &buckets);
             if sums.items()?.count() != wanted {
-                return Err(sums.error(format!("the buckets in hdr lie in {wanted} octaves")));
+                return Err(sums.error(format!(
+                    "expected {wanted} sums, one for each power-of-two range that hdr uses"
+                )));
             }
             let read = sums.each(|node| node.sum())?;
             // Each is below the limit, and there are at most 60.
             if read.iter().sum::<u128>() != total {
-                return Err(sums.error(format!("they do not add up to {total}, the sum")));
+                return Err(
+                    sums.error(format!("the partial sums do not add up to the sum, {total}"))
+                );
             }
             Some(read)
         }
@@ -250,7 +255,7 @@ fn histogram(
         (Some(min), Some(max)) => {
             let (least, most) = (min.unsigned()?, max.unsigned()?);
             if least > most {
-                return Err(min.error(format!("it is above the maximum, {most}")));
+                return Err(min.error(format!("the minimum exceeds the maximum, {most}")));
             }
             Some((least, most))
         }
@@ -258,7 +263,7 @@ fn histogram(
     };
     let sums = octaves.as_deref().map_or(Sums::Total(total), Sums::Octaves);
     if counted == 0 && total != 0 {
-        return Err(sum.error("nothing was recorded"));
+        return Err(sum.error("the sum of an empty histogram must be 0"));
     }
     let histogram =
         HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes });

@@ -327,9 +327,9 @@ impl OtlpEncoder {
     /// requests.add(3);
     /// assert!(send(true).contains(r#""asInt":"3""#));
     /// requests.add(4);
-    /// assert!(send(false).contains(r#""asInt":"4""#)); // lost on the way
+    /// assert!(send(false).contains(r#""asInt":"4""#)); // this request is lost
     /// requests.add(5);
-    /// assert!(send(true).contains(r#""asInt":"9""#)); // has both
+    /// assert!(send(true).contains(r#""asInt":"9""#)); // includes both updates
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn commit(&mut self) {
@@ -417,7 +417,7 @@ fn set(
         return Err(Error::TooMany {
             what: format!("attributes of the {of}, when adding {key:?}"),
             limit: MAX_OTLP_ATTRIBUTES,
-            advice: "leave out those that no query uses",
+            advice: "remove attributes that no query uses",
         });
     }
     attributes.push((key.to_owned(), value.to_owned()));

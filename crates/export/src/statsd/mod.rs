@@ -75,7 +75,7 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 /// for datagram in encoder.datagrams(&page) {
 ///     // socket.send(datagram)?;
 /// }
-/// encoder.acknowledge(&now); // only now it counts as sent
+/// encoder.acknowledge(&now); // marks the data as sent
 /// requests.add(2);
 /// assert_eq!(encoder.to_vec(&engine.refresh()), b"requests_total:2|c|#path:/a\n");
 /// # Ok::<(), tachometer::Error>(())

@@ -191,23 +191,26 @@ fn what_other_programs_leave_out_is_worked_out() {
     let ends = (read.buckets().next().unwrap().0, read.buckets().last().unwrap().1);
     assert_eq!((read.min(), read.max()), (Some(ends.0), Some(ends.1)));
     let wrong = [
-        (format!("\"count\":1,\"sum\":\"{sum}\",{HDR}{hdr}\""), ".count: the buckets in hdr have"),
-        (format!("\"count\":\"{count}\",{HDR}{hdr}\""), ": it has no \"sum\""),
+        (
+            format!("\"count\":1,\"sum\":\"{sum}\",{HDR}{hdr}\""),
+            ".count: the count differs from the",
+        ),
+        (format!("\"count\":\"{count}\",{HDR}{hdr}\""), ": the field \"sum\" is missing"),
         (
             format!("\"count\":\"{count}\",\"sum\":\"-1\",{HDR}{hdr}\""),
             ".sum: an integer, as a string, was expected, not \"-1\"",
         ),
         (
             format!("\"count\":\"{count}\",\"sum\":\"{}\",{HDR}{hdr}\"", u128::MAX),
-            ".sum: it is above",
+            ".sum: the value exceeds",
         ),
         (
             format!("\"count\":\"{count}\",\"sum\":\"{sum}\",\"octave_sums\":[\"1\"],{HDR}{hdr}\""),
-            ".octave_sums: the buckets in hdr lie in",
+            ".octave_sums: expected",
         ),
         (
             format!("\"count\":\"{count}\",\"sum\":\"{sum}\",\"min\":5,\"max\":4,{HDR}{hdr}\""),
-            ".min: it is above the maximum, 4",
+            ".min: the minimum exceeds the maximum, 4",
         ),
         (format!("\"count\":0,\"sum\":\"0\",{HDR}!!\""), ".hdr: invalid Base64"),
         (format!("\"count\":0,\"sum\":\"0\",{HDR}AAAA\""), ".hdr: the data is truncated"),
@@ -231,9 +234,9 @@ fn what_is_no_page_is_refused_with_its_place() {
     assert_eq!(error(""), format!("{at} line 1 column 0: EOF while parsing a value"));
     assert_eq!(error("{\n\"a\":]"), format!("{at} line 2 column 5: expected value"));
     assert_eq!(error("[]"), format!("{at} $: an object was expected, not []"));
-    assert_eq!(error("{}"), format!("{at} $: it has no \"format\""));
+    assert_eq!(error("{}"), format!("{at} $: the field \"format\" is missing"));
     let newer = "{\"format\":\"tachometer\",\"version\":2}";
-    assert_eq!(error(newer), format!("{at} $: it does not say format \"tachometer\", version 1"));
+    assert_eq!(error(newer), format!("{at} $: expected format \"tachometer\" and version 1"));
     assert!(error(&"[".repeat(100_000)).contains("recursion limit"));
     let long = vec![b' '; limits::MAX_JSON_BYTES + 1];
     assert!(matches!(JsonSnapshot::parse(&long), Err(Error::Unreadable { .. })));

@@ -5,7 +5,7 @@
 //! let raft = Raft::new(
 //!     node_id, config, probe.network(network), probe.log(log), probe.state_machine(machine),
 //! ).await?;
-//! let raft = probe.follow(raft); // a `Raft` that counts what comes in: use it from here on
+//! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
 //! ```
 //!
 //! `examples/openraft` is a complete application. Each hook records the following:

@@ -4,7 +4,7 @@
 //! ```
 //! use tachometer::{Registry, facade::tower::HttpLayer};
 //! let registry = Registry::new();
-//! // The template, never the path: what the router has left in the request's extensions.
+//! // Use the route template that the router put into the request's extensions, never the path.
 //! struct Route(&'static str);
 //! let layer = HttpLayer::new(&registry)?.route(|extensions| Some(extensions.get::<Route>()?.0));
 //! # let _ = layer;

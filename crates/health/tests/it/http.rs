@@ -207,7 +207,7 @@ fn the_health_of_another_engine_is_refused() {
     let (host, other) = (Host::new(|builder| builder), Host::new(|builder| builder));
     let builder = Listener::builder().health(&other.health);
     let error = builder.bind(&host.engine, "127.0.0.1:0").unwrap_err().to_string();
-    assert!(error.contains("the health of another engine"), "{error}");
+    assert!(error.contains("belong to different engines"), "{error}");
 }
 
 #[test]

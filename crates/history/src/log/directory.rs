@@ -82,7 +82,8 @@ impl Directory {
         // A copy may lack the lock.
         let is_own = |name: &String| name == LOCK || format::number_of(name).is_some();
         if !names.is_empty() && !names.iter().any(is_own) {
-            let reason = "it has files, and none of a history: name one for the history alone";
+            let reason =
+                "the directory contains other files and no history; choose an empty directory";
             return Err(unfit(path, reason.into()));
         }
         let lock = match lock(path)? {

@@ -36,7 +36,7 @@ pub struct Document {
     values: usize,
 }
 
-/// Why a text is not JSON, and where.
+/// A JSON syntax error and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyntaxError {
     /// The line, from 1.
@@ -80,7 +80,7 @@ impl Document {
     /// Parses `text`, which may have a byte order mark.
     ///
     /// # Errors
-    /// It is not JSON, or is nested more than 128 levels deep.
+    /// Returns an error if `text` is not JSON, or is nested more than 128 levels deep.
     pub fn parse(text: &[u8]) -> Result<Document, SyntaxError> {
         build::document(&crate::text::utf8(text)).map_err(|error| {
             let message = error.to_string();

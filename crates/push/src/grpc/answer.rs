@@ -34,7 +34,7 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
     }
     let mut why = match NAMES.split(' ').nth(code) {
         Some(name) => format!("the server answered {name}"),
-        None => format!("the server answered with the status {code}, which gRPC does not have"),
+        None => format!("the server responded with the unknown gRPC status {code}"),
     };
     if let Some(said) = headers.get("grpc-message").filter(|said| !said.is_empty()) {
         let said = call.redactor.redact(&details::text(said.as_bytes(), usize::MAX));

@@ -79,7 +79,7 @@ impl Spool {
     /// The file is none of ours.
     pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
         let mut spool = Spool::in_memory(bounds);
-        let keeping = Keeping::new("what waits to be pushed", path, engine, inside::Part::Push);
+        let keeping = Keeping::new("the push spool", path, engine, inside::Part::Push);
         spool.place = Some((path.to_owned(), keeping));
         match spool.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),

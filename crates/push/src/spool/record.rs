@@ -70,7 +70,7 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Contents> {
     };
     let file = MAGIC.len() as u64..bytes.len() as u64;
     let scanned = scan(records, file, Checksum::Payload, usize::MAX, |record| {
-        take(Reader(record), &mut contents).ok_or("it is no record of a spool")
+        take(Reader(record), &mut contents).ok_or("the record is not a valid spool entry")
     });
     contents.sound = scanned.end as usize;
     Some(contents)

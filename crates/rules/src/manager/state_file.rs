@@ -113,7 +113,7 @@ fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
 
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
-        let keeping = Keeping::new("the state of rules", &path, engine, Part::Rules);
+        let keeping = Keeping::new("the rule state", &path, engine, Part::Rules);
         let (found, hold, pace) = Default::default();
         StateFile { path, found, keeping, hold, pace }
     }

@@ -23,7 +23,7 @@ impl AlertConfig {
     /// let file = config.rules()?;
     /// let rule = &file.groups()[0].rules()[0];
     /// assert_eq!(rule.query().text(), "(1 / rate(hotstuff_blocks_committed_total[1m]) and hotstuff_blocks_committed_total offset 1m) > 2");
-    /// // For a Prometheus, or to be looked at: the same as YAML.
+    /// // The same rules as YAML, for example for Prometheus.
     /// assert!(file.to_yaml().contains("alert: ConsensusBlockTimeHigh"));
     ///
     /// let wrong = AlertConfig { cpu: Some(90.0), ..AlertConfig::default() }.rules().unwrap_err();

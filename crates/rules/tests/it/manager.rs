@@ -372,7 +372,7 @@ fn without_its_disk_the_state_is_in_memory_until_it_is_back() {
     assert!(trouble.contains("Not a directory"), "{trouble}");
     let stats = || Responder::new(&host.engine).unwrap().respond("GET", "/stats", []);
     let stats = || String::from_utf8(stats().body().to_vec()).unwrap();
-    let said = r#"{"what":"the state of rules","reason":"Not a directory"#;
+    let said = r#"{"what":"the rule state","reason":"Not a directory"#;
     assert!(stats().contains(said), "{}", stats());
     std::fs::remove_file(&folder).unwrap();
     host.step(6.0);

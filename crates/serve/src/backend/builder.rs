@@ -22,7 +22,7 @@ use tachometer_net::url::Url;
 ///     .parameter("dedup", "true")
 ///     .time_limit(Duration::from_secs(10));
 /// assert!(!format!("{backend:?}").contains("password"));
-/// // What is wrong is said at once.
+/// // Invalid settings are reported immediately.
 /// let error = Backend::new("thanos:9090").unwrap_err();
 /// assert!(error.to_string().contains("http://"), "{error}");
 /// # backend.build()?;
@@ -78,10 +78,10 @@ impl BackendBuilder {
     pub fn build(self) -> Result<Backend, Error> {
         let invalid = |setting, reason: String| Error::InvalidSetting { setting, reason };
         if self.time_limit.is_zero() {
-            return Err(invalid("time_limit", "it must be more than 0".into()));
+            return Err(invalid("time_limit", "the value must be greater than 0".into()));
         }
         if self.max_bytes == 0 {
-            return Err(invalid("max_bytes", "it must be more than 0".into()));
+            return Err(invalid("max_bytes", "the value must be greater than 0".into()));
         }
         let (client, address) = self.client()?;
         let BackendBuilder { parameters, time_limit, max_bytes, .. } = self;
@@ -105,7 +105,7 @@ impl BackendBuilder {
         let mut url = match Url::parse(text) {
             Ok(url) => url,
             Err(why) => {
-                return invalid(&format!("{why}; or expected unix: and the path of a socket"));
+                return invalid(&format!("{why}; for a Unix socket, write unix:PATH"));
             }
         };
         if url.query.is_some() {

@@ -85,7 +85,7 @@ pub fn parse_answer(text: &str) -> Result<Answer, String> {
 ///     .build()?;
 /// let engine = Engine::builder().registry(&Registry::new()).start()?;
 /// let listener = Listener::builder().query_backend(backend).bind(&engine, "127.0.0.1:0")?;
-/// // Its /api/v1/query is now the backend's.
+/// // The listener now forwards /api/v1/query to the backend.
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone)]

@@ -258,7 +258,7 @@ impl ListenerBuilder {
     /// use tachometer::rules::{RAFT_RULES, RuleFile, RuleManager};
     /// use tachometer::{Engine, History, Listener, Registry};
     /// let registry = Registry::new();
-    /// RaftMetrics::register(&registry)?; // its panels are on the page
+    /// RaftMetrics::register(&registry)?; // the dashboard shows its panels
     /// let engine = Engine::builder().registry(&registry).start()?;
     /// let history = History::builder().start(&engine)?;
     /// let manager = RuleManager::builder().file(RuleFile::parse("raft.yml", RAFT_RULES)?).start(&engine, &history)?;

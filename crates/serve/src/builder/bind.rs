@@ -99,7 +99,7 @@ impl ListenerBuilder {
             ));
         }
         if self.health.as_ref().is_some_and(|health| !health.is_of(engine)) {
-            let reason = "it is the health of another engine than the listener's".to_owned();
+            let reason = "the health monitor and the listener belong to different engines; use the same engine for both".to_owned();
             return Err(Error::InvalidSetting { setting: "health", reason });
         }
         Ok(())

@@ -28,7 +28,7 @@ pub(super) fn parse(line: &str, open_metrics: bool) -> Result<Line<'_>, String> 
         cursor.labels(&mut name, &mut labels)?;
         cursor.space();
     }
-    let name = name.ok_or_else(|| format!("expected a metric's name, found {}", cursor.found()))?;
+    let name = name.ok_or_else(|| format!("expected a metric name, found {}", cursor.found()))?;
     let value = number(cursor.word()?)?;
     cursor.space();
     let mut time_ms = None;
@@ -111,7 +111,7 @@ impl<'a> Cursor<'a> {
             is_escaped = byte == b'\\' && !is_escaped;
             ends
         });
-        let end = end.ok_or("a text in quotes does not end on its line")?;
+        let end = end.ok_or("a quoted string is not closed on its line")?;
         let (text, rest) = self.rest.split_at(end);
         self.rest = &rest[1..];
         Ok(match text.contains('\\') {
@@ -146,17 +146,17 @@ impl<'a> Cursor<'a> {
                 self.space();
                 if !self.take('"') {
                     let found = self.found();
-                    return Err(format!("expected '\"' behind {label}=, found {found}"));
+                    return Err(format!("expected '\"' after {label}=, found {found}"));
                 }
                 let value = self.quoted()?;
                 if label.is_empty() {
-                    return Err("a label's name is not empty".to_owned());
+                    return Err("a label name must not be empty".to_owned());
                 }
                 labels.push((label.into_owned(), value.into_owned()));
             } else if quoted && name.is_none() && !label.is_empty() {
                 *name = Some(label);
             } else {
-                return Err(format!("expected '=' behind label {label:?}, found {}", self.found()));
+                return Err(format!("expected '=' after label {label:?}, found {}", self.found()));
             }
             self.space();
             if !self.take(',') && !self.rest.starts_with('}') {
@@ -165,7 +165,7 @@ impl<'a> Cursor<'a> {
         }
         labels.sort_by(|a, b| a.0.cmp(&b.0));
         if let Some(pair) = labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            return Err(format!("label {:?} is there twice", pair[0].0));
+            return Err(format!("label {:?} occurs twice", pair[0].0));
         }
         Ok(())
     }
@@ -175,7 +175,7 @@ impl<'a> Cursor<'a> {
 fn exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
     cursor.space();
     if !cursor.take('{') {
-        return Err(format!("expected '{{' of an exemplar behind '#', found {}", cursor.found()));
+        return Err(format!("expected '{{' of an exemplar after '#', found {}", cursor.found()));
     }
     // A name in quotes has no place in an exemplar.
     cursor.labels(&mut Some(Cow::Borrowed("")), &mut Vec::new())?;
@@ -208,7 +208,7 @@ fn time(word: &str, open_metrics: bool) -> Result<i64, String> {
             .filter(|ms| ms.abs() < 1e18)
             .map(|ms| ms as i64),
     };
-    ms.ok_or_else(|| format!("expected a time, found {}", shown(word, 40)))
+    ms.ok_or_else(|| format!("expected a timestamp, found {}", shown(word, 40)))
 }
 
 /// The beginning of a text, for a message.

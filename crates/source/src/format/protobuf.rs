@@ -66,7 +66,7 @@ fn family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
         3 => SampleKind::Unknown,
         4 => SampleKind::Histogram,
         5 => SampleKind::GaugeHistogram,
-        other => return Err(format!("{}: there is no type {other}", family.name)),
+        other => return Err(format!("{}: unknown metric type {other}", family.name)),
     };
     family.series.reserve_exact(metrics.len());
     for metric in metrics {
@@ -96,11 +96,11 @@ fn metric_of(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result<Sa
         6 => time_ms = Some(field.uint()? as i64),
         7 if is_histogram => value = Some(histogram(field.bytes()?, &mut created)?),
     });
-    let value = value.ok_or_else(|| format!("a series is no {}", kind.name()))?;
+    let value = value.ok_or_else(|| format!("a series has no {} value", kind.name()))?;
     allowance.take(value.heap_bytes())?;
     let sample = Sample { time_ms, created, ..Sample::new(labels, value) };
     match sample.labels.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        Some(pair) => Err(format!("label {:?} is there twice", pair[0].0)),
+        Some(pair) => Err(format!("label {:?} occurs twice", pair[0].0)),
         None => Ok(sample),
     }
 }
@@ -112,7 +112,7 @@ fn label(bytes: &[u8]) -> Result<(String, String), String> {
         2 => value = field.text()?,
     });
     if name.is_empty() {
-        return Err("a label's name is empty".to_owned());
+        return Err("a label name is empty".to_owned());
     }
     Ok((name, value))
 }
@@ -247,12 +247,12 @@ impl Buckets {
         let (mut index, mut count, mut taken) = (0i64, 0i64, 0);
         for (at, (offset, len)) in spans.into_iter().enumerate() {
             if at > 0 && offset < 0 {
-                return Err("spans of buckets overlap".to_owned());
+                return Err("bucket spans overlap".to_owned());
             }
             index = index.saturating_add(offset);
             for _ in 0..len {
                 if taken == given {
-                    return Err("there are fewer buckets than their spans say".to_owned());
+                    return Err("there are fewer buckets than their spans declare".to_owned());
                 }
                 let value = match deltas.get(taken) {
                     Some(delta) => {
@@ -263,7 +263,7 @@ impl Buckets {
                 };
                 taken += 1;
                 if value < 0.0 {
-                    return Err(format!("bucket {index} has {value} values"));
+                    return Err(format!("bucket {index} has the negative count {value}"));
                 }
                 let bucket = i32::try_from(index).map_err(|_| format!("bucket {index}"))?;
                 if value != 0.0 {
@@ -274,7 +274,7 @@ impl Buckets {
         }
         match taken == given {
             true => Ok(out),
-            false => Err("there are more buckets than their spans say".to_owned()),
+            false => Err("there are more buckets than their spans declare".to_owned()),
         }
     }
 }

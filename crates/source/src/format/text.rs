@@ -45,7 +45,7 @@ pub(super) fn parse(
     for (at, line) in lines().enumerate().filter(|(_, line)| !line.is_empty()) {
         last = at + 1;
         if ended {
-            return Err(malformed(last, "there is something behind # EOF"));
+            return Err(malformed(last, "unexpected text after # EOF"));
         }
         // Each label has an equals sign. They are counted before they are parsed, because one line can have millions.
         let labels = line.bytes().filter(|byte| *byte == b'=').count();
@@ -59,7 +59,7 @@ pub(super) fn parse(
             }
             Some(comment) => about(&mut families, comment, open_metrics),
             None if !is_sound && line.contains(char::REPLACEMENT_CHARACTER) => {
-                Err("it is not UTF-8".to_owned())
+                Err("the text is not valid UTF-8".to_owned())
             }
             None => line::parse(line, open_metrics).and_then(|line| families.sample(line)),
         };
@@ -73,7 +73,10 @@ pub(super) fn parse(
         allowance.take(families.bytes() - before).map_err(too_large)?;
     }
     if open_metrics && !ended {
-        return Err(malformed(last, "it does not end with # EOF: it was cut off"));
+        return Err(malformed(
+            last,
+            "the text does not end with # EOF, so it may have been cut off",
+        ));
     }
     Ok(families.finish())
 }
@@ -84,10 +87,10 @@ fn parts(comment: &str) -> Option<(&str, &str)> {
 }
 
 fn type_of(said: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
-    let (name, kind) = subject(said).ok_or("expected a metric's name behind TYPE")?;
+    let (name, kind) = subject(said).ok_or("expected a metric name after TYPE")?;
     let kind = kind.trim_matches(BLANK).to_ascii_lowercase();
     let known = SampleKind::named(&kind);
-    Ok((name, known.ok_or_else(|| format!("{} is no type of a metric", shown(&kind, 40)))?))
+    Ok((name, known.ok_or_else(|| format!("{} is not a metric type", shown(&kind, 40)))?))
 }
 
 fn about(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(), String> {
@@ -99,7 +102,7 @@ fn about(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(
         Some((what @ ("HELP" | "UNIT"), said)) => {
             let name = subject(said);
             let (name, said) =
-                name.ok_or_else(|| format!("expected a metric's name behind {what}"))?;
+                name.ok_or_else(|| format!("expected a metric name after {what}"))?;
             match what {
                 "HELP" => families.help(&name, unescaped(said, open_metrics)),
                 _ if open_metrics => families.unit(&name, said.trim_matches(BLANK)),

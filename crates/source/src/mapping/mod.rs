@@ -20,7 +20,7 @@ use tachometer_limits::MAX_MAPPING_METRICS;
 ///
 /// ```
 /// use tachometer::source::{Mapping, MetricMapping, Sample, SampleKind};
-/// // What a mixnet's API says of itself.
+/// // The status response of a mixnet's API.
 /// let mapping = Mapping::new([
 ///     MetricMapping::new("betanet_packets_processed_total", SampleKind::Counter, "stats.packets.processed"),
 ///     MetricMapping::new("betanet_packets_dropped_total", SampleKind::Counter, "stats.packets.dropped"),
@@ -57,7 +57,7 @@ pub struct Mapping {
 
 /// One metric of a [`Mapping`].
 #[derive(Clone, Debug, PartialEq)]
-#[must_use = "it is to be given to `Mapping::new`"]
+#[must_use = "the metric has no effect until it is passed to `Mapping::new`"]
 pub struct MetricMapping {
     /// Without series.
     family: SampleFamily,
@@ -130,7 +130,10 @@ impl MetricMapping {
             return Err(wrong(format!("it has more than {MAX_LABELS} labels")));
         }
         if !self.scale.is_finite() || self.scale == 0.0 {
-            return Err(wrong(format!("its scale is {}; give a number that is not 0", self.scale)));
+            return Err(wrong(format!(
+                "its scale is {}; use a finite number other than 0",
+                self.scale
+            )));
         }
         let path = Path::parse(&self.path).map_err(wrong)?;
         let names: Vec<&String> =
@@ -138,7 +141,7 @@ impl MetricMapping {
         for (at, name) in names.iter().enumerate() {
             tachometer_engine::inside::check_label_name(name, tachometer_engine::Kind::Histogram)?;
             if names[..at].contains(name) {
-                return Err(wrong(format!("label {name:?} is there twice")));
+                return Err(wrong(format!("label {name:?} occurs twice")));
             }
         }
         let mut labels = Vec::new();
@@ -146,7 +149,7 @@ impl MetricMapping {
             let label = Path::parse(text).map_err(wrong)?;
             if !path.0.starts_with(label.split().0) {
                 return Err(wrong(format!(
-                    "label {name:?} is read from {text:?}, which up to its last [*] must be what the metric's path {:?} is",
+                    "label {name:?} is read from {text:?}, which must match the metric's path {:?} up to its last [*]",
                     self.path
                 )));
             }
@@ -167,7 +170,7 @@ impl Mapping {
         let metrics = metrics.into_iter().map(MetricMapping::ready);
         let metrics = metrics.take(MAX_MAPPING_METRICS + 1).collect::<Result<Vec<_>, _>>()?;
         if metrics.is_empty() || metrics.len() > MAX_MAPPING_METRICS {
-            let reason = format!("it has 1 to {MAX_MAPPING_METRICS} metrics");
+            let reason = format!("a mapping must have 1 to {MAX_MAPPING_METRICS} metrics");
             return Err(Error::InvalidSetting { setting: "mapping", reason });
         }
         Ok(Mapping { metrics })
@@ -191,7 +194,7 @@ impl Mapping {
     ) -> Result<Samples, SourceError> {
         let document = Document::parse(page).map_err(|error| SourceError::Malformed {
             line: Some(error.line),
-            reason: format!("column {}: it is not JSON: {}", error.column, error.reason),
+            reason: format!("column {}: invalid JSON: {}", error.column, error.reason),
         })?;
         let allowance = allowance(page, limits);
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
@@ -220,7 +223,7 @@ impl Ready {
         })?;
         if family.series.is_empty() && self.path.everywheres() == 0 && !self.metric.optional {
             let path = self.path.at(&[]);
-            return Err(format!("{path}: there is no value, which {} is to have", family.name));
+            return Err(format!("{path}: the value for {} is missing", family.name));
         }
         Ok(family)
     }
@@ -256,6 +259,8 @@ fn label<'a>(
         Some(Value::String(text)) => Ok(Some(text.to_owned()).filter(|text| !text.is_empty())),
         Some(Value::Number(number)) => Ok(Some(number.to_string())),
         Some(Value::Bool(truth)) => Ok(Some(truth.to_string())),
-        Some(_) => Err(format!("{}: expected a text, found a list or an object", path.at(matches))),
+        Some(_) => {
+            Err(format!("{}: expected a string, found a list or an object", path.at(matches)))
+        }
     }
 }

@@ -36,12 +36,12 @@ impl Path {
             let step;
             (step, rest) = if let Some(quoted) = rest.strip_prefix("[\"") {
                 let end = quoted.split_once("\"]");
-                let (key, behind) = end.ok_or_else(|| wrong("a name in [\"…\"] has no end"))?;
+                let (key, behind) = end.ok_or_else(|| wrong("a name in [\"…\"] is not closed"))?;
                 (Step::Key(key.to_owned()), behind)
             } else if let Some(inside) = rest.strip_prefix('[') {
                 let (index, behind) =
-                    inside.split_once(']').ok_or_else(|| wrong("a [ has no ]"))?;
-                let number = |_| wrong("in [] there is a number, a *, or a name in quotes");
+                    inside.split_once(']').ok_or_else(|| wrong("'[' has no matching ']'"))?;
+                let number = |_| wrong("expected an index, '*' or a quoted name inside []");
                 match index {
                     "*" => (Step::Each, behind),
                     index => (Step::Index(index.parse().map_err(number)?), behind),
@@ -56,7 +56,7 @@ impl Path {
                 let end = named.find(['.', '[', ']']).unwrap_or(named.len());
                 let (name, behind) = named.split_at(end);
                 if name.is_empty() || behind.starts_with(']') {
-                    let what = "expected a name; one of other characters stands in [\"…\"]";
+                    let what = "expected a name; write a name with special characters as [\"…\"]";
                     return Err(wrong(what));
                 }
                 let step = if name == "*" { Step::Each } else { Step::Key(name.to_owned()) };

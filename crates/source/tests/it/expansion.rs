@@ -22,7 +22,7 @@ fn poll(
 
 fn assert_expands(result: Result<Samples, SourceError>) {
     let error = result.map(drop).unwrap_err().to_string();
-    assert!(error.starts_with("it expands to more than "), "{error}");
+    assert!(error.starts_with("the input expands to more than "), "{error}");
 }
 
 #[test]

@@ -257,11 +257,11 @@ fn what_is_wrong_is_said_with_its_line() {
     };
     for (page, at, said) in [
         ("a 1\n\nb", 3, "expected a value"),
-        ("a 1\n# TYPE a counters\n", 2, "no type"),
+        ("a 1\n# TYPE a counters\n", 2, "not a metric type"),
         ("a{b=\"c\",} 1\na{b=\"c\" 1\n", 2, "',' or '}'"),
         ("# TYPE a histogram\na_bucket{le=\"x\"} 1", 2, "le: expected a number"),
-        ("# TYPE  \n", 1, "a metric's name"),
-        ("<html><body>Not found</body></html>", 1, "a metric's name"),
+        ("# TYPE  \n", 1, "a metric name"),
+        ("<html><body>Not found</body></html>", 1, "a metric name"),
     ] {
         let (found, reason) = line(text(page));
         assert!(found == at && reason.contains(said), "{page}: {found} {reason}");
@@ -271,11 +271,11 @@ fn what_is_wrong_is_said_with_its_line() {
     let (at, reason) = line(open("a 1\n"));
     assert!(at == 1 && reason.contains("cut off"), "{reason}");
     let (at, reason) = line(open("# EOF\na 1\n"));
-    assert!(at == 2 && reason.contains("behind # EOF"), "{reason}");
+    assert!(at == 2 && reason.contains("after # EOF"), "{reason}");
     for (bytes, said) in [
-        (&[5u8, 1][..], "are left"),
+        (&[5u8, 1][..], "remain"),
         (&[2, 0x0a, 0][..], "metric family 1: it has no name"),
-        (&[4, 0x0a, 1, b'a', 0x18][..], "within a number"),
+        (&[4, 0x0a, 1, b'a', 0x18][..], "in the middle of a number"),
     ] {
         let error = Samples::parse(PageFormat::Protobuf, bytes).unwrap_err().to_string();
         assert!(error.contains(said), "{bytes:?}: {error}");

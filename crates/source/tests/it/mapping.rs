@@ -58,13 +58,13 @@ fn distributions_come_in_several_shapes() {
 #[test]
 fn what_is_wrong_is_said_with_its_path() {
     for (path, page, said) in [
-        ("a.b", r#"{"a":{}}"#, "a.b: there is no value"),
+        ("a.b", r#"{"a":{}}"#, "a.b: the value for"),
         ("a[*].b", r#"{"a":[{"b":1},{"b":"x"}]}"#, "a[1].b: expected a number, found \"x\""),
         ("a", r#"{"a":[]}"#, "a: expected a number, found a list"),
         ("by.*.x", r#"{"by":{"a.b":{"x":[]}}}"#, "by[\"a.b\"].x: expected"),
-        ("a.x", r#"{"a":[1]}"#, "a.x: there is no value"),
-        ("a[0]", r#"{"a":{}}"#, "a[0]: there is no value"),
-        ("a", "{\"a\":\n x}", "line 2: column 2: it is not JSON"),
+        ("a.x", r#"{"a":[1]}"#, "a.x: the value for"),
+        ("a[0]", r#"{"a":{}}"#, "a[0]: the value for"),
+        ("a", "{\"a\":\n x}", "line 2: column 2: invalid JSON"),
         ("a..b", "{}", "a name"),
     ] {
         let error = read(gauge(path), page).unwrap_err();

@@ -401,7 +401,7 @@ fn settings_that_make_no_sense_are_refused() {
         assert!(error.contains(word), "{word}: {error}");
     }
     stand.add(from_fn("a", |_| Ok(Samples::new())));
-    assert!(refused("a", new()).contains("two of the name"));
+    assert!(refused("a", new()).contains("is used twice"));
 }
 
 #[test]

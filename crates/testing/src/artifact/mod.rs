@@ -15,7 +15,7 @@
 //! test.registry().counter("requests_total", "Requests.")?.add(10);
 //! artifact.event("node_killed", "node 2, the leader, was shut down");
 //! artifact.metrics(&test.total().snapshot());
-//! artifact.pass()?; // or `fail(error)`; a panic, or dropping it, fails it too
+//! artifact.pass()?; // or `fail(error)`; a panic or a drop also fails the run
 //!
 //! let run = Run::read(&file)?;
 //! assert_eq!((run.status, run.seed, run.events[0].name.as_str()), (Status::Passed, Some(42), "node_killed"));

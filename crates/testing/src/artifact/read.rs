@@ -89,7 +89,7 @@ impl Run {
         let bytes = bytes.ok_or_else(|| Error::Unreadable {
             what: WHAT,
             at: format!("{}, its end", path.display()),
-            reason: format!("the file is too large, the limit is {MAX_JSON_BYTES} bytes"),
+            reason: format!("the file is too large; the limit is {MAX_JSON_BYTES} bytes"),
         })?;
         Run::parse(&bytes).map_err(|error| match error {
             Error::Unreadable { what, at, reason } => {

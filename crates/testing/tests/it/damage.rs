@@ -76,7 +76,7 @@ fn each_error_says_what_was_expected_and_where() {
             said("\"a\":1.0", "\"a\":[]"),
             "at $.facts.a: a string, a number, true or false was expected",
         ),
-        (said("\"threads\":", "\"thread\":"), "at $.memory[0]: it has no \"threads\""),
+        (said("\"threads\":", "\"thread\":"), "at $.memory[0]: the field \"threads\" is missing"),
         (
             said("\"count\":100", "\"count\":99"),
             "at $.metrics.families[1].series[0].value.count: the buckets",
@@ -86,9 +86,11 @@ fn each_error_says_what_was_expected_and_where() {
     for (said, part) in cases {
         assert!(said.contains(part), "{said}");
     }
-    for (bytes, part) in
-        [(&b""[..], "it is empty"), (b" \n", "it is empty"), (b"{}", "it has no \"format\"")]
-    {
+    for (bytes, part) in [
+        (&b""[..], "it is empty"),
+        (b" \n", "it is empty"),
+        (b"{}", "the field \"format\" is missing"),
+    ] {
         let error = Run::parse(bytes).unwrap_err().to_string();
         assert!(error.contains(part), "{error}");
     }

@@ -116,7 +116,7 @@ fn settings_that_make_no_sense_are_refused() {
         (said(three().partition(side(&[]))), "[] must contain some"),
         (said(three().partition(side(&[0, 1, 2]))), "not all, of the nodes 0 to 2"),
         (said(three().partition(side(&[3]))), "[3] must contain some"),
-        (said(three().random_partitions(ms(0), ms(1), ms(9))), "some time between them"),
+        (said(three().random_partitions(ms(0), ms(1), ms(9))), "a nonzero interval"),
         (
             said(three().random_partitions(Duration::from_nanos(1), Duration::ZERO, ms(9_000))),
             "the limit is 65536",

@@ -103,7 +103,7 @@ impl Cluster {
                 tokio::time::sleep(POLL).await;
             }
         });
-        wait.await.with_context(|| format!("waited in vain for {limit:?}"))
+        wait.await.with_context(|| format!("timed out after {limit:?}"))
     }
 
     fn place(&self, id: ReplicaId) -> anyhow::Result<&Place> {
@@ -146,7 +146,7 @@ impl Cluster {
         let mut threads = self.threads.lock().await;
         let slot = &mut threads[id as usize - 1];
         if slot.is_some() {
-            bail!("replica {id} is running already");
+            bail!("replica {id} is already running");
         }
         let places = self.places.clone();
         *slot = Some(apart(move || places[id as usize - 1].start()).await?);
@@ -187,7 +187,7 @@ impl Cluster {
         for (place, (id, slot)) in self.places.iter().zip((1..).zip(threads.iter())) {
             let id: ReplicaId = id;
             if slot.is_some() && !place.is_running() {
-                bail!("replica {id} has stopped by itself");
+                bail!("replica {id} has stopped unexpectedly");
             }
         }
         Ok(())

@@ -85,7 +85,7 @@ impl Place {
         let stopped = panic::catch_unwind(AssertUnwindSafe(|| drop(replica)));
         self.ledger.clear();
         if stopped.is_err() {
-            bail!("replica {} had stopped by itself", self.id);
+            bail!("replica {} had stopped unexpectedly", self.id);
         }
         Ok(())
     }

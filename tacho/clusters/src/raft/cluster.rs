@@ -140,7 +140,7 @@ impl Cluster {
         let mut slots = self.slots.lock().await;
         let slot = slots.get_mut(&id).with_context(|| format!("there is no node {id}"))?;
         if slot.node.is_some() {
-            bail!("node {id} is running already");
+            bail!("node {id} is already running");
         }
         let (config, storage) = (self.config.clone(), slot.storage.clone());
         let router = self.router.clone();
@@ -242,6 +242,6 @@ fn temporary_folder(parent: Option<&Path>) -> anyhow::Result<TempDir> {
     let parent = parent.map_or_else(std::env::temp_dir, Path::to_path_buf);
     tempfile::Builder::new().prefix("tacho-raft-").tempdir_in(&parent).with_context(|| {
         let parent = parent.display();
-        format!("no folder can be made in {parent}; name another one with --folder")
+        format!("cannot create a directory in {parent}; choose another one with --folder")
     })
 }

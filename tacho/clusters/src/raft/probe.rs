@@ -84,7 +84,7 @@ impl NodeProbe {
         // Three replicas share the process, so each says which it is.
         let replica = node.to_string();
         let registry = registry.scope([("group", group), ("replica", &replica)])?;
-        let help = "A client's write, from its first proposal to its answer.";
+        let help = "A client's write, from its first proposal to its response.";
         let writes = registry.metric("tacho_write_duration_seconds", help);
         let weight = sample_every.get().into();
         Ok(Self {

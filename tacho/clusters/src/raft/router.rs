@@ -21,7 +21,7 @@ pub struct Isolated;
 
 impl fmt::Display for Isolated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("one of the two is cut off from its peers")
+        f.write_str("the sender or the receiver is isolated")
     }
 }
 

@@ -7,9 +7,10 @@ use std::sync::Arc;
 impl HistogramSnapshot {
     /// Adds another histogram's values.
     ///
-    /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them names no quantity: [`Unit::None`] goes
-    /// with [`Unit::Bytes`], but not with [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] goes with any unit and takes
-    /// that of `other`, so it can serve as an accumulator.
+    /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them names
+    /// no quantity. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
+    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
+    /// takes that of `other`, so it can serve as an accumulator.
     ///
     /// # Errors
     /// [`Error::ShapeMismatch`] if the precisions differ, [`Error::UnitMismatch`] if the units do. `self` is then unchanged.
@@ -33,12 +34,14 @@ impl HistogramSnapshot {
         Ok(())
     }
 
-    /// What was recorded since `earlier`, an older snapshot of the same series. Minimum and maximum are then those of the
-    /// buckets, within the precision. A series that began anew in between (its counts fell) counts as a whole.
+    /// Returns the values recorded since `earlier`, an older snapshot of the same series. The
+    /// result's minimum and maximum are bucket bounds. If the series was reset in between, so that
+    /// its counts fell, the result has all of its current values.
     ///
     /// # Errors
-    /// The precisions or the units differ, as for [`HistogramSnapshot::merge`]. The change of unit that a histogram's first
-    /// [duration](crate::Histogram::record_duration) causes is not an error.
+    /// Returns an error if the precisions or the units differ, as for [`HistogramSnapshot::merge`].
+    /// The change of unit that a histogram's first [duration](crate::Histogram::record_duration)
+    /// causes is not an error.
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
         // The series may have had its first duration in between.
         let converted = earlier.to_billionths(self.unit);

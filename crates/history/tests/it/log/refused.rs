@@ -34,7 +34,7 @@ fn what_is_no_history_is_left_alone() {
     let file = folder.0.join("notes.txt");
     std::fs::write(&file, "mine").unwrap();
     let error = refusal(&folder.0);
-    assert!(error.contains("it has files, and none of a history"), "{error}");
+    assert!(error.contains("contains other files and no history"), "{error}");
     let error = refusal(&file);
     assert!(error.contains("notes.txt"), "{error}");
     let error = refusal(&folder.0.join("no/such/folder"));

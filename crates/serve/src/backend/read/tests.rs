@@ -69,5 +69,5 @@ fn a_response_that_expands_is_refused() {
     let entries = r#"{"type":"gauge"},"#.repeat(1_000);
     let text = success(&format!(r#"{{"{}":[{entries}{{"type":"gauge"}}]}}"#, "x".repeat(100_000)));
     let error = metadata(&text).map(drop).unwrap_err();
-    assert!(error.starts_with("it expands to more than "), "{error}");
+    assert!(error.starts_with("the input expands to more than "), "{error}");
 }

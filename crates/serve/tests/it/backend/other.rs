@@ -131,11 +131,11 @@ fn urls_lead_somewhere_or_say_why_not() {
         assert_eq!(Backend::new(url).unwrap().address(), base, "{url}");
     }
     for (url, word) in [
-        ("", "expected"),
+        ("", "write unix:PATH"),
         ("a:9090", "http://"),
         ("ftp://a", "scheme"),
         ("http://", "host"),
-        ("/path", "expected"),
+        ("/path", "write unix:PATH"),
         ("http://user:secret@a", "basic_auth"),
         ("http://a?dedup=true", "parameter"),
         ("http://a/#x", "fragment"),

@@ -88,7 +88,7 @@ impl Entries {
         for entry in entries {
             debug_assert!(
                 self.list.back().is_none_or(|last| last.log_id.index + 1 == entry.log_id.index),
-                "entry {} leaves a hole",
+                "entry {} would leave a gap in the log",
                 entry.log_id
             );
             self.bytes += payload_bytes(&entry);

@@ -46,7 +46,7 @@ pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecEr
 pub fn decode(segment: &[u8], mut each: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
     let whole = 0..segment.len() as u64;
     tachometer_log::scan(segment, whole, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
-        each(postcard::from_bytes(payload).map_err(|_| "this is no record")?)
+        each(postcard::from_bytes(payload).map_err(|_| "the record is invalid")?)
     })
     .end
 }
