@@ -176,13 +176,14 @@ bundle! {
                    .action("Check that its process is running, then check its latest log lines and \
                             the network path to it.")),
                // Without writes, no other alert shows that a leader has lost its quorum. This one fires before
-               // `RaftFollowerSilent`, so that the followers are never named as the cause.
+               // `RaftFollowerSilent` and outlasts `RaftRpcErrors`, so that the followers are not named as the cause.
                alert(Alert::when(
                        "RaftLeaderIsolated",
                        "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
                         - (raft_follower_last_heartbeat_timestamp_seconds > 0)) > 5 unless raft_cluster_size == 1",
                    )
                    .hold(Duration::from_secs(2))
+                   .keep_firing(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("The Raft leader cannot reach any follower")
