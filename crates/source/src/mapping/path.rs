@@ -172,9 +172,9 @@ mod tests {
         for (text, said) in [
             ("a..b", "a name"),
             ("a.", "a name"),
-            ("a[", "no ]"),
-            ("a[x]", "a number"),
-            ("a[\"b", "no end"),
+            ("a[", "no matching ']'"),
+            ("a[x]", "an index"),
+            ("a[\"b", "not closed"),
             ("a]b", "a name"),
             ("a[0]b", "'.' or '['"),
             (&"a.".repeat(40), "steps"),

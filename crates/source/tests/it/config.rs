@@ -23,7 +23,7 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         ("[sources.a]\ntype = \"host\"\ninterval = \"0s\"", "below"),
         ("[sources.a]\ntype = \"host\"\nlabels = { \"a b\" = \"c\" }", "a b"),
         (json, "no `metrics`"),
-        (&format!("{json}[sources.a.metrics.x]\npath = \"a[\""), "no ]"),
+        (&format!("{json}[sources.a.metrics.x]\npath = \"a[\""), "no matching ']'"),
         (&format!("{json}[sources.a.metrics.x]\npath = \"a\"\nscale = 0.0"), "scale"),
         (&format!("{json}[sources.a.metrics.x]\npaht = \"a\""), "unknown field `paht`"),
     ] {

@@ -79,7 +79,7 @@ fn each_error_says_what_was_expected_and_where() {
         (said("\"threads\":", "\"thread\":"), "at $.memory[0]: the field \"threads\" is missing"),
         (
             said("\"count\":100", "\"count\":99"),
-            "at $.metrics.families[1].series[0].value.count: the buckets",
+            "at $.metrics.families[1].series[0].value.count: the count differs",
         ),
         (said("\"seed\":1", "\"seed\":-1"), "at $.seed: an integer from 0"),
     ];
