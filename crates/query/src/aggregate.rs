@@ -6,7 +6,7 @@ use super::eval::Evaluation;
 use super::functions::number::{Mean, Sum, number_text, quantile};
 use super::labels::Labels;
 use super::plan::{Aggregate, AggregateOp, Grouping, Node};
-use super::value::{Line, Point, Points, Sample, assemble, grouped};
+use super::value::{Line, Members, Point, Points, Sample, assemble, grouped};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -239,7 +239,7 @@ fn ranked(
     evaluation: &mut Evaluation<'_>,
     expr: &Aggregate,
     lines: &[Line],
-    groups: impl Iterator<Item = Vec<usize>>,
+    groups: impl Iterator<Item = Members>,
     wanted: impl Fn(usize) -> usize,
 ) -> Result<Vec<Line>> {
     let largest = expr.op == AggregateOp::Topk;
@@ -288,7 +288,7 @@ fn ranked(
 fn limited(
     evaluation: &mut Evaluation<'_>,
     mut lines: Vec<Line>,
-    groups: impl Iterator<Item = Vec<usize>>,
+    groups: impl Iterator<Item = Members>,
     wanted: impl Fn(usize) -> usize,
 ) -> Result<Vec<Line>> {
     for members in groups {

@@ -153,7 +153,7 @@ fn between(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sampl
 fn with_scalar(
     evaluation: &Evaluation<'_>,
     expr: &Binary,
-    lines: Vec<Line>,
+    mut lines: Vec<Line>,
     scalar: &[f64],
     swapped: bool,
 ) -> Result<Vec<Line>> {
@@ -165,10 +165,8 @@ fn with_scalar(
         let (lhs, rhs) = if swapped { (&scalar, &point.value) } else { (&point.value, &scalar) };
         between(evaluation, expr, lhs, rhs).unwrap_or(None)
     };
-    let mut out = Vec::with_capacity(lines.len());
-    for Line { labels, mut points } in lines {
-        let is_named = keeps || is_trimmed;
-        let (mut kept, labels) = (0, if is_named { labels } else { labels.without_name() });
+    for Line { labels, points } in &mut lines {
+        let mut kept = 0;
         // In place: a line does not grow.
         for at in 0..points.len() {
             let Some(value) = result(&points[at]) else { continue };
@@ -180,11 +178,11 @@ fn with_scalar(
             kept += 1;
         }
         points.truncate(kept);
-        if kept > 0 {
-            out.push(Line { labels, points });
+        if kept > 0 && !keeps && !is_trimmed {
+            *labels = labels.without_name();
         }
     }
-    Ok(out)
+    Ok(lines)
 }
 
 /// Numbers the label sets by which series match: the number for each line of both sides, and how many there are.
@@ -193,17 +191,10 @@ fn signatures(
     sides: [&[Line]; 2],
     grouping: &Grouping,
 ) -> Result<([Vec<usize>; 2], usize)> {
-    let mut numbers = Numbers::default();
-    let mut number = |line: &Line| {
-        let labels = match numbers.find_filtered(&line.labels, |name| grouping.keeps(name)) {
-            Ok(known) => return Ok(known),
-            Err(labels) => labels,
-        };
-        request.take(labels.bytes() + 64)?;
-        Ok::<_, QueryError>(numbers.add(labels))
-    };
-    let [lhs, rhs] = sides.map(|lines| lines.iter().map(&mut number).collect::<Result<Vec<_>>>());
-    Ok(([lhs?, rhs?], numbers.len()))
+    let sets = sides[0].len() + sides[1].len();
+    let mut numbers = Numbers::new(request, sets, |name| grouping.keeps(name))?;
+    let sides = sides.map(|lines| lines.iter().map(|line| numbers.of(&line.labels)).collect());
+    Ok((sides, numbers.len()))
 }
 
 /// The points of many lines, step by step.
@@ -241,7 +232,7 @@ fn sets(
     let empty = |lines: &[Line]| -> Vec<Line> {
         lines.iter().map(|l| Line { labels: l.labels.clone(), points: Points::new() }).collect()
     };
-    let (mut kept, mut added) = (empty(&lhs), empty(&rhs));
+    let (mut kept, mut added) = (empty(&lhs), empty(if expr.op == Op::Or { &rhs } else { &[] }));
     let (mut walk_left, mut walk_right) = (Walk::new(&lhs), Walk::new(&rhs));
     let (mut here, mut there) = (Vec::new(), Vec::new());
     // The last step at which a signature was seen, plus one.
@@ -415,7 +406,9 @@ impl Results<'_> {
         many: Option<usize>,
         one: Option<usize>,
     ) -> Result<usize> {
-        if let Some(line) = self.at.get(&(many, one)) {
+        // A pair is matched at most once per step.
+        let has_steps = evaluation.steps.count > 1;
+        if has_steps && let Some(line) = self.at.get(&(many, one)) {
             return Ok(*line);
         }
         let [of_many, of_one] = [many.map(|at| &self.many[at]), one.map(|at| &self.one[at])]
@@ -430,7 +423,9 @@ impl Results<'_> {
         let line = Line { labels, points: Points::new() };
         evaluation.request.take(line.bytes())?;
         self.lines.push(line);
-        self.at.insert((many, one), self.lines.len() - 1);
+        if has_steps {
+            self.at.insert((many, one), self.lines.len() - 1);
+        }
         Ok(self.lines.len() - 1)
     }
 }

@@ -1,9 +1,13 @@
-//! Labels of a series: sorted pairs of name and value, shared between copies.
+//! The labels of a series.
+//!
+//! Queries group and match thousands of label sets at every evaluation. To make that cheap, label sets share their labels, and each
+//! label stores its hash. The hash of a set is the sum of those hashes, so the hash of a subset needs neither the strings nor a copy.
 
+use foldhash::quality::RandomState;
 use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+use std::hash::{BuildHasher, Hash, Hasher};
+use std::sync::{Arc, LazyLock};
 
 /// The name of the label that holds the metric name.
 pub const METRIC_NAME: &str = "__name__";
@@ -15,11 +19,90 @@ pub(crate) fn is_of_metric(name: &str) -> bool {
     matches!(name, METRIC_NAME | "__type__" | "__unit__")
 }
 
-/// What a shared text or list takes beside its content.
+/// The size of an `Arc` allocation, apart from its content.
 const SHARED: usize = 32;
 
 /// A label name and value.
 pub type Label = (Arc<str>, Arc<str>);
+
+/// A label that many label sets can share. Clones are compared by address.
+#[derive(Clone, Debug)]
+pub struct SharedLabel(Arc<Pair>);
+
+#[derive(Debug)]
+struct Pair {
+    name: Arc<str>,
+    value: Arc<str>,
+    hash: u64,
+}
+
+impl SharedLabel {
+    /// Creates a label.
+    pub fn new(name: Arc<str>, value: Arc<str>) -> SharedLabel {
+        static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::default);
+        let hash = HASHER.hash_one((&name, &value));
+        SharedLabel(Arc::new(Pair { name, value, hash }))
+    }
+
+    /// Returns the label's name.
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
+    /// Returns the label's value.
+    pub fn value(&self) -> &str {
+        &self.0.value
+    }
+
+    /// Returns `true` if the label has a clone.
+    pub fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
+    /// Collects labels into a set. If a name is repeated, the last label wins. Labels with an empty value are omitted.
+    pub fn into_set(mut labels: Vec<SharedLabel>) -> Labels {
+        labels.sort_by(|a, b| a.name().cmp(b.name()));
+        // The sort is stable, so the last label of a name comes last.
+        labels.dedup_by(|later, kept| {
+            let same = later.name() == kept.name();
+            if same {
+                std::mem::swap(later, kept);
+            }
+            same
+        });
+        labels.retain(|label| !label.value().is_empty());
+        Labels::of_sorted(labels.into())
+    }
+
+    /// Returns `labels` with those in `added`, which replace labels of the same name.
+    pub fn add_to(labels: &Labels, added: &[SharedLabel]) -> Labels {
+        SharedLabel::into_set([labels.pairs(), added].concat())
+    }
+
+    fn is(&self, other: &SharedLabel) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    fn equals(&self, other: &SharedLabel) -> bool {
+        self.is(other) || self.0.hash == other.0.hash && self.compare(other).is_eq()
+    }
+
+    fn compare(&self, other: &SharedLabel) -> Ordering {
+        let text = |a: &Arc<str>, b: &Arc<str>| match Arc::ptr_eq(a, b) {
+            true => Ordering::Equal,
+            false => a.cmp(b),
+        };
+        text(&self.0.name, &other.0.name).then_with(|| text(&self.0.value, &other.0.value))
+    }
+}
+
+/// The hash of `labels` and the length of their strings.
+fn summary<'a>(labels: impl IntoIterator<Item = &'a SharedLabel>) -> (u64, u32) {
+    let (hash, bytes) = labels.into_iter().fold((0u64, 0), |(hash, bytes), label| {
+        (hash.wrapping_add(label.0.hash), bytes + label.name().len() + label.value().len())
+    });
+    (hash, u32::try_from(bytes).unwrap_or(u32::MAX))
+}
 
 /// The set of labels that identifies a series, including the metric name as [`METRIC_NAME`].
 ///
@@ -34,22 +117,22 @@ pub type Label = (Arc<str>, Arc<str>);
 /// ```
 #[derive(Clone)]
 pub struct Labels {
-    pairs: Arc<[Label]>,
-    /// So many of them were taken away. The metric's name mostly comes first: without it, a series' labels are the same list.
-    without: usize,
-}
-
-/// Whether two labels are the same. Texts that both share are not read.
-fn is_same(a: &Label, b: &Label) -> bool {
-    let text = |a: &Arc<str>, b: &Arc<str>| Arc::ptr_eq(a, b) || a == b;
-    text(&a.0, &b.0) && text(&a.1, &b.1)
+    pairs: Arc<[SharedLabel]>,
+    /// The number of labels at the start of `pairs` that are not part of the set. The metric name usually comes first, so
+    /// dropping it needs no copy.
+    skipped: u32,
+    text_bytes: u32,
+    hash: u64,
 }
 
 impl PartialEq for Labels {
     fn eq(&self, other: &Labels) -> bool {
+        if self.hash != other.hash {
+            return false;
+        }
         let (mine, others) = (self.pairs(), other.pairs());
         std::ptr::eq(mine, others)
-            || mine.len() == others.len() && mine.iter().zip(others).all(|(a, b)| is_same(a, b))
+            || mine.len() == others.len() && mine.iter().zip(others).all(|(a, b)| a.equals(b))
     }
 }
 
@@ -57,23 +140,18 @@ impl Eq for Labels {}
 
 impl Hash for Labels {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.pairs().hash(state);
+        state.write_u64(self.hash);
     }
 }
 
-/// Compares labels in order, by name and then by value. Shared strings are compared by pointer.
+/// Compares labels in order, by name and then by value.
 impl Ord for Labels {
     fn cmp(&self, other: &Labels) -> Ordering {
-        let text = |a: &Arc<str>, b: &Arc<str>| match Arc::ptr_eq(a, b) {
-            true => Ordering::Equal,
-            false => a.cmp(b),
-        };
         if std::ptr::eq(self.pairs(), other.pairs()) {
             return Ordering::Equal;
         }
-        let pairs = self.pairs().iter().zip(other.pairs());
-        let mut orders = pairs.map(|(a, b)| text(&a.0, &b.0).then_with(|| text(&a.1, &b.1)));
-        let first = orders.find(|order| order.is_ne());
+        let pairs = self.pairs().iter().zip(other.pairs()).filter(|(a, b)| !a.is(b));
+        let first = pairs.map(|(a, b)| a.compare(b)).find(|order| order.is_ne());
         first.unwrap_or_else(|| self.len().cmp(&other.len()))
     }
 }
@@ -93,33 +171,29 @@ impl Labels {
     }
 
     /// Like [`Labels::new`], but shares the strings with the caller instead of copying them.
-    pub fn from_pairs(mut pairs: Vec<Label>) -> Self {
-        pairs.sort_by(|a, b| a.0.cmp(&b.0));
-        // The sort is stable: of equal names the last one stands last, and is the one to keep.
-        pairs.dedup_by(|later, kept| {
-            let same = later.0 == kept.0;
-            if same {
-                std::mem::swap(later, kept);
-            }
-            same
-        });
-        pairs.retain(|(_, value)| !value.is_empty());
-        Labels { pairs: pairs.into(), without: 0 }
+    pub fn from_pairs(pairs: Vec<Label>) -> Self {
+        let labels = pairs.into_iter().map(|(name, value)| SharedLabel::new(name, value));
+        SharedLabel::into_set(labels.collect())
     }
 
     /// Returns an empty label set.
     pub fn empty() -> Self {
-        Labels { pairs: Arc::new([]), without: 0 }
+        Labels::of_sorted(Arc::new([]))
     }
 
-    fn pairs(&self) -> &[Label] {
-        &self.pairs[self.without..]
+    fn of_sorted(pairs: Arc<[SharedLabel]>) -> Self {
+        let (hash, text_bytes) = summary(&*pairs);
+        Labels { pairs, skipped: 0, text_bytes, hash }
+    }
+
+    fn pairs(&self) -> &[SharedLabel] {
+        &self.pairs[self.skipped as usize..]
     }
 
     /// Returns the value of the label `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
         // There are few labels, and most names already differ in length.
-        self.pairs().iter().find(|(own, _)| **own == *name).map(|(_, value)| &**value)
+        self.pairs().iter().find(|label| label.name() == name).map(SharedLabel::value)
     }
 
     /// Returns the metric name, or `None` if there is none, for example because an operation
@@ -130,7 +204,7 @@ impl Labels {
 
     /// Returns an iterator over the labels, sorted by name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &str)> + Clone {
-        self.pairs().iter().map(|(name, value)| (&**name, &**value))
+        self.pairs().iter().map(|label| (label.name(), label.value()))
     }
 
     /// Returns the number of labels.
@@ -143,54 +217,64 @@ impl Labels {
         self.pairs().is_empty()
     }
 
-    #[doc(hidden)]
-    /// What they take of memory, as if nothing was shared.
+    /// Estimates the memory that the labels would use if they shared nothing with other sets.
     pub fn bytes(&self) -> usize {
-        let one =
-            |(name, value): &Label| size_of::<Label>() + 2 * SHARED + name.len() + value.len();
-        SHARED + self.pairs().iter().map(one).sum::<usize>()
+        SHARED + self.len() * (size_of::<Label>() + 2 * SHARED) + self.text_bytes as usize
     }
 
     /// The labels whose names `keep` accepts.
     pub(crate) fn filtered(&self, keep: impl Fn(&str) -> bool) -> Self {
-        let (pairs, is_gone) = (self.pairs(), |(name, _): &Label| !keep(name));
-        let Some(first) = pairs.iter().position(is_gone) else { return self.clone() };
-        let more = pairs[first..].iter().take_while(|label| is_gone(label)).count();
-        let (before, after) = (&pairs[..first], &pairs[first + more..]);
-        // Those that go mostly stand side by side, and then it is known for how many others there must be room.
-        let pairs = match after.iter().any(is_gone) {
-            false if first == 0 => {
-                return Labels { pairs: self.pairs.clone(), without: self.without + more };
+        let pairs = self.pairs();
+        let first = pairs.iter().take_while(|label| !keep(label.name())).count();
+        let (gone, rest) = pairs.split_at(first);
+        let kept = rest.iter().filter(|label| keep(label.name()));
+        let count = kept.clone().count();
+        match u32::try_from(self.skipped as usize + first) {
+            Ok(skipped) if count == rest.len() => {
+                let (hash, bytes) = summary(gone);
+                Labels {
+                    pairs: self.pairs.clone(),
+                    skipped,
+                    text_bytes: self.text_bytes.saturating_sub(bytes),
+                    hash: self.hash.wrapping_sub(hash),
+                }
             }
-            false => before.iter().chain(after).cloned().collect(),
-            true => pairs.iter().filter(|label| !is_gone(label)).cloned().collect(),
-        };
-        Labels { pairs, without: 0 }
+            _ => {
+                let kept: smallvec::SmallVec<[&SharedLabel; 16]> = kept.collect();
+                Labels::of_sorted(kept.iter().copied().cloned().collect())
+            }
+        }
     }
 
-    /// Whether these are those labels of `all` whose names `keep` accepts.
-    pub(crate) fn are_filtered(&self, all: &Labels, keep: impl Fn(&str) -> bool) -> bool {
-        let mut mine = self.pairs().iter();
-        let mut kept = all.pairs().iter().filter(|label| keep(&label.0));
-        kept.all(|label| mine.next().is_some_and(|own| is_same(own, label))) && mine.len() == 0
+    /// The hash that [`Labels::filtered`] would have.
+    pub(crate) fn filtered_hash(&self, keep: impl Fn(&str) -> bool) -> u64 {
+        summary(self.pairs().iter().filter(|label| keep(label.name()))).0
     }
 
-    #[doc(hidden)]
-    /// Without the metric's name, type and unit.
+    /// Whether both sets have the same labels among those whose names `keep` accepts.
+    pub(crate) fn agrees_with(&self, other: &Labels, keep: impl Fn(&str) -> bool) -> bool {
+        let (mut mine, mut others) = (self.pairs(), other.pairs());
+        loop {
+            (mine, others) = match (mine, others) {
+                ([a, mine @ ..], [b, others @ ..]) if a.equals(b) => (mine, others),
+                ([a, mine @ ..], _) if !keep(a.name()) => (mine, others),
+                (_, [b, others @ ..]) if !keep(b.name()) => (mine, others),
+                _ => return mine.is_empty() && others.is_empty(),
+            };
+        }
+    }
+
+    /// Returns the labels without the metric's name, type and unit.
     pub fn without_name(&self) -> Self {
         self.filtered(|name| !is_of_metric(name))
     }
 
-    #[doc(hidden)]
-    /// With `name` set to `value`; without it if that is empty.
+    /// Returns the labels with `name` set to `value`. An empty value removes the label.
     pub fn with(&self, name: &str, value: &str) -> Self {
         if self.get(name).unwrap_or_default() == value {
             return self.clone();
         }
-        let mut pairs: Vec<_> =
-            self.pairs().iter().filter(|(n, _)| **n != *name).cloned().collect();
-        pairs.push((name.into(), value.into()));
-        Labels::from_pairs(pairs)
+        SharedLabel::add_to(self, &[SharedLabel::new(name.into(), value.into())])
     }
 }
 
@@ -219,5 +303,37 @@ impl fmt::Display for Labels {
 impl fmt::Debug for Labels {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    const NAMES: [&str; 5] = ["A", METRIC_NAME, "a", "b", "c"];
+
+    /// A value of zero leaves the label out.
+    fn labels(values: [u8; 5]) -> Labels {
+        Labels::new(NAMES.into_iter().zip(values.map(|value| "x".repeat(value.into()))))
+    }
+
+    proptest! {
+        #[test]
+        fn a_subset_behaves_like_the_same_labels_built_directly(
+            a in [0..3u8, 0..3u8, 0..3u8, 0..3u8, 0..3u8],
+            b in [0..3u8, 0..3u8, 0..3u8, 0..3u8, 0..3u8],
+            kept: [bool; 5],
+        ) {
+            let keep = |name: &str| NAMES.iter().zip(kept).any(|(own, kept)| kept && *own == name);
+            let direct = |all: [u8; 5]| labels(std::array::from_fn(|at| all[at] * u8::from(kept[at])));
+            let subset = labels(a).filtered(keep);
+            prop_assert!(subset.iter().eq(direct(a).iter()));
+            prop_assert_eq!(&subset, &direct(a));
+            prop_assert_eq!(subset.bytes(), direct(a).bytes());
+            prop_assert_eq!(labels(a).filtered_hash(keep), direct(a).hash);
+            prop_assert_eq!(subset.cmp(&direct(b)), direct(a).iter().cmp(direct(b).iter()));
+            prop_assert_eq!(labels(a).agrees_with(&labels(b), keep), direct(a).iter().eq(direct(b).iter()));
+        }
     }
 }

@@ -122,7 +122,7 @@ mod zero;
 pub use answer::{Answer, InstantSample, Query, SampleRange};
 pub use distribution::{Bucket, Distribution, Layout};
 pub use error::QueryError;
-pub use labels::{Label, Labels, METRIC_NAME};
+pub use labels::{Label, Labels, METRIC_NAME, SharedLabel};
 pub use language::Language;
 pub use matcher::{MatchOp, Matcher};
 pub use notes::{Notes, noted};

@@ -115,64 +115,58 @@ impl Line {
     }
 }
 
-/// Numbers label sets in the order in which they come.
-#[derive(Default)]
-pub(crate) struct Numbers {
-    first: Vec<Labels>,
-    /// All, once they are more than [`FEW`].
-    all: HashMap<Labels, usize, foldhash::fast::RandomState>,
-    /// The one that was added last, once they are more than [`FEW`].
-    last: Option<Labels>,
+/// Numbers label sets in the order in which they come. Sets have the same number if they agree in the labels that `keep` accepts.
+pub(crate) struct Numbers<'a, F> {
+    keep: F,
+    /// The first set with each number.
+    firsts: Vec<&'a Labels>,
+    /// Numbers by hash. After a collision, the next free hash is used.
+    by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
+    last: usize,
 }
 
-/// So many are compared one by one: texts that they share need not be read then, as they must be for a hash.
-const FEW: usize = 16;
-
-impl Numbers {
-    pub(crate) fn find(&self, labels: &Labels) -> Option<usize> {
-        match self.all.is_empty() {
-            // Neighbours are mostly alike.
-            true => self.first.iter().rposition(|one| one == labels),
-            false => self.all.get(labels).copied(),
-        }
+impl<'a, F: Fn(&str) -> bool> Numbers<'a, F> {
+    /// Counts the memory for up to `sets` numbers.
+    pub(crate) fn new(request: &Request, sets: usize, keep: F) -> Result<Self> {
+        request.take(sets * 48)?;
+        Ok(Numbers::uncounted(sets, keep))
     }
 
-    /// As [`Numbers::find`], of those labels whose names `keep` accepts: these are made only if they are not there.
-    pub(crate) fn find_filtered(
-        &self,
-        labels: &Labels,
-        keep: impl Fn(&str) -> bool,
-    ) -> Result<usize, Labels> {
-        if self.all.is_empty() {
-            let found = self.first.iter().rposition(|one| one.are_filtered(labels, &keep));
-            return found.ok_or_else(|| labels.filtered(keep));
-        }
-        // Series are sorted, so the members of a group are often adjacent.
-        if self.last.as_ref().is_some_and(|last| last.are_filtered(labels, &keep)) {
-            return Ok(self.all.len() - 1);
-        }
-        let filtered = labels.filtered(keep);
-        self.all.get(&filtered).copied().ok_or(filtered)
+    fn uncounted(sets: usize, keep: F) -> Self {
+        let by_hash = HashMap::with_capacity_and_hasher(sets / 2, Default::default());
+        Numbers { keep, firsts: Vec::new(), by_hash, last: 0 }
     }
 
-    /// Adds one that is not there.
-    pub(crate) fn add(&mut self, labels: Labels) -> usize {
-        if self.first.len() < FEW {
-            self.first.push(labels);
-            return self.first.len() - 1;
+    pub(crate) fn of(&mut self, labels: &'a Labels) -> usize {
+        // Series are sorted, so the members of a group are often adjacent, and the two sides of an operator in the same order.
+        let agrees = |at: &usize| {
+            self.firsts.get(*at).is_some_and(|first| first.agrees_with(labels, &self.keep))
+        };
+        if let Some(near) = [self.last + 1, self.last].into_iter().find(agrees) {
+            self.last = near;
+            return near;
         }
-        if self.all.is_empty() {
-            self.all = self.first.iter().cloned().zip(0..).collect();
+        let mut hash = labels.filtered_hash(&self.keep);
+        self.last = loop {
+            match *self.by_hash.entry(hash).or_insert(self.firsts.len()) {
+                new if new == self.firsts.len() => break new,
+                known if agrees(&known) => break known,
+                _ => hash = hash.wrapping_add(1),
+            }
+        };
+        if self.last == self.firsts.len() {
+            self.firsts.push(labels);
         }
-        self.last = Some(labels.clone());
-        self.all.insert(labels, self.all.len());
-        self.all.len() - 1
+        self.last
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.first.len().max(self.all.len())
+        self.firsts.len()
     }
 }
+
+/// The indices of the lines in a group.
+pub(crate) type Members = smallvec::SmallVec<[usize; 6]>;
 
 /// Groups those lines that `takes` accepts by the labels whose names `keep` does, in the order of first lines.
 pub(crate) fn grouped(
@@ -180,19 +174,16 @@ pub(crate) fn grouped(
     lines: &[Line],
     takes: impl Fn(&Labels) -> bool,
     keep: impl Fn(&str) -> bool,
-) -> Result<Vec<(Labels, Vec<usize>)>> {
-    let mut at = Numbers::default();
-    let mut groups: Vec<(Labels, Vec<usize>)> = Vec::new();
+) -> Result<Vec<(Labels, Members)>> {
+    let mut numbers = Numbers::new(request, lines.len(), &keep)?;
+    let mut groups: Vec<(Labels, Members)> = Vec::new();
     for (index, line) in lines.iter().enumerate().filter(|(_, line)| takes(&line.labels)) {
-        let group = match at.find_filtered(&line.labels, &keep) {
-            Ok(group) => group,
-            Err(labels) => {
-                // With its place in both tables, and its first members.
-                request.take(labels.bytes() + 128)?;
-                groups.push((labels.clone(), Vec::new()));
-                at.add(labels)
-            }
-        };
+        let group = numbers.of(&line.labels);
+        if group == groups.len() {
+            let labels = line.labels.filtered(&keep);
+            request.take(labels.bytes() + size_of::<(Labels, Members)>())?;
+            groups.push((labels, Members::new()));
+        }
         groups[group].1.push(index);
     }
     Ok(groups)
@@ -225,30 +216,27 @@ pub(crate) fn same_labels() -> QueryError {
 }
 
 /// Joins lines with the same labels: series may take turns over the steps. Refuses two that have a point at one step.
-pub(crate) fn assemble(lines: Vec<Line>) -> Result<Vec<Line>> {
+pub(crate) fn assemble(mut lines: Vec<Line>) -> Result<Vec<Line>> {
+    lines.retain(|line| !line.points.is_empty());
     // The series of one metric stay sorted when its name is dropped.
     if lines.is_sorted_by(|a, b| a.labels < b.labels) {
-        return Ok(lines.into_iter().filter(|line| !line.points.is_empty()).collect());
+        return Ok(lines);
     }
-    let mut at = Numbers::default();
-    let mut out: Vec<Line> = Vec::with_capacity(lines.len());
-    for mut line in lines {
-        if line.points.is_empty() {
+    let mut numbers = Numbers::uncounted(lines.len(), |_: &str| true);
+    let places: Vec<usize> = lines.iter().map(|line| numbers.of(&line.labels)).collect();
+    if numbers.len() == lines.len() {
+        return Ok(lines);
+    }
+    let mut out: Vec<Line> = Vec::with_capacity(numbers.len());
+    for (mut line, place) in lines.into_iter().zip(places) {
+        let Some(Line { points, .. }) = out.get_mut(place) else {
+            out.push(line);
             continue;
-        }
-        match at.find(&line.labels) {
-            None => {
-                at.add(line.labels.clone());
-                out.push(line);
-            }
-            Some(index) => {
-                let points = &mut out[index].points;
-                points.append(&mut line.points);
-                points.sort_by_key(|point| point.step);
-                if points.windows(2).any(|pair| pair[0].step == pair[1].step) {
-                    return Err(same_labels());
-                }
-            }
+        };
+        points.append(&mut line.points);
+        points.sort_by_key(|point| point.step);
+        if points.windows(2).any(|pair| pair[0].step == pair[1].step) {
+            return Err(same_labels());
         }
     }
     Ok(out)

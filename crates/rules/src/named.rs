@@ -1,9 +1,9 @@
 //! What series a rule records. Mostly they are those of its last evaluation, and then no label set is made anew.
 
 use super::file::Rule;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample};
+use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel};
 
 /// The label sets that a recording rule's expression resulted in, and those of the series that it made of them.
 #[derive(Clone, Debug, Default)]
@@ -17,9 +17,13 @@ impl Named {
     pub(crate) fn series(&mut self, rule: &Rule, of: &[InstantSample]) -> Option<&[Labels]> {
         let results = of.iter().map(|sample| &sample.labels);
         if !results.clone().eq(&*self.results) {
-            let named = |result: &Labels| {
-                let named = result.with(METRIC_NAME, &rule.name);
-                rule.labels().fold(named, |labels, (name, text)| labels.with(name, text))
+            let added = [(METRIC_NAME, rule.name.as_str())].into_iter().chain(rule.labels());
+            let added: Vec<_> =
+                added.map(|(name, value)| SharedLabel::new(name.into(), value.into())).collect();
+            let known: HashMap<_, _> = self.results.iter().zip(&*self.recorded).collect();
+            let named = |result: &Labels| match known.get(result) {
+                Some(&recorded) => recorded.clone(),
+                None => SharedLabel::add_to(result, &added),
             };
             let recorded: Arc<[Labels]> = results.clone().map(named).collect();
             if recorded.iter().collect::<HashSet<_>>().len() < recorded.len() {

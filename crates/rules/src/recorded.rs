@@ -14,6 +14,8 @@ use tachometer_query::{
     Settings, Source, Times,
 };
 
+type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
+
 /// A series that rules record.
 #[derive(Debug)]
 struct RecordedSeries {
@@ -30,19 +32,13 @@ impl RecordedSeries {
         }
     }
 
-    /// Whether it has a sample up to this time.
-    fn has_begun(&self, to_ms: i64) -> bool {
+    /// Its last sample at or before `to_ms`, which may be a staleness marker.
+    fn last_until(&self, to_ms: i64) -> Option<(i64, Sample)> {
         let samples = self.samples.read().unwrap_or_else(PoisonError::into_inner);
-        samples.front().is_some_and(|(first, _)| *first <= to_ms)
-    }
-
-    /// Its last sample in this time, which may be a stale marker.
-    fn latest(&self, from_ms: i64, to_ms: i64) -> Option<InstantSample> {
-        let samples = self.samples.read().unwrap_or_else(PoisonError::into_inner);
-        let end = samples.partition_point(|(time, _)| *time <= to_ms);
-        let (time_ms, value) = samples.get(end.checked_sub(1)?)?;
-        let (labels, time_ms) = (self.labels.clone(), *time_ms);
-        (time_ms >= from_ms).then(|| InstantSample { labels, time_ms, value: value.clone() })
+        let last = samples.back().filter(|(time, _)| *time <= to_ms).or_else(|| {
+            samples.get(samples.partition_point(|(time, _)| *time <= to_ms).checked_sub(1)?)
+        });
+        last.cloned()
     }
 }
 
@@ -71,7 +67,7 @@ pub struct Recorded(Arc<RwLock<Kept>>);
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
     /// By the metric's name: nearly all queries ask for one, and mostly for one that no rule records.
-    series: HashMap<Box<str>, HashMap<Labels, Arc<RecordedSeries>, foldhash::fast::RandomState>>,
+    series: Map<Box<str>, Map<Labels, Arc<RecordedSeries>>>,
     pub(crate) dropped: u64,
     /// How often a limit has refused a series or shortened the retention.
     pub(crate) losses: u64,
@@ -105,7 +101,8 @@ impl Kept {
         let named = name.map(|name| self.series.get(name));
         let all = named.is_none().then(|| self.series.values()).into_iter().flatten();
         let all = named.flatten().into_iter().chain(all).flatten();
-        all.filter(move |(labels, _)| matchers.iter().all(|matcher| matcher.matches(labels)))
+        let others = matchers.iter().filter(move |one| name.is_none() || one.metric() != name);
+        all.filter(move |(labels, _)| others.clone().all(|matcher| matcher.matches(labels)))
     }
 
     /// How many there are.
@@ -237,15 +234,25 @@ where
             return Ok(None);
         };
         let kept = self.recorded.borrow().read();
-        let recorded: HashMap<_, _, foldhash::fast::RandomState> = kept.select(matchers).collect();
+        let mut recorded: Map<_, _> = kept.select(matchers).collect();
         if recorded.is_empty() {
             return Ok(Some(latest));
         }
-        // Where both have a series, the recorded samples go on from those of the source.
-        latest.retain(|sample| {
-            !recorded.get(&sample.labels).is_some_and(|series| series.has_begun(to_ms))
+        // Where both have a series, the recorded samples continue those of the source. Replacing them in place keeps them sorted.
+        latest.retain_mut(|sample| match recorded.remove(&sample.labels) {
+            Some(series) => match series.last_until(to_ms) {
+                Some(last) => {
+                    (sample.time_ms, sample.value) = last;
+                    sample.time_ms >= from_ms
+                }
+                None => true,
+            },
+            None => true,
         });
-        latest.extend(recorded.into_values().filter_map(|series| series.latest(from_ms, to_ms)));
+        latest.extend(recorded.into_iter().filter_map(|(labels, series)| {
+            let (time_ms, value) = series.last_until(to_ms).filter(|last| last.0 >= from_ms)?;
+            Some(InstantSample { labels: labels.clone(), time_ms, value })
+        }));
         Ok(Some(latest))
     }
 

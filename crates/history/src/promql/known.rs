@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tachometer_engine::Definition;
 use tachometer_engine::inside::Allowance;
 use tachometer_query::inside::take;
-use tachometer_query::{Label, Labels, METRIC_NAME, Matcher, QueryError};
+use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 
 /// The approximate size of a cached name or string, apart from its text.
 const OVERHEAD: usize = 96;
@@ -43,7 +43,7 @@ impl Entry {
     }
 
     fn bytes(&self) -> usize {
-        size_of::<Entry>() + 32 + self.labels.len() * size_of::<Label>()
+        size_of::<Entry>() + 32 + self.labels.len() * size_of::<SharedLabel>()
     }
 }
 
@@ -130,7 +130,9 @@ impl Known {
     fn cache(&mut self, store: &Store, name: &str) {
         let is_for_rules = store.admission.interests.names(name);
         let all: Vec<&Series> = named(store, |other| other == name).collect();
-        let estimate = |series: &&Series| 72 + (series.key.labels.len() + 1) * size_of::<Label>();
+        let estimate = |series: &&Series| {
+            size_of::<Entry>() + 32 + (series.key.labels.len() + 1) * size_of::<SharedLabel>()
+        };
         let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
         let most = self.limit(store, bytes, share(is_for_rules));
         if bytes > most {
@@ -217,23 +219,28 @@ fn selected<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = 
     })
 }
 
-/// Strings that the labels of several series share, so that they can be compared by address.
+/// Labels that several series share, so that they can be compared by address.
 #[derive(Debug, Default)]
 struct Texts {
-    all: HashSet<Arc<str>, foldhash::fast::RandomState>,
+    /// By name, and then by value.
+    all: ByText<(Arc<str>, ByText<SharedLabel>)>,
     bytes: usize,
     /// The size after the last pruning.
     pruned_bytes: usize,
 }
 
+type ByText<T> = HashMap<Arc<str>, T, foldhash::fast::RandomState>;
+
 impl Texts {
-    fn shared(&mut self, text: &str) -> Arc<str> {
-        if let Some(known) = self.all.get(text) {
+    fn shared(&mut self, name: &str, value: &str) -> SharedLabel {
+        if let Some(known) = self.all.get(name).and_then(|(_, values)| values.get(value)) {
             return known.clone();
         }
-        let new: Arc<str> = text.into();
-        self.all.insert(new.clone());
-        self.bytes += OVERHEAD + text.len();
+        let (name, value): (Arc<str>, Arc<str>) = (name.into(), value.into());
+        let (name, values) = self.all.entry(name.clone()).or_insert((name, ByText::default()));
+        let new = SharedLabel::new(name.clone(), value.clone());
+        self.bytes += label_bytes(&new);
+        values.insert(value, new.clone());
         new
     }
 
@@ -241,14 +248,21 @@ impl Texts {
         let Key { definition, labels } = &series.key;
         let own = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(own);
-        let pairs = all.map(|(name, value)| (self.shared(name), self.shared(value))).collect();
-        Entry { id: series.place, serial: series.serial, labels: Labels::from_pairs(pairs) }
+        let labels = all.map(|(name, value)| self.shared(name, value)).collect();
+        Entry { id: series.place, serial: series.serial, labels: SharedLabel::into_set(labels) }
     }
 
-    /// Drops the strings that no labels use.
+    /// Drops the labels that no series uses.
     fn prune(&mut self) {
-        self.all.retain(|text| Arc::strong_count(text) > 1);
-        self.bytes = self.all.iter().map(|text| OVERHEAD + text.len()).sum();
+        self.all.retain(|_, (_, values)| {
+            values.retain(|_, label| label.is_shared());
+            !values.is_empty()
+        });
+        self.bytes = self.all.values().flat_map(|(_, all)| all.values()).map(label_bytes).sum();
         self.pruned_bytes = self.bytes;
     }
+}
+
+fn label_bytes(label: &SharedLabel) -> usize {
+    2 * OVERHEAD + label.name().len() + label.value().len()
 }

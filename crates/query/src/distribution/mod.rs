@@ -74,7 +74,8 @@ impl Distribution {
     /// dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
         buckets.retain(|bucket| bucket.lower <= bucket.upper && bucket.count != 0.0);
-        let ascending = |a: &Bucket, b: &Bucket| before(a, b) && !overlap(a, b);
+        let ascending =
+            |a: &Bucket, b: &Bucket| a.upper < b.lower || before(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {
             buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).then(a.upper.total_cmp(&b.upper)));
             let mut joined = Vec::with_capacity(buckets.len());

@@ -57,8 +57,8 @@ impl Distribution {
 
     /// Whether it counts values that are in no bucket, as only NaN is.
     pub(crate) fn has_nan(&self) -> bool {
-        let found: f64 = self.buckets.iter().map(|bucket| bucket.count).sum();
-        self.sum.is_nan() && found < self.count * (1.0 - 1e-9)
+        let found = self.buckets.iter().map(|bucket| bucket.count);
+        self.sum.is_nan() && found.sum::<f64>() < self.count * (1.0 - 1e-9)
     }
 
     /// Returns the fraction of observations between `lower` and `upper`, or NaN if there are no

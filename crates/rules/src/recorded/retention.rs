@@ -5,7 +5,7 @@ use crate::limits::MAX_RECORDED_BYTES;
 use std::collections::HashMap;
 use std::sync::PoisonError;
 use tachometer_engine::inside::within_cgroup;
-use tachometer_query::{Label, Sample, is_stale};
+use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};
 
@@ -119,7 +119,7 @@ impl RecordedSeries {
         }
         let bytes = samples.capacity() * size_of::<(i64, Sample)>()
             + count * histogram_bytes.unwrap_or(0)
-            + self.labels.len() * size_of::<Label>()
+            + self.labels.len() * size_of::<SharedLabel>()
             + SERIES_BYTES;
         Some((bytes, first_ms))
     }
