@@ -414,7 +414,7 @@ pub(crate) fn distribution(
         Bucket { lower, upper, count: many as f64 }
     };
     let buckets: Vec<Bucket> = counted.map(bucket).collect();
-    let sum = if buckets.is_empty() { 0.0 } else { sum as f64 / divisor };
+    let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
     Distribution::new(count as f64, sum, buckets)
 }
 

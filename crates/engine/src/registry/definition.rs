@@ -216,6 +216,7 @@ impl Precision {
     }
 
     #[doc(hidden)]
+    #[inline]
     pub const fn shape(self) -> Shape {
         Shape::new(self.figures())
     }

@@ -237,13 +237,27 @@ impl Chunk {
         &self,
         block: u32,
         precision: Precision,
+        rows: (Range<usize>, bool),
+        each: impl FnMut(u32, &Gain),
+    ) {
+        self.gained_from(&mut plain::Cursor::default(), block, precision, rows, each);
+    }
+
+    /// Like [`Chunk::gained`], but continues where an earlier call for this block left `cursor`.
+    pub(crate) fn gained_from(
+        &self,
+        cursor: &mut plain::Cursor,
+        block: u32,
+        precision: Precision,
         (rows, joined): (Range<usize>, bool),
         each: impl FnMut(u32, &Gain),
     ) {
         let rows = rows.start as u32..rows.end as u32;
         match &self.body {
             _ if block != self.first => {}
-            Body::Gains(gains) | Body::Settled(gains) => plain::rows(&gains.rows, rows, each),
+            Body::Gains(gains) | Body::Settled(gains) => {
+                plain::rows_from(&gains.rows, cursor, rows, each)
+            }
             Body::DenseGains(bytes) => Dense::open(bytes, precision).rows(rows, joined, each),
             _ => {}
         }

@@ -32,15 +32,37 @@ pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
     }
 }
 
+/// A position between two rows. It stays valid when rows are appended.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cursor {
+    offset: usize,
+    /// The number of the row before it.
+    row: u32,
+}
+
 /// Calls `each` with those of these rows in which something was added, and what.
-pub(crate) fn rows(mut bytes: &[u8], rows: Range<u32>, mut each: impl FnMut(u32, &Gain)) {
-    let (mut row, mut gain) = (0u32, Gain::default());
-    while !bytes.is_empty() {
-        let (after, body) = next(&mut bytes);
-        row = row.wrapping_add(after);
+pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &Gain)) {
+    rows_from(bytes, &mut Cursor::default(), rows, each);
+}
+
+/// Like [`rows`], but starts at `cursor` unless it is past the first of the rows, and leaves it after the last.
+pub(crate) fn rows_from(
+    bytes: &[u8],
+    cursor: &mut Cursor,
+    rows: Range<u32>,
+    mut each: impl FnMut(u32, &Gain),
+) {
+    if cursor.row >= rows.start || cursor.offset > bytes.len() {
+        *cursor = Cursor::default();
+    }
+    let (mut rest, mut gain) = (&bytes[cursor.offset..], Gain::default());
+    while !rest.is_empty() {
+        let (after, body) = next(&mut rest);
+        let row = cursor.row.wrapping_add(after);
         if row >= rows.end {
             return;
         }
+        *cursor = Cursor { offset: bytes.len() - rest.len(), row };
         if row >= rows.start {
             take_gain(body, ROW, &mut gain);
             each(row, &gain);

@@ -6,6 +6,7 @@
 
 use crate::column::ALLOCATION;
 use crate::column::chunk::Chunk;
+use crate::packing::plain::Cursor;
 use crate::reading::{Reading, distribution};
 use crate::store::tier::Part;
 use std::collections::HashMap;
@@ -31,16 +32,19 @@ struct Remembered {
 #[derive(Debug)]
 struct Window {
     rows: Vec<Counted>,
+    /// Some buckets may be empty.
     gained: Gain,
     to: i64,
 }
 
 /// Rows of a block.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 struct Counted {
     tier: usize,
     block: u32,
     rows: Range<usize>,
+    /// Where reading continues when the window's start and its end move on.
+    cursors: [Cursor; 2],
 }
 
 /// Windows that end so much before another one are not asked for any more, in milliseconds.
@@ -61,8 +65,8 @@ impl Windows {
             all.bytes -= known.bytes();
             Some(known)
         });
-        let rows = of.counted(after, to);
-        let moved = known.and_then(|known| of.moved(known, &rows));
+        let mut rows = of.counted(after, to);
+        let moved = known.and_then(|known| of.moved(known, &mut rows));
         let gained = moved.unwrap_or_else(|| of.gained(after, to).to_gain());
         let counted = gained.buckets.iter().map(|&(ordinal, count)| (ordinal as usize, count));
         let distribution = distribution(counted, gained.sum, &of.key.definition);
@@ -110,57 +114,65 @@ impl Reading {
             chunk?;
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
             let rows = self.first_counted(index, after)..hi;
-            (!rows.is_empty()).then_some(Counted { tier: part.tier, block: part.block, rows })
+            let (tier, block, cursors) = (part.tier, part.block, Default::default());
+            (!rows.is_empty()).then_some(Counted { tier, block, rows, cursors })
         };
         self.parts().enumerate().filter_map(rows).collect()
     }
 
     /// What was gained in the rows `now`, by a window that was there before them: of a block only those rows are read that one of the two
     /// does not have. `None` if a block of the former is not read here any more, the window went back, or reading all of it is no more work.
-    fn moved(&self, before: Window, now: &[Counted]) -> Option<Gain> {
-        let same = |rows: &[Counted], of: &Counted| {
-            let found = rows.iter().find(|one| (one.tier, one.block) == (of.tier, of.block));
-            found.map(|one| one.rows.clone())
-        };
-        let (mut gone, mut come) = (Vec::new(), Vec::new());
+    fn moved(&self, before: Window, now: &mut [Counted]) -> Option<Gain> {
+        let is_same = |a: &Counted, b: &Counted| (a.tier, a.block) == (b.tier, b.block);
+        let mut kept = 0;
         for had in &before.rows {
-            let has = same(now, had)?;
+            let has = &now.iter().find(|has| is_same(has, had))?.rows;
             if has.start < had.rows.start || has.end < had.rows.end {
                 return None;
             }
-            gone.push((had, had.rows.start..has.start.min(had.rows.end)));
-            come.push((had, had.rows.end.max(has.start)..has.end));
+            kept += (has.start..had.rows.end).len();
         }
-        come.extend(now.iter().filter_map(|has| match same(&before.rows, has) {
-            None => Some((has, has.rows.clone())),
-            Some(_) => None,
-        }));
-        let read: usize = gone.iter().chain(&come).map(|(_, rows)| rows.len()).sum();
-        if 2 * read > now.iter().map(|has| has.rows.len()).sum() {
+        let [had, has] =
+            [&before.rows, &*now].map(|all| all.iter().map(|one| one.rows.len()).sum::<usize>());
+        if 2 * (had + has - 2 * kept) > has {
             return None;
         }
         let (mut gained, mut others) = (before.gained, Vec::new());
         let precision = self.key.definition.precision;
-        let mut each = |(of, rows): (&Counted, Range<usize>), is_more: bool| {
-            let is_its = |part: &Part| (part.tier, part.block) == (of.tier, of.block);
-            let (part, chunk) = self.parts().find(|(part, _)| is_its(part))?;
-            chunk?.gained(part.block, precision, (rows, true), |_, gain| {
-                for &(ordinal, count) in &gain.buckets {
-                    let count = if is_more { count } else { count.wrapping_neg() };
-                    // Nearly all are known.
-                    match gained.buckets.binary_search_by_key(&ordinal, |bucket| bucket.0) {
-                        Ok(at) => gained.buckets[at].1 = gained.buckets[at].1.wrapping_add(count),
-                        Err(_) => others.push((ordinal, count)),
-                    }
+        for has in now {
+            let (_, chunk) =
+                self.parts().find(|(part, _)| (part.tier, part.block) == (has.tier, has.block))?;
+            let (mut gone, mut come) = (0..0, has.rows.clone());
+            if let Some(had) = before.rows.iter().find(|had| is_same(has, had)) {
+                gone = had.rows.start..has.rows.start.min(had.rows.end);
+                come.start = come.start.max(had.rows.end);
+                has.cursors = had.cursors;
+            }
+            for ((rows, is_more), cursor) in
+                [(gone, false), (come, true)].into_iter().zip(&mut has.cursors)
+            {
+                if rows.is_empty() {
+                    continue;
                 }
-                let sum = if is_more { gain.sum } else { gain.sum.wrapping_neg() };
-                gained.sum = gained.sum.wrapping_add(sum);
-            });
-            Some(())
-        };
-        gone.into_iter().try_for_each(|rows| each(rows, false))?;
-        come.into_iter().try_for_each(|rows| each(rows, true))?;
+                chunk?.gained_from(cursor, has.block, precision, (rows, true), |_, gain| {
+                    // A linear search is faster than a binary one here, because the list is not in the CPU's cache.
+                    let mut known = gained.buckets.iter_mut().peekable();
+                    for &(ordinal, count) in &gain.buckets {
+                        let count = if is_more { count } else { count.wrapping_neg() };
+                        while known.next_if(|bucket| bucket.0 < ordinal).is_some() {}
+                        match known.next_if(|bucket| bucket.0 == ordinal) {
+                            Some(bucket) => bucket.1 = bucket.1.wrapping_add(count),
+                            None => others.push((ordinal, count)),
+                        }
+                    }
+                    let sum = if is_more { gain.sum } else { gain.sum.wrapping_neg() };
+                    gained.sum = gained.sum.wrapping_add(sum);
+                });
+            }
+        }
+        // Some empty buckets are kept, because most are soon filled again.
         if !others.is_empty() {
+            gained.buckets.reserve_exact(others.len());
             gained.buckets.append(&mut others);
             gained.buckets.sort_by_key(|bucket| bucket.0);
             gained.buckets.dedup_by(|later, kept| {
@@ -168,8 +180,12 @@ impl Reading {
                 kept.1 = if is_same { kept.1.wrapping_add(later.1) } else { kept.1 };
                 is_same
             });
+            if gained.buckets.iter().filter(|bucket| bucket.1 == 0).count()
+                > gained.buckets.len() / 4
+            {
+                gained.buckets.retain(|bucket| bucket.1 > 0);
+            }
         }
-        gained.buckets.retain(|bucket| bucket.1 > 0);
         Some(gained)
     }
 }

@@ -17,6 +17,7 @@ impl Shape {
     pub const COMMON: Shape = Shape::new(2);
 
     /// The shape for 1 to 3 significant figures.
+    #[inline]
     pub const fn new(figures: u8) -> Self {
         // The smallest power of two that tells 2 * 10^figures values apart, halved: 16, 128, 1024.
         let half_bits = match figures {

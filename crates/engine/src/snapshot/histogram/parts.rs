@@ -137,12 +137,14 @@ fn spread(counts: &Counts, total: u128) -> Vec<u128> {
 }
 
 /// Smallest and largest value of a bucket.
+#[inline]
 pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
     let (octave, index) = place(precision, ordinal);
     precision.shape().bounds(octave, index)
 }
 
 /// The octave of a bucket, and its place in it.
+#[inline]
 fn place(precision: Precision, ordinal: usize) -> (usize, usize) {
     let half_bits = precision.shape().half_bits();
     // Octave 0 has two halves of as many buckets as each other octave.
