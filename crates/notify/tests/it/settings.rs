@@ -26,7 +26,7 @@ fn wrong_ones_are_refused() {
     refused(Log::new().retry(Duration::ZERO, Duration::MAX).into(), &["retry"]);
     let shrinking = Callback::new(|_| ()).retry(Duration::from_secs(2), Duration::from_secs(1));
     refused(shrinking.into(), &["longest"]);
-    refused(Alertmanager::new(Vec::<String>::new()).into(), &["urls", "none"]);
+    refused(Alertmanager::new(Vec::<String>::new()).into(), &["urls", "the list is empty"]);
     refused(Alertmanager::new(["http://h?key=hunter2"]).into(), &["query"]);
     refused(Alertmanager::new(["http://h/a", "http://h/b"]).into(), &["twice"]);
     let hasty = Alertmanager::new(["http://h"]).resend_delay(Duration::from_nanos(1));

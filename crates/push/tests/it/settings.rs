@@ -46,7 +46,7 @@ fn wrong_settings_say_what_where_and_what_to_do() {
         assert!(!error.contains("hunter2"), "{error}");
     }
     let builder = || Pusher::builder(&node.engine);
-    assert!(builder().start().unwrap_err().to_string().contains("none"));
+    assert!(builder().start().unwrap_err().to_string().contains("has no target"));
     let twice = builder().target("a", good()).target("a", good()).start().unwrap_err();
     assert!(twice.to_string().contains("twice"), "{twice}");
     let many = (0..=tachometer::limits::MAX_PUSH_TARGETS)
