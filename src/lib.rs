@@ -124,7 +124,19 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+#[cfg(feature = "generate")]
+pub mod generate;
+#[cfg(feature = "health")]
+pub mod health;
 pub mod limits;
+#[cfg(feature = "notify")]
+pub mod notify;
+#[cfg(feature = "push")]
+pub mod push;
+#[cfg(feature = "http")]
+pub mod serve;
+#[cfg(feature = "source")]
+pub mod source;
 
 #[doc(inline)]
 pub use tachometer_catalogue as catalogue;
@@ -135,36 +147,18 @@ pub use tachometer_config as config;
 pub use tachometer_engine::declare;
 #[doc(inline)]
 pub use tachometer_facade as facade;
-#[cfg(feature = "generate")]
-#[doc(inline)]
-pub use tachometer_generate as generate;
-#[cfg(feature = "health")]
-#[doc(inline)]
-pub use tachometer_health as health;
 #[cfg(feature = "history")]
 #[doc(inline)]
 pub use tachometer_history as history;
-#[cfg(feature = "notify")]
-#[doc(inline)]
-pub use tachometer_notify as notify;
-#[cfg(feature = "push")]
-#[doc(inline)]
-pub use tachometer_push as push;
 #[cfg(feature = "promql")]
 #[doc(inline)]
 pub use tachometer_query as query;
 #[cfg(feature = "rules")]
 #[doc(inline)]
 pub use tachometer_rules as rules;
-#[cfg(feature = "http")]
-#[doc(inline)]
-pub use tachometer_serve as serve;
 #[cfg(feature = "backend")]
 #[doc(inline)]
 pub use tachometer_serve::backend;
-#[cfg(feature = "source")]
-#[doc(inline)]
-pub use tachometer_source as source;
 #[cfg(feature = "testing")]
 #[doc(inline)]
 pub use tachometer_testing as testing;

@@ -7,11 +7,11 @@ use crate::openmetrics::ids;
 use arbitrary::Arbitrary;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tachometer::push::outside;
 use tachometer::{
     Encoder as _, Engine, HistogramSnapshot, Kind, ManualClock, ProtobufEncoder, Registry,
     RemoteWriteEncoder, RemoteWriteVersion, SeriesView, Snapshot, Value,
 };
+use tachometer_export::remote_write::older;
 use test_support::protobuf::{self, Request, Series};
 
 /// An input.
@@ -213,7 +213,7 @@ fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Opti
 
 /// A request of 2.0 says the same as one of 1.0.
 fn check_older(newer: &Request, body: &[u8]) {
-    let older = outside::older_request(body).expect("a request");
+    let older = older::body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&older).expect("snappy");
     let older = read(RemoteWriteVersion::V1, &message);
     assert_eq!(older.series.len(), newer.series.len());

@@ -3,7 +3,8 @@
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
 use tachometer::push::Payload;
-use tachometer::push::outside;
+use tachometer_net::url::Url;
+use test_support::spool;
 
 /// A text, or the parts of a URL.
 #[derive(Arbitrary, Debug)]
@@ -18,6 +19,11 @@ pub enum Link {
 
 const HOSTS: [&str; 5] = ["a", "store.example.com", "10.0.0.1", "[::1]", "[2001:db8::5:6]"];
 const LETTERS: &[u8] = b"azAZ09-._~%/:@!$&'()*+,;=";
+
+/// Returns the URL in `text` as it is sent.
+fn normalized(text: &str) -> Result<String, String> {
+    Url::parse(text).map(|url| url.to_string())
+}
 
 /// Reads a URL, and what came of it again.
 pub fn url(plan: &Link) {
@@ -35,7 +41,7 @@ pub fn url(plan: &Link) {
             (format!("{scheme}://{host}:{}/{}{query}", (*port).max(1), letters(path)), true)
         }
     };
-    let read = outside::url(&text);
+    let read = normalized(&text);
     if must {
         assert_eq!(read.as_ref(), Ok(&text));
     }
@@ -45,7 +51,7 @@ pub fn url(plan: &Link) {
     let rest = rest.expect("one of two schemes");
     let (authority, path) = rest.split_once('/').expect("a path");
     assert!(!authority.contains(['@', '?', '#']) && !path.contains('#'), "{shown}");
-    assert_eq!(outside::url(&shown).as_ref(), Ok(&shown));
+    assert_eq!(normalized(&shown).as_ref(), Ok(&shown));
 }
 
 /// Payloads, which of them are settled, and what happens to the file.
@@ -85,17 +91,17 @@ pub fn spool(plan: &Spool) {
         })
         .collect();
     let settled: Vec<u64> = plan.settled.iter().map(|number| u64::from(*number)).collect();
-    let whole = outside::spool_file(&payloads, &settled);
+    let whole = spool::write(&payloads, &settled);
     // Where each record ends, and what waits there.
     let mut model: BTreeMap<u64, Payload> = BTreeMap::new();
-    let mut states = vec![(outside::spool_file(&[], &[]).len(), model.clone())];
+    let mut states = vec![(spool::write(&[], &[]).len(), model.clone())];
     for (at, (number, payload)) in payloads.iter().enumerate() {
         model.insert(*number, payload.clone());
-        states.push((outside::spool_file(&payloads[..=at], &[]).len(), model.clone()));
+        states.push((spool::write(&payloads[..=at], &[]).len(), model.clone()));
     }
     for (at, number) in settled.iter().enumerate() {
         model.remove(number);
-        states.push((outside::spool_file(&payloads, &settled[..=at]).len(), model.clone()));
+        states.push((spool::write(&payloads, &settled[..=at]).len(), model.clone()));
     }
     let mut bytes = whole.clone();
     // Up to where the file is as it was.
@@ -113,19 +119,19 @@ pub fn spool(plan: &Spool) {
         // Records cannot be told from what was written on purpose, so only that nothing breaks is asked.
         Harm::Grown(more) => {
             bytes.extend_from_slice(more);
-            let (_, end) = outside::spool(&bytes).expect("a spool's file");
+            let (_, end) = spool::read(&bytes).expect("a spool's file");
             assert!((whole.len()..=bytes.len()).contains(&end));
             return;
         }
         Harm::Raw(raw) => {
-            if let Some((waiting, end)) = outside::spool(raw) {
-                assert_eq!(outside::spool(&raw[..end]), Some((waiting, end)));
+            if let Some((waiting, end)) = spool::read(raw) {
+                assert_eq!(spool::read(&raw[..end]), Some((waiting, end)));
             }
             return;
         }
     };
     let state = states.iter().rev().find(|(end, _)| *end <= sound);
-    let read = outside::spool(&bytes);
+    let read = spool::read(&bytes);
     match (state, read) {
         (Some((end, waiting)), Some((seen, sound))) => {
             assert_eq!((&seen.into_iter().collect::<BTreeMap<_, _>>(), sound), (waiting, *end));

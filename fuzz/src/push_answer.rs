@@ -6,7 +6,8 @@ use opentelemetry_proto::tonic::collector::metrics::v1::{
     ExportMetricsPartialSuccess, ExportMetricsServiceResponse,
 };
 use prost::Message as _;
-use tachometer::push::outside;
+use tachometer_export::remote_write::older;
+use tachometer_push::response;
 
 /// An input.
 #[derive(Arbitrary, Debug)]
@@ -24,11 +25,11 @@ pub enum Answer {
 /// Reads it; panics if what is read is not what was put in.
 pub fn run(plan: &Answer) {
     match plan {
-        Answer::Raw(json, bytes) => _ = outside::otlp_answer(*json, bytes),
+        Answer::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
         Answer::Request(bytes) => {
-            let _ = outside::older_request(bytes);
+            let _ = older::body(bytes);
             let packed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
-            if let Some(older) = outside::older_request(&packed) {
+            if let Some(older) = older::body(&packed) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&older).is_ok());
             }
         }
@@ -43,7 +44,7 @@ pub fn run(plan: &Answer) {
             };
             let wanted =
                 partial.clone().map(|(rejected, message)| (rejected.max(0) as u64, message));
-            assert_eq!(outside::otlp_answer(*json, &bytes), wanted);
+            assert_eq!(response::otlp_answer(*json, &bytes), wanted);
         }
     }
 }

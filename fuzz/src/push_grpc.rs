@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use prost::Message as _;
 use std::time::Duration;
-use tachometer::push::outside;
+use tachometer_push::response;
 
 #[derive(Arbitrary, Debug)]
 pub enum Answer {
@@ -80,15 +80,15 @@ pub fn run(plan: &Answer) {
 }
 
 fn raw(bytes: &[u8]) {
-    if let Some(message) = outside::grpc_message(bytes) {
+    if let Some(message) = response::grpc_message(bytes) {
         let len = u32::try_from(message.len()).expect("four bytes of length");
         assert_eq!(bytes, [&[0][..], &len.to_be_bytes(), message].concat());
     }
-    let text = outside::grpc_text(bytes, 50);
+    let text = response::grpc_text(bytes, 50);
     assert!(!text.contains(char::is_control), "{text:?}");
-    outside::grpc_retry_delay(bytes);
+    response::grpc_retry_delay(bytes);
     let encoded = STANDARD.encode(bytes);
-    if outside::grpc_retry_delay(encoded.as_bytes()).is_some() {
+    if response::grpc_retry_delay(encoded.as_bytes()).is_some() {
         let kind = b"google.rpc.RetryInfo";
         assert!(bytes.windows(kind.len()).any(|window| window == kind));
     }
@@ -98,19 +98,19 @@ fn framed(message: &[u8], harm: &Harm) {
     let len = u32::try_from(message.len()).expect("short").to_be_bytes();
     let mut bytes = [&[0][..], &len, message].concat();
     match harm {
-        Harm::None => assert_eq!(outside::grpc_message(&bytes), Some(message)),
+        Harm::None => assert_eq!(response::grpc_message(&bytes), Some(message)),
         Harm::Cut(at) => {
             bytes.truncate(usize::from(*at).min(bytes.len() - 1));
-            assert_eq!(outside::grpc_message(&bytes), None);
+            assert_eq!(response::grpc_message(&bytes), None);
         }
         Harm::Grown(more) if more.is_empty() => {}
         Harm::Grown(more) => {
             bytes.extend_from_slice(more);
-            assert_eq!(outside::grpc_message(&bytes), None);
+            assert_eq!(response::grpc_message(&bytes), None);
         }
         Harm::Packed(flag) => {
             bytes[0] = *flag;
-            assert_eq!(outside::grpc_message(&bytes).is_some(), *flag == 0);
+            assert_eq!(response::grpc_message(&bytes).is_some(), *flag == 0);
         }
     }
 }
@@ -124,8 +124,8 @@ fn percent_encoded(text: &str, most: usize) {
     let encoded: String = text.bytes().map(byte).collect();
     let shown: String = text.chars().take(most).collect();
     let wanted = shown.escape_debug().to_string();
-    assert_eq!(outside::grpc_text(encoded.as_bytes(), most), wanted);
-    assert_eq!(outside::grpc_text(encoded.to_lowercase().as_bytes(), 0), "");
+    assert_eq!(response::grpc_text(encoded.as_bytes(), most), wanted);
+    assert_eq!(response::grpc_text(encoded.to_lowercase().as_bytes(), 0), "");
 }
 
 fn retry_delay(plan: &Details) {
@@ -146,7 +146,7 @@ fn retry_delay(plan: &Details) {
     }
     let encoded =
         if plan.padded { STANDARD.encode(&bytes) } else { STANDARD_NO_PAD.encode(&bytes) };
-    let read = outside::grpc_retry_delay(encoded.as_bytes());
+    let read = response::grpc_retry_delay(encoded.as_bytes());
     let wanted = plan.retry.filter(|_| bytes.len() == whole).map(|delay| {
         let (seconds, nanos) = delay.unwrap_or_default();
         let nanos = nanos.clamp(0, 999_999_999).unsigned_abs();

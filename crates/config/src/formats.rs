@@ -39,6 +39,6 @@ impl FormatsConfig {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn apply(&self) {
-        tachometer_export::inside::created_by_default(self.created);
+        tachometer_export::created_by_default(self.created);
     }
 }

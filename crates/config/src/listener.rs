@@ -15,7 +15,7 @@ use {
     tachometer_engine::{Engine, Error},
     tachometer_net::secret::Credential,
     tachometer_serve::{InvalidNetwork, Network},
-    tachometer_serve::{Listener, ListenerBuilder},
+    tachometer_serve::{Listener, ListenerBuilder, configure},
 };
 
 /// Begins an `address` that is the path of a Unix socket.
@@ -110,7 +110,7 @@ impl ListenerConfig {
             return wrong("tls", NO_TLS);
         }
         #[cfg(feature = "http")]
-        self.assemble(Secrets::Assumed)?.check_settings().map_err(problem)?;
+        configure::check_settings(&self.assemble(Secrets::Assumed)?).map_err(problem)?;
         Ok(())
     }
 }
@@ -167,7 +167,8 @@ impl ListenerConfig {
             return Ok(None);
         }
         let builder = self.builder()?;
-        builder.check_settings().map_err(|error| problem(error).of_setting("listener"))?;
+        configure::check_settings(&builder)
+            .map_err(|error| problem(error).of_setting("listener"))?;
         self.bind_builder(builder, engine).map(Some)
     }
 
@@ -195,8 +196,9 @@ impl ListenerConfig {
             return Ok(());
         }
         let builder = self.assemble(Secrets::LookedUp)?;
-        builder.check_settings().map_err(problem)?;
-        builder.check_files().map_err(|error| Problem::at_key(&["listener", "tls"], error))
+        configure::check_settings(&builder).map_err(problem)?;
+        configure::check_files(&builder)
+            .map_err(|error| Problem::at_key(&["listener", "tls"], error))
     }
 
     fn assemble(&self, secrets: Secrets) -> Result<ListenerBuilder, Problem> {

@@ -11,7 +11,9 @@ use std::path::PathBuf;
 use {
     super::{Config, error::given, secret::Secrets},
     tachometer_engine::{Engine, Error},
-    tachometer_notify::{Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook},
+    tachometer_notify::{
+        Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook, check_files, check_settings,
+    },
 };
 
 settings! {
@@ -107,7 +109,8 @@ impl NotifyConfig {
         }
         self.requests().check(None, &["notify", name])?;
         #[cfg(feature = "notify")]
-        self.assemble(name, Secrets::Assumed)?.check().map_err(|error| blamed(name, error))?;
+        check_settings(&self.assemble(name, Secrets::Assumed)?)
+            .map_err(|error| blamed(name, error))?;
         Ok(())
     }
 
@@ -131,7 +134,9 @@ fn blamed(name: &str, error: Error) -> Problem {
 impl NotifyConfig {
     pub(super) fn check_outside(&self, name: &str) -> Result<(), Problem> {
         let handler = self.assemble(name, Secrets::LookedUp)?;
-        handler.check().and_then(|()| handler.check_files()).map_err(|error| blamed(name, error))
+        check_settings(&handler)
+            .and_then(|()| check_files(&handler))
+            .map_err(|error| blamed(name, error))
     }
 
     fn assemble(&self, name: &str, secrets: Secrets) -> Result<Handler, Problem> {

@@ -65,13 +65,13 @@ impl TargetConfig {
     /// Whether the pusher accepts the settings. Does not read secrets.
     pub(super) fn check_target(&self, name: &str) -> Result<(), Problem> {
         let target = self.assemble(name, Secrets::Assumed)?;
-        target.check(name, false).map_err(|error| self.blamed(name, error))
+        tachometer_push::check_target(target, name, false).map_err(|error| self.blamed(name, error))
     }
 
     /// Whether secrets and files are where they should be, and can be what they are for.
     pub(super) fn check_outside(&self, name: &str) -> Result<(), Problem> {
         let target = self.assemble(name, Secrets::LookedUp)?;
-        target.check(name, true).map_err(|error| self.blamed(name, error))
+        tachometer_push::check_target(target, name, true).map_err(|error| self.blamed(name, error))
     }
 
     fn assemble(&self, name: &str, secrets: Secrets) -> Result<Target, Problem> {

@@ -4,7 +4,10 @@ use super::error::Problem;
 use super::tables::settings;
 use std::collections::BTreeMap;
 #[cfg(feature = "http")]
-use {tachometer_engine::Error, tachometer_serve::ListenerBuilder};
+use {
+    tachometer_engine::Error,
+    tachometer_serve::{ListenerBuilder, configure},
+};
 
 settings! {
     /// The `[scrape]` section: what `/metrics` returns.
@@ -24,7 +27,7 @@ impl ScrapeConfig {
     /// Returns an error if a label or a metric pattern is invalid.
     #[cfg(feature = "http")]
     pub fn apply(&self) -> Result<(), Error> {
-        self.builder().sum_in_all_listeners()
+        configure::sum_in_all_listeners(self.builder())
     }
 
     #[cfg(feature = "http")]
@@ -37,7 +40,8 @@ impl ScrapeConfig {
 
     pub(super) fn check(&self) -> Result<(), Problem> {
         #[cfg(feature = "http")]
-        self.builder().check_settings().map_err(|error| Problem::of(&["scrape"], error, &[]))?;
+        configure::check_settings(&self.builder())
+            .map_err(|error| Problem::of(&["scrape"], error, &[]))?;
         Ok(())
     }
 }

@@ -175,7 +175,8 @@ impl SourceConfig {
             let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
             let without = SourceConfig { ca_file: None, url, ..self.clone() };
             without.assemble(name, Secrets::Assumed)?;
-            self.settings().check(name).map_err(|error| blamed(name, error))?;
+            tachometer_source::check_settings(&self.settings(), name)
+                .map_err(|error| blamed(name, error))?;
         }
         Ok(())
     }

@@ -12,7 +12,9 @@ pub struct Fields<'a> {
 /// One field of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Field<'a> {
+    /// The field number.
     pub number: u64,
+    /// The value.
     pub value: Value<'a>,
     /// The whole field, tag included.
     pub raw: &'a [u8],

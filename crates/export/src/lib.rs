@@ -5,64 +5,53 @@
 //! snapshot into bytes. The parts that stay the same between snapshots (names, escaped labels and
 //! bucket bounds) are rendered once per [layout](tachometer_engine::inside::layout). Implement
 //! [`Encoder`] to add a custom format.
+//!
+//! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
+//! parse these formats also use the modules here, [`OtlpRequests`] and [`end_of_lines`], and the
+//! configuration calls [`created_by_default`].
 
 #![warn(missing_docs)]
 
 mod cells;
-pub(crate) mod csv;
-mod escape;
+mod csv;
+pub mod escape;
 mod exemplars;
-pub(crate) mod exponential;
-pub(crate) mod fields;
-pub(crate) mod graphite;
-pub(crate) mod influx;
+mod exponential;
+pub mod fields;
+mod graphite;
+mod influx;
 #[cfg(feature = "json")]
-pub(crate) mod json;
+pub mod json;
 mod kept;
 pub mod limits;
 mod matches;
 mod native;
 mod number;
-pub(crate) mod openmetrics;
-pub(crate) mod otlp;
-pub(crate) mod protobuf;
+mod openmetrics;
+mod otlp;
+mod protobuf;
 mod quantiles;
 #[cfg(feature = "remote-write")]
 pub mod remote_write;
 mod rows;
-pub(crate) mod statsd;
+mod statsd;
 mod template;
-pub(crate) mod text;
-pub(crate) mod wire;
-
-/// For other crates of tachometer. Not part of the public interface.
-#[doc(hidden)]
-pub mod inside {
-    pub use crate::escape::{hex, json_string};
-    pub use crate::fields::{Fields, Value, delimited, varint};
-    #[cfg(feature = "json")]
-    pub use crate::json::node::{self, Node};
-    pub use crate::openmetrics::created_by_default;
-    #[cfg(feature = "remote-write")]
-    pub use crate::remote_write::older;
-    pub use crate::statsd::end_of_lines;
-    pub use crate::wire::Wire;
-    pub use tachometer_engine::inside::canonical_bound as canonical;
-}
+mod text;
+pub mod wire;
 
 pub use csv::CsvEncoder;
 pub use graphite::GraphiteEncoder;
 pub use influx::InfluxEncoder;
 #[cfg(feature = "json")]
 pub use json::{JsonEncoder, JsonFamily, JsonSeries, JsonSnapshot, JsonValue};
-pub use openmetrics::OpenMetricsEncoder;
-pub use otlp::{OtlpEncoder, Temporality};
+pub use openmetrics::{OpenMetricsEncoder, created_by_default};
+pub use otlp::{OtlpEncoder, OtlpRequests, Temporality};
 pub use protobuf::ProtobufEncoder;
 #[cfg(feature = "remote-write")]
 pub use remote_write::{
     RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteRequests, RemoteWriteVersion,
 };
-pub use statsd::{Datagrams, StatsdEncoder};
+pub use statsd::{Datagrams, StatsdEncoder, end_of_lines};
 pub use text::TextEncoder;
 
 use std::fmt;

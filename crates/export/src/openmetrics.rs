@@ -61,7 +61,7 @@ pub struct OpenMetricsEncoder {
 /// Whether encoders write `_created` that are not told. Relaxed: nothing else hangs on it.
 static CREATED: AtomicBool = AtomicBool::new(true);
 
-/// Sets it for the encoders of this process that are made from now on.
+/// Sets whether the OpenMetrics encoders that this process creates afterwards write `_created` lines.
 pub fn created_by_default(wanted: bool) {
     CREATED.store(wanted, Ordering::Relaxed);
 }

@@ -11,7 +11,7 @@ const LISTS: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "grou
 const WORDS: [&str; 10] =
     ["and", "or", "unless", "bool", "offset", "atan2", "nan", "inf", "start", "end"];
 
-/// `expression` with `matchers` (`a="b",c="d"`) added to each selector.
+/// Returns the PromQL `expression` with `matchers` (`a="b",c="d"`) added to each selector.
 pub fn filtered(expression: &str, matchers: &str) -> String {
     let mut out = String::with_capacity(expression.len() + 64);
     let mut rest = expression;

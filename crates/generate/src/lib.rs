@@ -1,21 +1,7 @@
-//! Generates Grafana dashboards, Prometheus rule files and a scrape configuration from bundle
-//! declarations. Available as `tachometer::generate`.
+//! Generates dashboards, rule files and a scrape configuration from tachometer's bundles.
 //!
-//! ```
-//! use tachometer::catalogue::raft::RaftMetrics;
-//! use tachometer::generate;
-//! let bundles = [RaftMetrics::declaration()];
-//! let dashboards = generate::grafana(&bundles);
-//! assert_eq!(dashboards[0].title(), "Consensus");
-//! assert!(dashboards[0].to_json()["panels"].is_array());
-//! let rules = generate::rules(&bundles)?;
-//! assert_eq!(rules[0].name(), "raft.yml");
-//! # Ok::<(), tachometer::rules::recipes::RecipeError>(())
-//! ```
-//!
-//! Each bundle that the application defines gets its own dashboard. Use [`Dashboard`] to assemble
-//! custom dashboards. The `tacho generate` command writes the files for the bundles in the
-//! [`catalogue`](tachometer_catalogue).
+//! Applications use `tachometer::generate`, which has the overview. It does not re-export these items:
+//! [`filtered`] is for `tacho top`.
 
 #![warn(missing_docs)]
 
@@ -30,12 +16,7 @@ pub use dashboard::Dashboard;
 pub use scrape::{Scrape, ScrapeError};
 pub use shipped::grafana;
 
-/// Internals for other crates of the workspace. Not part of the public API.
-#[doc(hidden)]
-pub mod inside {
-    pub use crate::filter::filtered;
-}
-
+pub use filter::filtered;
 use name::Name;
 use std::collections::HashSet;
 use tachometer_engine::declare::Bundle;

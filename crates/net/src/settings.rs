@@ -66,7 +66,6 @@ impl Settings {
 #[macro_export]
 macro_rules! http_settings {
     ($of:ident) => {
-        #[doc(hidden)]
         impl $crate::settings::HasSettings for $of {
             fn http_mut(&mut self) -> &mut $crate::settings::Settings {
                 &mut self.http

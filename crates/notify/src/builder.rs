@@ -48,31 +48,27 @@ macro_rules! kinds {
 
 kinds!(Alertmanager, Webhook, Log, Callback);
 
-impl Handler {
-    #[doc(hidden)]
-    /// Whether its settings make sense, without a look at any file.
-    pub fn check(&self) -> Result<(), Error> {
-        match &self.kind {
-            Kind::Alertmanager(handler) => {
-                handler.endpoints()?;
-                handler.resend()?;
-            }
-            Kind::Webhook(handler) => drop(parse(&handler.url)?),
-            Kind::Log(_) | Kind::Callback(_) => {}
+/// Returns the first invalid setting of `handler`, without reading any file.
+pub fn check_settings(handler: &Handler) -> Result<(), Error> {
+    match &handler.kind {
+        Kind::Alertmanager(handler) => {
+            handler.endpoints()?;
+            handler.resend()?;
         }
-        self.pace.check()
+        Kind::Webhook(handler) => drop(parse(&handler.url)?),
+        Kind::Log(_) | Kind::Callback(_) => {}
     }
+    handler.pace.check()
+}
 
-    #[doc(hidden)]
-    /// Checks its connection settings, including their files.
-    pub fn check_files(&self) -> Result<(), Error> {
-        let (urls, http) = match &self.kind {
-            Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
-            Kind::Webhook(handler) => (vec![parse(&handler.url)?], &handler.http),
-            Kind::Log(_) | Kind::Callback(_) => return Ok(()),
-        };
-        urls.iter().try_for_each(|url| Client::new(url, http, Options::default()).map(drop))
-    }
+/// Returns an error if the connection settings of `handler`, or the files they name, cannot be used.
+pub fn check_files(handler: &Handler) -> Result<(), Error> {
+    let (urls, http) = match &handler.kind {
+        Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
+        Kind::Webhook(handler) => (vec![parse(&handler.url)?], &handler.http),
+        Kind::Log(_) | Kind::Callback(_) => return Ok(()),
+    };
+    urls.iter().try_for_each(|url| Client::new(url, http, Options::default()).map(drop))
 }
 
 /// A builder for a [`Notifier`].

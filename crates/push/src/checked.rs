@@ -2,7 +2,7 @@
 
 use super::protocol::Protocol;
 use super::sender::Transport;
-use super::target::{Method, Settings};
+use super::target::{Method, Settings, Target};
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::inside::Labels;
@@ -34,6 +34,13 @@ impl CheckedTarget {
     pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
         Transport::new(&self.destination, lookup).map_err(|error| of_target(error, &self.name))
     }
+}
+
+/// Returns an error if a setting of the target called `name` is invalid, without connecting to it.
+/// With `read_files`, its certificates and credentials are read too.
+pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), Error> {
+    let target = target.plan(name)?;
+    if read_files { target.transport(None).map(drop) } else { Ok(()) }
 }
 
 /// Adds the target's name to an error.

@@ -4,7 +4,7 @@ use super::outcome::Outcome;
 use super::own;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use tachometer_export::inside::end_of_lines;
+use tachometer_export::end_of_lines;
 use tachometer_limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 use tachometer_net::client::{Deadline, Dialer, Failure, Why};
 

@@ -1,22 +1,8 @@
-//! Pushes snapshots to multiple targets in the background.
+//! Pushes tachometer's snapshots to targets in the background.
 //!
-//! Available as `tachometer::Pusher` and `tachometer::push` with the `push` feature.
-//!
-//! At each target's interval, the pusher takes the engine's latest snapshot and encodes it into
-//! payloads. The payloads wait in order in the target's spool, a bounded queue. The pusher sends
-//! the oldest payload over HTTP, gRPC or plain TCP, or as UDP datagrams. HTTP and gRPC can use TLS.
-//! Depending on the outcome, it moves on to the next payload, retries after a backoff, or drops the
-//! payload. The pusher's own metrics count each of these outcomes.
-//!
-//! A [`Protocol`] defines the wire format. [`Page`] turns any
-//! [`Encoder`](tachometer_export::Encoder) into a protocol. OTLP, remote write and StatsD have
-//! dedicated protocols, because what they send depends on what the target has already received.
-//! `Target` has a constructor for each built-in format.
-//!
-//! One thread encodes the snapshots, and each target has its own thread to send them. A target that
-//! is down, slow, unresponsive or misbehaving does not delay the others. Pushing does not affect
-//! recording threads or the aggregator: the pusher reads snapshots that the engine has already
-//! published.
+//! Applications use `tachometer::push`, which has the overview. It does not re-export these items:
+//! [`check_target`] is for `tachometer-config`, and [`own_declarations`] for the reference of metrics.
+//! [`response`] and [`spool_format`] parse untrusted input, and have fuzz targets.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -38,6 +24,7 @@ mod protocol;
 mod pushgateway;
 #[cfg(feature = "remote-write")]
 mod remote_write;
+pub mod response;
 mod sender;
 mod spool;
 mod statsd;
@@ -45,14 +32,11 @@ mod status;
 mod target;
 mod worker;
 
-/// What others take of this crate's inside.
-#[doc(hidden)]
-pub mod inside {
-    pub use crate::own::declarations as own_declarations;
-}
-
+pub use checked::check_target;
 pub use otlp::OtlpProtocol;
+pub use own::own_declarations;
 pub use protocol::{Answer, Page, Part, Payload, Protocol, Verdict};
+pub use spool::record as spool_format;
 pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 
@@ -354,34 +338,3 @@ impl PusherBuilder {
 }
 
 tachometer_engine::debug! { PusherBuilder { targets, flush_limit } }
-
-/// What reads bytes from outside, for the fuzz targets alone.
-#[doc(hidden)]
-pub mod outside {
-    #[cfg(feature = "grpc")]
-    pub use super::grpc::details::{
-        message as grpc_message, retry_delay as grpc_retry_delay, text as grpc_text,
-    };
-    pub use super::otlp::partial_success as otlp_answer;
-    use super::protocol::Payload;
-    use super::spool::record;
-    #[cfg(feature = "remote-write")]
-    pub use tachometer_export::inside::older::body as older_request;
-    use tachometer_net::url::Url;
-
-    /// The URL in `text`, as it is sent.
-    pub fn url(text: &str) -> Result<String, String> {
-        Url::parse(text).map(|url| url.to_string())
-    }
-
-    /// A spool's file: the numbered payloads, and the settled numbers, in this order.
-    pub fn spool_file(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
-        record::write(payloads, settled)
-    }
-
-    /// The payloads that wait in a spool's file, and how much of it is sound; `None` if it is not one.
-    pub fn spool(bytes: &[u8]) -> Option<(Vec<(u64, Payload)>, usize)> {
-        let contents = record::read(bytes)?;
-        Some((contents.waiting.into_iter().collect(), contents.sound))
-    }
-}

@@ -5,7 +5,7 @@ use super::protocol::{Answer, Part, Payload, Protocol, Verdict};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
-pub use tachometer_export::remote_write::{SaidOnce, older};
+use tachometer_export::remote_write::{SentOnce, fall_back_to_classic, older};
 use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersion};
 
 /// Each snapshot at its time, as it was encoded then; a retry sends the very same bytes.
@@ -27,7 +27,7 @@ struct Pending {
     generation: u64,
     /// Requests that were neither answered nor given up.
     open: usize,
-    said: SaidOnce,
+    said: SentOnce,
 }
 
 impl RemoteWrite {
@@ -76,7 +76,7 @@ impl Protocol for RemoteWrite {
         let (version, from) = (self.encoder.version(), payloads.len());
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
-        let (said, open) = (self.encoder.said_once(), payloads.len() - from);
+        let (said, open) = (SentOnce::of(&self.encoder), payloads.len() - from);
         if !said.is_empty() && open > 0 {
             self.pending.push_back(Pending { generation: snapshot.generation(), open, said });
         }
@@ -125,8 +125,7 @@ impl Protocol for RemoteWrite {
         if !answer.rejects_native_histograms() {
             return None;
         }
-        let older = version_of(payload) == RemoteWriteVersion::V2;
-        let classic = self.encoder.fall_back_to_classic(&payload.body, older)?;
+        let classic = fall_back_to_classic(&mut self.encoder, &payload.body, version_of(payload))?;
         Some(Verdict::Instead(self::payload(RemoteWriteVersion::V1, classic)))
     }
 
@@ -141,7 +140,7 @@ impl Protocol for RemoteWrite {
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
         if let Some(pending) = self.find(part.generation).and_then(|at| self.pending.remove(at)) {
-            self.encoder.say_again(pending.said);
+            pending.said.send_again(&mut self.encoder);
         }
     }
 }

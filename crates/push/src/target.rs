@@ -325,14 +325,6 @@ impl Target {
         self
     }
 
-    #[doc(hidden)]
-    /// Whether the target called `name` can be pushed to, as far as that shows without asking it; with or without a look
-    /// at files of certificates.
-    pub fn check(self, name: &str, read_files: bool) -> Result<(), Error> {
-        let target = self.plan(name)?;
-        if read_files { target.transport(None).map(drop) } else { Ok(()) }
-    }
-
     pub(super) fn plan(self, name: &str) -> Result<CheckedTarget, Error> {
         let invalid = |setting, reason: String| Error::InvalidSetting {
             setting,

@@ -2,6 +2,7 @@
 
 mod answers;
 mod bind;
+pub mod configure;
 
 #[cfg(doc)]
 use super::Listener;
@@ -15,11 +16,11 @@ use super::site::NodeHealth;
 #[cfg(feature = "tls")]
 use std::path::Path;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::Kind;
-use tachometer_engine::inside::{SumOver, check_label_name, check_pattern};
+use tachometer_engine::inside::{check_label_name, check_pattern};
 use tachometer_export::{Encoder, OpenMetricsEncoder};
 use tachometer_net::secret::{Credential, Secret, basic_pair};
 
@@ -52,12 +53,6 @@ pub struct ListenerBuilder {
     tls: Option<(PathBuf, PathBuf)>,
     /// The first invalid setting, reported by `bind`.
     wrong: Option<Error>,
-}
-
-/// What every listener that this process creates from now on sums, in addition to its own settings.
-pub(super) fn process_sums() -> MutexGuard<'static, SumOver> {
-    static SUMS: Mutex<SumOver> = Mutex::new(SumOver::new());
-    SUMS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ListenerBuilder {
@@ -271,22 +266,5 @@ impl ListenerBuilder {
     pub fn tls_pem_files(mut self, certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> Self {
         self.tls = Some((certificate.as_ref().to_owned(), key.as_ref().to_owned()));
         self
-    }
-
-    /// Applies this builder's [sums](ListenerBuilder::sum_over) to all listeners that this process creates afterwards.
-    #[doc(hidden)]
-    pub fn sum_in_all_listeners(self) -> Result<(), Error> {
-        self.check_settings()?;
-        *process_sums() = self.rules.sum_over;
-        Ok(())
-    }
-
-    #[doc(hidden)]
-    /// Whether all settings make sense, as far as that shows without an engine or a file.
-    pub fn check_settings(&self) -> Result<(), Error> {
-        match &self.wrong {
-            Some(wrong) => Err(wrong.clone()),
-            None => self.limits.check(),
-        }
     }
 }

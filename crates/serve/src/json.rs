@@ -110,7 +110,7 @@ impl Value for Duration {
 
 impl Value for &str {
     fn write(self, out: &mut Json) {
-        tachometer_export::inside::json_string(self, |part| out.text.push_str(part));
+        tachometer_export::escape::json_string(self, |part| out.text.push_str(part));
     }
 }
 

@@ -195,7 +195,7 @@ impl Responder {
 
 /// What a builder's listener, responder or router serves of `engine`.
 pub(super) fn site(engine: &Engine, mut builder: ListenerBuilder) -> Result<Site, Error> {
-    builder.rules.sum_over.extend(&super::builder::process_sums());
+    builder.rules.sum_over.extend(&super::configure::process_sums());
     let own = OwnMetrics::register(engine)?;
     #[cfg(feature = "promql")]
     let (api, events) = builder.queries.start(engine, builder.health.clone())?;

@@ -40,11 +40,11 @@ pub(super) trait NodeHealth: fmt::Debug + Send + Sync {
 #[cfg(feature = "health")]
 impl NodeHealth for tachometer_health::Health {
     fn is_of(&self, engine: &Engine) -> bool {
-        self.is_of(engine)
+        tachometer_health::probe::is_of(self, engine)
     }
 
     fn answer(&self, whole: bool) -> (bool, bool, String) {
-        let (report, json) = self.answer(whole);
+        let (report, json) = tachometer_health::probe::answer(self, whole);
         (report.ready, report.ok, json)
     }
 }

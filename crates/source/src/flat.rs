@@ -5,10 +5,10 @@ use super::{
 };
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
+use tachometer_engine::inside::canonical_bound;
 use tachometer_engine::inside::{SCRAPED_COUNTER, counter_holds};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
-use tachometer_export::inside::canonical;
 use tachometer_input::text::truncate;
 
 /// One series of the engine's.
@@ -104,7 +104,7 @@ impl Flat<'_> {
         }
         if let Some((name, value)) = self.extra {
             key.extend(["\0", name, "\0"]);
-            key.push_str(&canonical(value));
+            key.push_str(&canonical_bound(value));
         }
     }
 

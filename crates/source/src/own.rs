@@ -41,8 +41,8 @@ tachometer_engine::bundle! {
     }
 }
 
-/// What the crate declares of its own metrics.
-pub fn declarations() -> Vec<Bundle> {
+/// Returns the declarations of this crate's own metrics.
+pub fn own_declarations() -> Vec<Bundle> {
     vec![Sources::declaration()]
 }
 

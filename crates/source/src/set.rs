@@ -54,6 +54,12 @@ struct End {
     callers: Mutex<Vec<(String, Caller)>>,
 }
 
+/// Returns a builder of sources whose failures are not reported as degraded monitoring, for a caller
+/// that logs and alerts on them itself.
+pub fn unreported_sources() -> SourcesBuilder {
+    SourcesBuilder { caller_reports: true, ..Sources::builder() }
+}
+
 impl SourcesBuilder {
     /// Adds a source to poll with the given settings.
     pub fn source(mut self, source: impl Source + 'static, settings: PollSettings) -> Self {
@@ -64,13 +70,6 @@ impl SourcesBuilder {
     /// Adds a receiver, which gets the result of every poll.
     pub fn receiver(mut self, receiver: impl Receiver + 'static) -> Self {
         self.receivers.push(Arc::new(receiver));
-        self
-    }
-
-    /// Does not report failing sources as degraded monitoring, for a caller that logs and alerts on them itself.
-    #[doc(hidden)]
-    pub fn caller_reports_failures(mut self) -> Self {
-        self.caller_reports = true;
         self
     }
 
@@ -142,7 +141,7 @@ impl Sources {
             let limit = MAX_SOURCE_NAME_BYTES;
             return invalid(format!("the name must have 1 to {limit} bytes, but has {bytes}"));
         }
-        settings.check(&name)?;
+        super::check_settings(&settings, &name)?;
         let entry = {
             let mut entries = lock(&shared.entries);
             if entries.iter().any(|entry| entry.name == name) {

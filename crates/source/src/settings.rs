@@ -122,35 +122,35 @@ impl PollSettings {
                 .min(MAX_SOURCE_TIME.max(self.interval))
         })
     }
+}
 
-    #[doc(hidden)]
-    pub fn check(&self, name: &str) -> Result<(), Error> {
-        let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
-        let spans = [
-            ("interval", self.interval),
-            ("time_limit", self.limits.time),
-            ("stale_after", self.stale()),
-        ];
-        for (setting, span) in spans {
-            let wrong = match span {
-                _ if span < MIN_SOURCE_TIME => format!("below {MIN_SOURCE_TIME:?}"),
-                _ if span > MAX_SOURCE_TIME => format!("above {MAX_SOURCE_TIME:?}"),
-                _ => continue,
-            };
-            return invalid(setting, format!("{span:?} for source {name:?} is {wrong}"));
-        }
-        for (setting, most) in
-            [("max_bytes", self.limits.bytes), ("max_series", self.limits.series)]
-        {
-            if most == 0 {
-                let reason = format!("the limit for source {name:?} must be greater than 0");
-                return invalid(setting, reason);
-            }
-        }
-        tachometer_engine::inside::checked_labels(
-            self.labels.clone(),
-            tachometer_engine::Kind::Histogram,
-        )
-        .map(drop)
+/// Returns an error if `name` or one of the `settings` of a source is invalid.
+pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> {
+    let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
+    let spans = [
+        ("interval", settings.interval),
+        ("time_limit", settings.limits.time),
+        ("stale_after", settings.stale()),
+    ];
+    for (setting, span) in spans {
+        let wrong = match span {
+            _ if span < MIN_SOURCE_TIME => format!("below {MIN_SOURCE_TIME:?}"),
+            _ if span > MAX_SOURCE_TIME => format!("above {MAX_SOURCE_TIME:?}"),
+            _ => continue,
+        };
+        return invalid(setting, format!("{span:?} for source {name:?} is {wrong}"));
     }
+    for (setting, most) in
+        [("max_bytes", settings.limits.bytes), ("max_series", settings.limits.series)]
+    {
+        if most == 0 {
+            let reason = format!("the limit for source {name:?} must be greater than 0");
+            return invalid(setting, reason);
+        }
+    }
+    tachometer_engine::inside::checked_labels(
+        settings.labels.clone(),
+        tachometer_engine::Kind::Histogram,
+    )
+    .map(drop)
 }

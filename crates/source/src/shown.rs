@@ -7,11 +7,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_engine::inside::canonical_bound;
 use tachometer_engine::inside::{
     Newcomer, Page, Place, Placed, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned,
 };
 use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Registry, Unit};
-use tachometer_export::inside::canonical;
 
 tachometer_engine::labels! {
     /// Why a series could not be shown.
@@ -221,7 +221,7 @@ impl Shown {
         let labels = flat.labels.iter();
         let mut labels: Vec<_> =
             labels.map(|(name, value)| (valid_name(name, false), value.clone())).collect();
-        labels.extend(flat.extra.map(|(name, bound)| (name.to_owned(), canonical(bound))));
+        labels.extend(flat.extra.map(|(name, bound)| (name.to_owned(), canonical_bound(bound))));
         for (name, value) in &self.added {
             let mut other = name.clone();
             while labels.iter().any(|(label, _)| *label == other) {

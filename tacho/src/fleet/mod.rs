@@ -117,7 +117,7 @@ impl Fleet {
             }
         };
         let own = Own::register(&registry, &args.event_store_prefix)?;
-        let sources = Sources::builder().caller_reports_failures().start(monitor.engine())?;
+        let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
         let mut now = Wanted::new();
         targets::follow(&sources, &mut now, &wanted, |source| own.checked(source))?;
         let shared = Arc::new(Shared {

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tachometer::generate::inside::filtered;
 use tachometer::query::{InstantSample, METRIC_NAME};
+use tachometer_generate::filtered;
 
 use super::bundles::Declared;
 use super::view::Line;

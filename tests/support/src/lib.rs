@@ -29,6 +29,8 @@ pub mod protobuf;
 pub mod push;
 pub mod random;
 pub mod servers;
+#[cfg(feature = "spool")]
+pub mod spool;
 
 pub use process::own_process;
 

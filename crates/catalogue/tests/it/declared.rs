@@ -98,12 +98,12 @@ fn own_metrics_have_their_page() {
     let all = [
         tachometer_engine::inside::own_declarations(),
         tachometer::history::inside::own_declarations(),
-        tachometer::serve::inside::own_declarations(),
-        tachometer::push::inside::own_declarations(),
-        tachometer::source::inside::own_declarations(),
+        tachometer_serve::own_declarations(),
+        tachometer_push::own_declarations(),
+        tachometer_source::own_declarations(),
         tachometer::rules::inside::own_declarations(),
-        tachometer::notify::inside::own_declarations(),
-        tachometer::health::inside::own_declarations(),
+        tachometer_notify::own_declarations(),
+        tachometer_health::own_declarations(),
     ];
     for bundle in all.iter().flatten() {
         let own = bundle.to_markdown();

@@ -3,7 +3,7 @@
 pub mod node;
 mod read;
 
-pub use read::{JsonFamily, JsonSeries, JsonSnapshot, JsonValue};
+pub use read::{JsonFamily, JsonSeries, JsonSnapshot, JsonValue, decoded_bytes, read_snapshot};
 
 use super::escape::json as string;
 use super::template::Template;

@@ -90,40 +90,37 @@ impl JsonSnapshot {
     /// - the result would need more than [`MAX_DECODED_BYTES`] of memory.
     pub fn parse(page: &[u8]) -> Result<JsonSnapshot, Error> {
         let value = node::parse(page, WHAT)?;
-        JsonSnapshot::of(&Node::root(&value, WHAT))
+        read_snapshot(&Node::root(&value, WHAT))
     }
+}
 
-    #[doc(hidden)]
-    /// An upper bound of what the page of `snapshot` counts towards [`MAX_DECODED_BYTES`].
-    pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
-        let columns = snapshot.columns();
-        let series = columns.layout.families.iter().flat_map(|family| {
-            family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
-        });
-        // A bucket counts as 8 bytes in memory and takes at most 9 decompressed. The headers in memory are the larger ones.
-        let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
-        let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
-        series.chain(histograms).sum()
-    }
+/// Returns an upper bound of what the JSON of `snapshot` counts towards [`MAX_DECODED_BYTES`].
+pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
+    let columns = snapshot.columns();
+    let series = columns.layout.families.iter().flat_map(|family| {
+        family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
+    });
+    // A bucket counts as 8 bytes in memory and takes at most 9 decompressed. The headers in memory are the larger ones.
+    let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
+    let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
+    series.chain(histograms).sum()
+}
 
-    #[doc(hidden)]
-    /// Reads a page that is part of another.
-    pub fn of(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
-        if root.field("format")?.text()? != "tachometer" || root.field("version")?.unsigned()? != 1
-        {
-            return Err(root.error("expected format \"tachometer\" and version 1"));
-        }
-        Ok(JsonSnapshot {
-            generation: root.field("generation")?.unsigned()?,
-            unix_time: root.field("unix_time_ns")?.time()?,
-            complete: root.field("complete")?.truth()?,
-            moving_shards: root.field("moving_shards")?.unsigned()?,
-            families: families(&root.field("families")?)?,
-            rejected: root.field("rejected")?.each(|node| {
-                Ok((node.field("metric")?.text()?.to_owned(), node.field("records")?.unsigned()?))
-            })?,
-        })
+/// Reads a snapshot that is part of a larger document.
+pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
+    if root.field("format")?.text()? != "tachometer" || root.field("version")?.unsigned()? != 1 {
+        return Err(root.error("expected format \"tachometer\" and version 1"));
     }
+    Ok(JsonSnapshot {
+        generation: root.field("generation")?.unsigned()?,
+        unix_time: root.field("unix_time_ns")?.time()?,
+        complete: root.field("complete")?.truth()?,
+        moving_shards: root.field("moving_shards")?.unsigned()?,
+        families: families(&root.field("families")?)?,
+        rejected: root.field("rejected")?.each(|node| {
+            Ok((node.field("metric")?.text()?.to_owned(), node.field("records")?.unsigned()?))
+        })?,
+    })
 }
 
 const WHAT: &str = "JSON snapshot";

@@ -17,7 +17,10 @@ mod json;
 mod messages;
 mod plan;
 mod protobuf;
+mod requests;
 mod walk;
+
+pub use requests::OtlpRequests;
 
 use super::cells::Difference;
 use super::{Encoder, Sink};
@@ -106,9 +109,8 @@ pub struct OtlpEncoder {
     ended: Ended,
     /// Used again for each histogram.
     memory: (Buckets, Difference),
-    /// See [`Walk::ends`]. Of [`OtlpEncoder::requests`]: how many metrics of the plan are in each request and those before it.
+    /// See [`Walk::ends`].
     ends: Vec<(usize, usize)>,
-    requests: Vec<usize>,
 }
 
 /// What does not come from the snapshot.
@@ -176,7 +178,6 @@ impl OtlpEncoder {
             ended: Ended::default(),
             memory: Default::default(),
             ends: Vec::new(),
-            requests: Vec::new(),
         }
     }
 
@@ -235,59 +236,6 @@ impl OtlpEncoder {
         self.settings.max_buckets = buckets;
         self.forget();
         Ok(self)
-    }
-
-    #[doc(hidden)]
-    /// Lifts the limit on buckets, for requests that are converted to explicit buckets afterwards.
-    pub fn keep_all_buckets(&mut self) {
-        self.settings.max_buckets = 1 << 16;
-        // The plan stays until the next snapshot, because requests may still be unanswered.
-        self.layout = 0;
-    }
-
-    #[doc(hidden)]
-    /// Whether each request covers the time since the last one alone.
-    pub fn is_delta(&self) -> bool {
-        self.settings.temporality == Temporality::Delta
-    }
-
-    #[doc(hidden)]
-    /// The bodies of the requests that say what `snapshot` has, each of at most `most` bytes unless one metric alone has more.
-    pub fn requests(&mut self, snapshot: &Snapshot, most: usize) -> Vec<Vec<u8>> {
-        let page = self.to_vec(snapshot);
-        let (open, close) = match self.encoding {
-            Encoding::Protobuf(_) => (&b""[..], &b""[..]),
-            Encoding::Json(_) => (json::OPEN, json::CLOSE),
-        };
-        let (mut bodies, mut from) = (Vec::new(), open.len());
-        self.requests.clear();
-        for (at, &(end, metrics)) in self.ends.iter().enumerate() {
-            let next = self.ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
-            if from < end && next.is_none_or(|next| next > most) {
-                let parts = &page[from..end];
-                bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());
-                self.requests.push(metrics);
-                from = end;
-            }
-        }
-        bodies
-    }
-
-    #[doc(hidden)]
-    /// As [`commit`](OtlpEncoder::commit), of those of the last [`requests`](OtlpEncoder::requests) that were taken.
-    pub fn commit_taken(&mut self, taken: &[bool]) {
-        if !taken.contains(&true) {
-            return self.rollback();
-        }
-        let mut from = 0;
-        for (&to, &taken) in self.requests.iter().zip(taken) {
-            for metric in self.plan.metrics[from..to].iter().filter(|_| !taken) {
-                let points = &self.plan.points[metric.points.clone()];
-                points.iter().for_each(|point| self.history.take_back(metric.kind, point.value));
-            }
-            from = to;
-        }
-        self.commit();
     }
 
     fn forget(&mut self) {

@@ -3,15 +3,21 @@
 //! Count and sum are exact. A bound counts the native buckets that lie wholly below it: so it never counts more than what is sent
 //! of the same histogram later, which a receiver would take for a reset.
 
-use super::older;
+use super::{RemoteWriteEncoder, RemoteWriteVersion, older};
 use crate::fields::{Fields, Value};
 use crate::number::canonical;
 use crate::wire::Wire as _;
 use tachometer_engine::inside::Layout;
 
-/// Translates a compressed body, of 2.0 if it is `newer`, into one of 1.0 without native histograms; `None` if it has none, or
-/// is no request. `layout` has the families' bounds.
-pub(super) fn body(body: &[u8], newer: bool, layout: &Layout) -> Option<Vec<u8>> {
+/// Switches `encoder` to classic histograms, and translates a compressed `body` of `version` into one
+/// of 1.0 without native histograms. Returns `None` if it has none, or is not a request.
+pub fn fall_back_to_classic(
+    encoder: &mut RemoteWriteEncoder,
+    body: &[u8],
+    version: RemoteWriteVersion,
+) -> Option<Vec<u8>> {
+    encoder.messages.form.classic = true;
+    let (layout, newer) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
     let unpacked = older::unpacked(body)?;
     let native = if newer { older::message(&unpacked)? } else { unpacked };
     let (mut out, mut found) = (Vec::with_capacity(native.len() * 2), false);

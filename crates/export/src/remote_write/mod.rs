@@ -1,17 +1,20 @@
 //! Prometheus remote write, 1.0 and 2.0: the bodies of requests, and what answers to them mean. No network.
 //!
-//! A [`plan`] has the series of a layout with everything that is rendered once. A [`request`] is filled from the plan and a
+//! A `plan` has the series of a layout with everything that is rendered once. A `request` is filled from the plan and a
 //! snapshot, and handed on when it is full; the encoder compresses it. Comparing with the last plan tells which series are gone; a
-//! [`ledger`] remembers which exemplars were sent.
+//! `ledger` remembers which exemplars were sent.
 
 mod classic;
 mod ledger;
 pub mod older;
+mod once;
 mod plan;
 mod request;
 mod symbols;
 mod version;
 
+pub use classic::fall_back_to_classic;
+pub use once::SentOnce;
 pub use version::{RemoteWriteAnswer, RemoteWriteVersion};
 
 use ledger::Ledger;
@@ -102,20 +105,6 @@ struct Messages {
     /// Series whose ends have to be sent again.
     owed: Vec<Ended>,
     request: Request,
-}
-
-/// What is sent only once. See [`RemoteWriteEncoder::said_once`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SaidOnce {
-    ended: Vec<Ended>,
-    described: bool,
-}
-
-impl SaidOnce {
-    /// Whether there is nothing to send again.
-    pub fn is_empty(&self) -> bool {
-        self.ended.is_empty() && !self.described
-    }
 }
 
 /// The last requests: layout and generation of their snapshot, its time, and whether they had metadata.
@@ -215,14 +204,6 @@ impl RemoteWriteEncoder {
         self.messages.form.version = version;
     }
 
-    #[doc(hidden)]
-    /// Sends classic histograms from now on, and translates a compressed body that waits, of 2.0 if it is `newer`, into one of 1.0
-    /// with classic histograms; `None` if it has no native ones, or is no request.
-    pub fn fall_back_to_classic(&mut self, body: &[u8], newer: bool) -> Option<Vec<u8>> {
-        self.messages.form.classic = true;
-        classic::body(body, newer, &self.messages.layout)
-    }
-
     /// Reports that a request for the snapshot with this `generation` was dropped.
     ///
     /// Any exemplars that it may have contained are sent again with the next snapshot. Receivers
@@ -257,27 +238,6 @@ impl RemoteWriteEncoder {
         self.messages.plan = SeriesPlan::default();
         self.messages.ledger = Ledger::default();
         self.bodies.iter()
-    }
-
-    #[doc(hidden)]
-    /// What the requests for the last snapshot say and later ones do not: the ends of series, and with 1.0 what families
-    /// are.
-    pub fn said_once(&self) -> SaidOnce {
-        let described = self.messages.last.is_some_and(|last| last.described);
-        let described = described && self.version() == RemoteWriteVersion::V1;
-        SaidOnce { ended: self.messages.plan.ended(), described }
-    }
-
-    #[doc(hidden)]
-    /// Says again, with the next snapshot, what was in requests that were given up. Of more series than
-    /// [`MAX_REMOTE_WRITE_MARKERS`](crate::limits::MAX_REMOTE_WRITE_MARKERS) the ends of the first are left unsaid.
-    pub fn say_again(&mut self, said: SaidOnce) {
-        if said.described {
-            self.messages.described = None;
-        }
-        let owed = &mut self.messages.owed;
-        owed.extend(said.ended);
-        owed.drain(..owed.len().saturating_sub(crate::limits::MAX_REMOTE_WRITE_MARKERS));
     }
 
     fn compressed(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
@@ -399,45 +359,3 @@ impl<'a> Iterator for RemoteWriteRequests<'a> {
 }
 
 impl ExactSizeIterator for RemoteWriteRequests<'_> {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fields::Fields;
-    use crate::limits::MAX_REMOTE_WRITE_MARKERS;
-
-    #[test]
-    fn ends_that_are_to_be_said_again_are_bounded_and_said_once() {
-        let ended = |at: usize| Ended {
-            labels: vec![
-                ("__name__".to_owned(), "n".to_owned()),
-                ("at".to_owned(), at.to_string()),
-            ],
-            native: at.is_multiple_of(2),
-        };
-        let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
-        let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(ended).collect();
-        encoder.say_again(SaidOnce { ended: all[..100].to_vec(), described: false });
-        encoder.say_again(SaidOnce { ended: all[100..].to_vec(), described: false });
-        assert!(encoder.messages.owed == all[5..], "those that ended first are forgotten");
-        // What is there twice is said once.
-        encoder.messages.owed.push(all[7].clone());
-        let snapshot = Snapshot::none(tachometer_engine::Moment {
-            unix: Duration::from_secs(9),
-            elapsed: Duration::ZERO,
-        });
-        let mut series = |snapshot: &Snapshot| {
-            let mut series = 0;
-            encoder.encode_messages(snapshot, |message| {
-                series += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
-            });
-            series
-        };
-        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS);
-        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "the same snapshot says the same");
-        let clock = tachometer_engine::ManualClock::at(Duration::from_secs(9));
-        let registry = tachometer_engine::Registry::new();
-        let engine = tachometer_engine::Engine::builder().registry(&registry).manual(&clock);
-        assert_eq!(series(&engine.start().unwrap().refresh()), 0);
-    }
-}

@@ -6,7 +6,7 @@ use tachometer::declare::Bundle;
 use tachometer::generate::{self, Dashboard};
 use tachometer::query::Labels;
 use tachometer::{Histogram, Kind};
-use tachometer_generate::inside::filtered;
+use tachometer_generate::filtered;
 use test_support::prometheus::panels::queries;
 use test_support::prometheus::server::Prometheus;
 use test_support::promql::data::{Native, START, Sent};

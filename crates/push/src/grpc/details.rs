@@ -4,7 +4,7 @@
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use std::time::Duration;
-use tachometer_export::inside::Fields;
+use tachometer_export::fields::Fields;
 
 /// What goes before a message of `len` bytes: whether it is compressed, and its length.
 pub(crate) fn prefix(compressed: bool, len: u32) -> [u8; 5] {

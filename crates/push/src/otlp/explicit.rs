@@ -5,7 +5,8 @@
 use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 use tachometer_engine::{Buckets, Kind, Snapshot, Unit};
-use tachometer_export::inside::{Fields, Wire as _, varint};
+use tachometer_export::fields::{Fields, varint};
+use tachometer_export::wire::Wire as _;
 
 /// The bounds of each histogram, by name.
 #[derive(Debug, Default)]

@@ -9,8 +9,8 @@ use explicit::Bounds;
 use serde_json::Value as Json;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
-use tachometer_export::inside::Fields;
-use tachometer_export::{Encoder as _, OtlpEncoder};
+use tachometer_export::fields::Fields;
+use tachometer_export::{OtlpEncoder, OtlpRequests};
 use tachometer_limits::MAX_OTLP_REQUEST_BYTES;
 
 /// The OTLP push protocol, which encodes each snapshot as an `ExportMetricsServiceRequest`.
@@ -28,10 +28,7 @@ use tachometer_limits::MAX_OTLP_REQUEST_BYTES;
 /// ```
 #[derive(Debug)]
 pub struct OtlpProtocol {
-    encoder: OtlpEncoder,
-    /// Of the last snapshot, which requests were taken, and how many are neither that nor given up.
-    taken: Vec<bool>,
-    open: usize,
+    requests: OtlpRequests,
     bounds: Bounds,
     /// Whether histograms are sent with explicit buckets.
     is_explicit: bool,
@@ -42,9 +39,7 @@ impl OtlpProtocol {
     /// receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpProtocol {
         OtlpProtocol {
-            encoder,
-            taken: Vec::new(),
-            open: 0,
+            requests: OtlpRequests::new(encoder),
             bounds: Bounds::default(),
             is_explicit: false,
         }
@@ -52,7 +47,7 @@ impl OtlpProtocol {
 
     pub(super) fn use_explicit_buckets(&mut self) {
         if !std::mem::replace(&mut self.is_explicit, true) {
-            self.encoder.keep_all_buckets();
+            self.requests.keep_all_buckets();
         }
     }
 
@@ -68,20 +63,6 @@ impl OtlpProtocol {
             gzip::unpack(payload).and_then(|body| self.bounds.convert(&body, is_json, false));
         body.map_or(Verdict::Refused, |body| Verdict::Instead(Payload::new(body, content_type)))
     }
-
-    /// Deltas go on from what was taken. Cumulative ones have only to say again which series ended.
-    fn settle(&mut self, part: Part, taken: bool) {
-        if !self.encoder.is_delta() {
-            return if taken { self.encoder.commit() } else { self.encoder.rollback() };
-        }
-        if let Some(one) = self.taken.get_mut(part.index) {
-            *one = taken;
-        }
-        self.open = self.open.saturating_sub(1);
-        if self.open == 0 {
-            self.encoder.commit_taken(&self.taken);
-        }
-    }
 }
 
 impl Protocol for OtlpProtocol {
@@ -89,10 +70,9 @@ impl Protocol for OtlpProtocol {
         // Without a metric there is nothing to say, and no request.
         // Explicit buckets can take several times as many bytes as exponential ones.
         let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
-        let bodies = self.encoder.requests(snapshot, limit);
+        let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
-        (self.taken, self.open) = (vec![false; bodies.len()], bodies.len());
-        let content_type = self.encoder.content_type();
+        let content_type = self.requests.content_type();
         for body in bodies {
             let is_json = content_type == OtlpEncoder::JSON;
             let explicit = self.is_explicit.then(|| self.bounds.convert(&body, is_json, true));
@@ -101,11 +81,11 @@ impl Protocol for OtlpProtocol {
     }
 
     fn waits(&self) -> bool {
-        self.encoder.is_delta()
+        self.requests.is_delta()
     }
 
     fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
-        self.settle(part, true);
+        self.requests.settle(part.index, true);
     }
 
     /// Retries only 429, 502, 503 and 504, as the specification requires
@@ -134,7 +114,7 @@ impl Protocol for OtlpProtocol {
     }
 
     fn lost(&mut self, part: Part) {
-        self.settle(part, false);
+        self.requests.settle(part.index, false);
     }
 }
 

@@ -7,7 +7,7 @@
 //! tries again; then what the file has goes before what waits here, and what waits here is written down.
 
 mod file;
-pub(crate) mod record;
+pub mod record;
 
 use super::own::Loss;
 use super::protocol::{Part, Payload};

@@ -1,4 +1,4 @@
-//! The spool's file as bytes: a magic number, then records in the frames of [`tachometer_log`].
+//! The format of a spool file: a magic number, then records in the frames of [`tachometer_log`].
 //!
 //! A record begins with its kind and the payload's number, little-endian. A payload waits from its `ENTRY` on until a
 //! `SETTLED` of the same number.
@@ -7,22 +7,25 @@ use crate::protocol::Payload;
 use std::collections::BTreeMap;
 use tachometer_log::{Checksum, FRAME, push, scan};
 
-pub(super) const MAGIC: [u8; 16] = *b"tachometer-spl 1";
+/// The first bytes of every spool file.
+pub const MAGIC: [u8; 16] = *b"tachometer-spl 1";
 
 const ENTRY: u8 = 1;
 const SETTLED: u8 = 2;
 
+/// The state that the records of a file describe.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Contents {
+pub struct Contents {
     /// Payloads that are not settled, by number.
-    pub(crate) waiting: BTreeMap<u64, Payload>,
+    pub waiting: BTreeMap<u64, Payload>,
     /// A number that no record has.
-    pub(crate) next: u64,
+    pub next: u64,
     /// Bytes up to the first damage.
-    pub(crate) sound: usize,
+    pub sound: usize,
 }
 
-pub(super) fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
+/// Appends the record of a queued payload.
+pub fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
     push(out, |out| {
         out.push(ENTRY);
         out.extend_from_slice(&number.to_le_bytes());
@@ -41,19 +44,12 @@ pub(super) fn entry_bytes(payload: &Payload) -> usize {
     FRAME + 1 + 8 + 4 + payload.query.len() + 4 + headers + payload.body.len()
 }
 
-pub(super) fn settled(number: u64, out: &mut Vec<u8>) {
+/// Appends the record that removes payload `number` from the queue.
+pub fn settled(number: u64, out: &mut Vec<u8>) {
     push(out, |out| {
         out.push(SETTLED);
         out.extend_from_slice(&number.to_le_bytes());
     });
-}
-
-/// A whole file, for tests.
-pub(crate) fn write(payloads: &[(u64, Payload)], numbers: &[u64]) -> Vec<u8> {
-    let mut out = MAGIC.to_vec();
-    payloads.iter().for_each(|(number, payload)| entry(*number, payload, &mut out));
-    numbers.iter().for_each(|number| settled(*number, &mut out));
-    out
 }
 
 fn text(bytes: &[u8], out: &mut Vec<u8>) {
@@ -62,7 +58,7 @@ fn text(bytes: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Reads a file; `None` if it is not a spool's.
-pub(crate) fn read(bytes: &[u8]) -> Option<Contents> {
+pub fn read(bytes: &[u8]) -> Option<Contents> {
     let mut contents = Contents::default();
     let Some(records) = bytes.strip_prefix(&MAGIC) else {
         // Torn while it was made.

@@ -9,7 +9,7 @@ mod grpc_server;
 mod lines;
 mod node;
 mod otlp;
-mod outside;
+mod parsers;
 mod payloads;
 mod protocols;
 mod receivers;

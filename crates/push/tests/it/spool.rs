@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Pusher, Snapshot, Target};
-use tachometer_push::outside;
 use test_support::push::fake::{Fake, free_address, say, wait_until};
+use test_support::spool;
 
 #[test]
 fn what_waited_for_a_server_arrives_once_and_in_order() {
@@ -167,8 +167,8 @@ fn the_format_is_what_it_was() {
     payload.body = b"n 1\n".to_vec();
     payload.headers = vec![("A".to_owned(), "b".to_owned())];
     payload.query = "a=1".to_owned();
-    assert_eq!(outside::spool_file(&[(7, payload.clone())], &[6]), file);
-    assert_eq!(outside::spool(file), Some((vec![(7, payload)], file.len())));
+    assert_eq!(spool::write(&[(7, payload.clone())], &[6]), file);
+    assert_eq!(spool::read(file), Some((vec![(7, payload)], file.len())));
 }
 
 /// 50,000 bytes in each generation.
@@ -210,7 +210,7 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
     // The disk comes back with what an earlier process had left.
     std::fs::create_dir(&away).unwrap();
     let left = Payload::new(b"n_total 77\n".to_vec(), "text/plain");
-    std::fs::write(&file, outside::spool_file(&[(9, left)], &[])).unwrap();
+    std::fs::write(&file, spool::write(&[(9, left)], &[])).unwrap();
     node.step(&pusher);
     wait_until("the file", || trouble().is_none());
     // Killed, for all that a copy knows.

@@ -7,7 +7,7 @@ use super::{Api, Data, Failure, Form, times};
 use crate::json::raw;
 use serde_json::{Value, json};
 use tachometer_engine::{Exemplar, Kind};
-use tachometer_export::inside::hex;
+use tachometer_export::escape::hex;
 use tachometer_query::{Labels, METRIC_NAME, Matcher};
 
 impl Api {

@@ -80,7 +80,7 @@ impl ListenerBuilder {
     /// queries and other custom endpoints, but not scrapes or probes. Up to
     /// [`MAX_HTTP_QUERIES`](tachometer_limits::MAX_HTTP_QUERIES) queries and custom requests in
     /// total can be queued or running, and a client waits no longer than it would for a query. With
-    /// a [`router`](crate) or a [`Responder`], custom requests are also handled in the same way as
+    /// a `router` or a [`Responder`], custom requests are also handled in the same way as
     /// queries.
     ///
     /// A panic in the handler results in status 500, and a response larger than

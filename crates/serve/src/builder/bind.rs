@@ -1,6 +1,7 @@
 //! Starts a listener, responder or router from its settings.
 
 use super::ListenerBuilder;
+use super::configure::check_settings;
 use crate::line::{Encryption, Socket};
 use crate::worker::{Door, Worker};
 use crate::{Address, Listener, Responder, refused, responder};
@@ -77,13 +78,7 @@ impl ListenerBuilder {
         Ok(Responder::of(responder::site(engine, self)?))
     }
 
-    #[doc(hidden)]
-    /// Whether certificate and key can be used, if they are given.
-    pub fn check_files(&self) -> Result<(), Error> {
-        self.encryption().map(drop)
-    }
-
-    fn encryption(&self) -> Result<Option<Encryption>, Error> {
+    pub(super) fn encryption(&self) -> Result<Option<Encryption>, Error> {
         #[cfg(feature = "tls")]
         if let Some((certificate, key)) = &self.tls {
             return crate::tls::encryption(certificate, key).map(Some);
@@ -92,7 +87,7 @@ impl ListenerBuilder {
     }
 
     fn check(&self, engine: &Engine) -> Result<(), Error> {
-        self.check_settings()?;
+        check_settings(self)?;
         if !engine.is_running() {
             return Err(Error::NotRunning(
                 "the listener has nothing to serve; start an engine before binding the listener",

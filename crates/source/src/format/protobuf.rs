@@ -6,7 +6,7 @@ use super::super::{
 };
 use super::allowance::exceeded;
 use super::families::complete;
-use tachometer_export::inside::{Fields, Value, delimited};
+use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_input::Allowance;
 
 /// The most memory that a byte of a histogram or summary becomes while it is read: a delta, and then a bucket.

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_export::JsonSnapshot;
-pub use tachometer_export::inside::Node;
-pub use tachometer_export::inside::node;
+use tachometer_export::json::node::{self, Node};
+use tachometer_export::json::read_snapshot;
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_input::{read_at_most, text::utf8};
 
@@ -140,7 +140,7 @@ impl Run {
             dropped_facts: count("dropped_facts")?,
             failed_writes: count("failed_writes")?,
             metrics_left_out: root.field("metrics_left_out")?.truth()?,
-            metrics: root.optional("metrics").map(|node| JsonSnapshot::of(&node)).transpose()?,
+            metrics: root.optional("metrics").map(|node| read_snapshot(&node)).transpose()?,
         })
     }
 }

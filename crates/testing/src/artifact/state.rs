@@ -7,8 +7,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{Moment, Snapshot};
+use tachometer_export::json::decoded_bytes;
 use tachometer_export::limits::MAX_JSON_BYTES;
-use tachometer_export::{Encoder, JsonEncoder, JsonSnapshot};
+use tachometer_export::{Encoder, JsonEncoder};
 use tachometer_input::limits::MAX_DECODED_BYTES;
 use tachometer_limits::{
     MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
@@ -231,7 +232,7 @@ impl Contents {
         }
         // Room for the names and signs that follow.
         let rest = metrics.as_ref().map_or(0, Vec::len) + 64;
-        let is_too_large = |snapshot| JsonSnapshot::decoded_bytes(snapshot) > MAX_DECODED_BYTES;
+        let is_too_large = |snapshot| decoded_bytes(snapshot) > MAX_DECODED_BYTES;
         let left_out =
             page.len() + rest > limit || self.metrics.as_deref().is_some_and(is_too_large);
         page.extend_from_slice(

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use std::time::Duration;
-use tachometer_export::inside::Wire as _;
-use tachometer_push::outside::{grpc_message, grpc_retry_delay, grpc_text, otlp_answer};
+use tachometer_export::wire::Wire as _;
+use tachometer_push::response::{grpc_message, grpc_retry_delay, grpc_text, otlp_answer};
 
 #[test]
 fn one_message_and_nothing_else() {

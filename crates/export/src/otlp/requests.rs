@@ -1,0 +1,95 @@
+//! Splits a snapshot into requests of a limited size, and tracks which of them were delivered.
+
+use super::{Encoding, OtlpEncoder, Temporality, json};
+use crate::Encoder as _;
+use tachometer_engine::Snapshot;
+
+/// Encodes the OTLP requests for one receiver, which may accept some and reject others.
+#[derive(Debug)]
+pub struct OtlpRequests {
+    encoder: OtlpEncoder,
+    /// For each request of the last snapshot: the end of its metrics in the plan, and whether it was
+    /// delivered.
+    requests: Vec<(usize, bool)>,
+    /// The number of those requests that are not settled yet.
+    open: usize,
+}
+
+impl OtlpRequests {
+    /// Wraps an encoder that has not been used for another receiver.
+    pub fn new(encoder: OtlpEncoder) -> OtlpRequests {
+        OtlpRequests { encoder, requests: Vec::new(), open: 0 }
+    }
+
+    /// Returns the `Content-Type` of the requests.
+    pub fn content_type(&self) -> &str {
+        self.encoder.content_type()
+    }
+
+    /// Returns whether requests contain deltas, so that all must be settled before the next snapshot.
+    pub fn is_delta(&self) -> bool {
+        self.encoder.settings.temporality == Temporality::Delta
+    }
+
+    /// Lifts the limit on buckets, for requests that are converted to explicit buckets afterwards.
+    pub fn keep_all_buckets(&mut self) {
+        self.encoder.settings.max_buckets = 1 << 16;
+        // The plan stays until the next snapshot, because requests may still be unanswered.
+        self.encoder.layout = 0;
+    }
+
+    /// Returns the request bodies for `snapshot`. Each has at most `most` bytes, unless one metric
+    /// alone has more.
+    pub fn encode(&mut self, snapshot: &Snapshot, most: usize) -> Vec<Vec<u8>> {
+        let page = self.encoder.to_vec(snapshot);
+        let (open, close) = match self.encoder.encoding {
+            Encoding::Protobuf(_) => (&b""[..], &b""[..]),
+            Encoding::Json(_) => (json::OPEN, json::CLOSE),
+        };
+        let ends = &self.encoder.ends;
+        let (mut bodies, mut from) = (Vec::new(), open.len());
+        self.requests.clear();
+        for (at, &(end, metrics)) in ends.iter().enumerate() {
+            let next = ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
+            if from < end && next.is_none_or(|next| next > most) {
+                let parts = &page[from..end];
+                bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());
+                self.requests.push((metrics, false));
+                from = end;
+            }
+        }
+        self.open = bodies.len();
+        bodies
+    }
+
+    /// Reports that the request at `index` was delivered, or is lost. The next deltas include what
+    /// was lost. Cumulative requests only repeat which series have ended.
+    pub fn settle(&mut self, index: usize, delivered: bool) {
+        if !self.is_delta() {
+            return if delivered { self.encoder.commit() } else { self.encoder.rollback() };
+        }
+        if let Some(request) = self.requests.get_mut(index) {
+            request.1 = delivered;
+        }
+        self.open = self.open.saturating_sub(1);
+        if self.open == 0 {
+            self.commit_delivered();
+        }
+    }
+
+    fn commit_delivered(&mut self) {
+        let OtlpEncoder { plan, history, .. } = &mut self.encoder;
+        if !self.requests.iter().any(|&(_, delivered)| delivered) {
+            return history.rollback();
+        }
+        let mut from = 0;
+        for &(to, delivered) in &self.requests {
+            for metric in plan.metrics[from..to].iter().filter(|_| !delivered) {
+                let points = &plan.points[metric.points.clone()];
+                points.iter().for_each(|point| history.take_back(metric.kind, point.value));
+            }
+            from = to;
+        }
+        history.commit();
+    }
+}

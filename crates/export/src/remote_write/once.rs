@@ -1,0 +1,80 @@
+//! What remote write sends only once, and must therefore repeat if a request is lost.
+
+use super::plan::Ended;
+use super::{RemoteWriteEncoder, RemoteWriteVersion};
+use crate::limits::MAX_REMOTE_WRITE_MARKERS;
+
+/// What is only in the requests for one snapshot: staleness markers, and the metadata of 1.0.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SentOnce {
+    ended: Vec<Ended>,
+    described: bool,
+}
+
+impl SentOnce {
+    /// Returns what is only in the requests that `encoder` encoded last.
+    pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
+        let described = encoder.messages.last.is_some_and(|last| last.described);
+        let described = described && encoder.version() == RemoteWriteVersion::V1;
+        SentOnce { ended: encoder.messages.plan.ended(), described }
+    }
+
+    /// Returns whether there is nothing to send again.
+    pub fn is_empty(&self) -> bool {
+        self.ended.is_empty() && !self.described
+    }
+
+    /// Includes this in the next requests of `encoder`, which keeps the latest
+    /// [`MAX_REMOTE_WRITE_MARKERS`] staleness markers.
+    pub fn send_again(self, encoder: &mut RemoteWriteEncoder) {
+        if self.described {
+            encoder.messages.described = None;
+        }
+        let owed = &mut encoder.messages.owed;
+        owed.extend(self.ended);
+        owed.drain(..owed.len().saturating_sub(MAX_REMOTE_WRITE_MARKERS));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fields::Fields;
+    use std::time::Duration;
+    use tachometer_engine::Snapshot;
+
+    #[test]
+    fn ends_that_are_to_be_said_again_are_bounded_and_said_once() {
+        let ended = |at: usize| Ended {
+            labels: vec![
+                ("__name__".to_owned(), "n".to_owned()),
+                ("at".to_owned(), at.to_string()),
+            ],
+            native: at.is_multiple_of(2),
+        };
+        let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
+        let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(ended).collect();
+        SentOnce { ended: all[..100].to_vec(), described: false }.send_again(&mut encoder);
+        SentOnce { ended: all[100..].to_vec(), described: false }.send_again(&mut encoder);
+        assert!(encoder.messages.owed == all[5..], "those that ended first are forgotten");
+        // What is there twice is said once.
+        encoder.messages.owed.push(all[7].clone());
+        let snapshot = Snapshot::none(tachometer_engine::Moment {
+            unix: Duration::from_secs(9),
+            elapsed: Duration::ZERO,
+        });
+        let mut series = |snapshot: &Snapshot| {
+            let mut series = 0;
+            encoder.encode_messages(snapshot, |message| {
+                series += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
+            });
+            series
+        };
+        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS);
+        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "the same snapshot says the same");
+        let clock = tachometer_engine::ManualClock::at(Duration::from_secs(9));
+        let registry = tachometer_engine::Registry::new();
+        let engine = tachometer_engine::Engine::builder().registry(&registry).manual(&clock);
+        assert_eq!(series(&engine.start().unwrap().refresh()), 0);
+    }
+}

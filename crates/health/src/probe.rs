@@ -1,0 +1,15 @@
+//! What an HTTP server needs to answer health probes.
+
+use crate::{Health, HealthReport};
+use tachometer_engine::Engine;
+
+/// Returns the current report without its components, and its JSON. The JSON is the whole report if
+/// `whole` is set, and otherwise a summary for clients without credentials.
+pub fn answer(health: &Health, whole: bool) -> (HealthReport, String) {
+    health.shared.answer(whole)
+}
+
+/// Returns whether `health` was started for `engine`.
+pub fn is_of(health: &Health, engine: &Engine) -> bool {
+    health.shared.engine.is_of(engine)
+}

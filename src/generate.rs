@@ -1,0 +1,21 @@
+//! Generates Grafana dashboards, Prometheus rule files and a scrape configuration from bundle
+//! declarations. Requires the `generate` feature.
+//!
+//! ```
+//! use tachometer::catalogue::raft::RaftMetrics;
+//! use tachometer::generate;
+//! let bundles = [RaftMetrics::declaration()];
+//! let dashboards = generate::grafana(&bundles);
+//! assert_eq!(dashboards[0].title(), "Consensus");
+//! assert!(dashboards[0].to_json()["panels"].is_array());
+//! let rules = generate::rules(&bundles)?;
+//! assert_eq!(rules[0].name(), "raft.yml");
+//! # Ok::<(), tachometer::rules::recipes::RecipeError>(())
+//! ```
+//!
+//! Each bundle that the application defines gets its own dashboard. Use [`Dashboard`] to assemble
+//! custom dashboards. The `tacho generate` command writes the files for the bundles in the
+//! [`catalogue`](crate::catalogue).
+
+#[doc(inline)]
+pub use tachometer_generate::{Dashboard, Scrape, ScrapeError, grafana, rules};

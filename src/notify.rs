@@ -1,0 +1,75 @@
+//! Sends alerts to [`Alertmanager`], a [`Webhook`], a [`Log`] or a Rust [`Callback`].
+//!
+//! Requires the `notify` feature.
+//!
+//! A [`Notifier`] observes each evaluation of the [rules](crate::rules), determines which
+//! notifications are due, and queues them for its handlers. Each handler has its own thread,
+//! bounded queue and retries, so a slow, unresponsive or misbehaving handler delays neither rule
+//! evaluation nor the other handlers.
+//!
+//! ```
+//! use std::time::Duration;
+//! use tachometer::notify::{Callback, Log, Notifier};
+//! use tachometer::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
+//! use tachometer::{Engine, History, Registry};
+//!
+//! let engine = Engine::builder().registry(&Registry::new()).start()?;
+//! let history = History::builder().start(&engine)?;
+//! let (said, heard) = std::sync::mpsc::channel();
+//! let notifier = Notifier::builder(&engine)
+//!     .handler("log", Log::new())
+//!     .handler("mine", Callback::new(move |notice| said.send(notice.clone()).unwrap_or_default()))
+//!     .start()?;
+//!
+//! let file = "groups: [{name: raft, rules: [{alert: NoLeader, expr: absent(raft_has_leader)}]}]";
+//! let file = RuleFile::parse("raft.yml", file).expect("a rule file");
+//! let mut rules = Rules::new([file], RuleSettings::default());
+//! let now_ms = 1_700_000_000_000;
+//! let evaluation = rules.evaluate(now_ms, &history);
+//! notifier.evaluated(now_ms, &evaluation, &rules);
+//!
+//! assert!(notifier.shutdown(Duration::from_secs(60)).is_complete());
+//! assert_eq!(heard.recv().map(|notice| (notice.rule, notice.time_ms)), Ok(("NoLeader".to_owned(), now_ms)));
+//! # Ok::<(), tachometer::Error>(())
+//! ```
+//!
+//! # When notifications are sent
+//!
+//! - Alertmanager receives every firing or resolved alert immediately, and again after each resend
+//!   delay, as it does from Prometheus.
+//! - Other handlers are notified once when an alert fires and once when it resolves. Logs and
+//!   callbacks can also opt in to pending alerts.
+//! - Nothing is sent for a silenced alert. If it is still firing when the silence ends, it is sent
+//!   then. If it resolved during the silence, no notification is sent, which matches Alertmanager.
+//! - If a reload removes a rule, it is unknown whether the rule's alerts have resolved. Logs and
+//!   callbacks are notified that the alerts are inactive, webhooks are not notified, and in
+//!   Alertmanager the alerts expire.
+//! - After a process restart, firing alerts are sent again, because there is no record of earlier
+//!   notifications.
+//!
+//! Use a separate notifier for each set of [`Rules`](crate::rules::Rules).
+//!
+//! # Delivery
+//!
+//! Notifications are delivered in order and at least once, as long as they fit in the handler's
+//! queue. If firing alerts are dropped from a full queue, they are sent again, to all handlers,
+//! once that queue is empty.
+//!
+//! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
+//! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.
+//! Other 3xx and 4xx responses are permanent, and the notification is dropped, except that
+//! 401 and 403 are retried if credentials come from a file. If status 400, 413 or 422
+//! rejects a batch of alerts, each alert is first retried on its own. Redirects are not followed.
+//!
+//! `https://` URLs require the `tls` feature.
+//!
+//! # Limits
+//!
+//! See [`limits`](crate::limits) for the limits on endpoints, queues, batches, message sizes and
+//! durations.
+
+#[doc(inline)]
+pub use tachometer_notify::{
+    Alertmanager, Callback, Flush, Handler, HandlerStatus, Log, Notice, Notifier, NotifierBuilder,
+    Webhook,
+};

@@ -1,0 +1,17 @@
+//! Whole spool files of push targets.
+
+use tachometer_push::{Payload, spool_format};
+
+/// Returns a file with the numbered payloads, followed by the settled numbers.
+pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
+    let mut out = spool_format::MAGIC.to_vec();
+    payloads.iter().for_each(|(number, payload)| spool_format::entry(*number, payload, &mut out));
+    settled.iter().for_each(|number| spool_format::settled(*number, &mut out));
+    out
+}
+
+/// Returns the queued payloads and the length up to the first damage, or `None` for another format.
+pub fn read(bytes: &[u8]) -> Option<(Vec<(u64, Payload)>, usize)> {
+    let contents = spool_format::read(bytes)?;
+    Some((contents.waiting.into_iter().collect(), contents.sound))
+}
