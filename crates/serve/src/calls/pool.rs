@@ -7,11 +7,11 @@
 
 use super::{Call, Calls, Lane, panicked};
 use crate::site::Reply;
+use crossbeam_channel::{Receiver, Sender, unbounded};
 use mio::Waker;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_engine::inside::{Work, Working};
 use tachometer_limits::HTTP_LIVE_GAP;
@@ -27,25 +27,25 @@ pub(crate) struct Pool {
     queries: Sender<Job>,
     known: Sender<Job>,
     live: Sender<Job>,
-    shared: Arc<Answering>,
+    done: Receiver<(Job, Option<Reply>)>,
 }
 
 /// What all threads of a pool have.
 struct Answering {
     calls: Arc<Calls>,
     /// Answers; none to a tick that turned out to be slow.
-    done: Mutex<Vec<(Job, Option<Reply>)>>,
+    done: Sender<(Job, Option<Reply>)>,
     waker: Arc<Waker>,
 }
 
 impl Pool {
     /// Starts the threads; those for ticks only if there is a live page.
     pub(crate) fn start(calls: Arc<Calls>, has_page: bool, waker: Arc<Waker>) -> io::Result<Pool> {
-        let shared = Arc::new(Answering { calls, done: Mutex::default(), waker });
+        let (answers, done) = unbounded();
+        let shared = Arc::new(Answering { calls, done: answers, waker });
         // If the system gives no thread, dropping the senders ends those before.
         let start = |name: &str, lane, wanted: bool| {
-            let (jobs, waiting) = channel();
-            let waiting = Arc::new(Mutex::new(waiting));
+            let (jobs, waiting) = unbounded();
             for _ in 0..if wanted { shared.calls.threads(lane) } else { 0 } {
                 let (shared, waiting) = (shared.clone(), waiting.clone());
                 let thread = std::thread::Builder::new().name(name.to_owned());
@@ -57,7 +57,7 @@ impl Pool {
             queries: start("tachometer-query", Lane::Queries, true)?,
             known: start("tachometer-known", Lane::Known, true)?,
             live: start("tachometer-live", Lane::Live, has_page)?,
-            shared,
+            done,
         })
     }
 
@@ -73,9 +73,7 @@ impl Pool {
 
     /// What was answered since the last time. Ticks that turned out to be slow go on among queries.
     pub(crate) fn done(&self) -> Vec<(Job, Reply)> {
-        let done =
-            std::mem::take(&mut *self.shared.done.lock().unwrap_or_else(PoisonError::into_inner));
-        let answered = done.into_iter().filter_map(|(job, reply)| match reply {
+        let answered = self.done.try_iter().filter_map(|(job, reply)| match reply {
             Some(reply) => Some((job, reply)),
             None => {
                 self.submit(job);
@@ -87,12 +85,9 @@ impl Pool {
 }
 
 impl Answering {
-    /// A thread: until the pool, and so the sender, is gone. `jobs` are those that no thread has taken yet; locked by the
-    /// thread that waits for the next.
-    fn run(&self, lane: Lane, jobs: &Mutex<Receiver<Job>>) {
-        loop {
-            let job = jobs.lock().unwrap_or_else(PoisonError::into_inner).recv();
-            let Ok(mut job) = job else { return };
+    /// Runs one thread of a lane, until the pool is dropped.
+    fn run(&self, lane: Lane, jobs: &Receiver<Job>) {
+        for mut job in jobs {
             if job.asker.strong_count() == 0 {
                 continue;
             }
@@ -111,8 +106,8 @@ impl Answering {
                 && !self.calls.is_elsewhere()
                 && began.elapsed() >= HTTP_LIVE_GAP;
             let reply = (was_slow || !job.call.is_slow).then_some(reply);
-            self.done.lock().unwrap_or_else(PoisonError::into_inner).push((job, reply));
-            // Fails only if the listener is gone.
+            // Both fail only if the listener is gone.
+            let _ = self.done.send((job, reply));
             let _ = self.waker.wake();
         }
     }

@@ -9,8 +9,9 @@
 use super::state::{Contents, Fact, Status};
 use super::{file, panics};
 use crate::ProcessMemory;
+use crossbeam_channel::{Receiver, Sender, bounded, select};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 use tachometer_engine::inside::{EngineHandle, Part};
@@ -34,6 +35,8 @@ use tachometer_log::{Keeping, may_pass};
 pub struct Artifact {
     shared: Arc<LiveRun>,
     writer: OwnThread,
+    /// Dropped to stop the writer.
+    stop: Option<Sender<()>>,
 }
 
 /// A builder for an [`Artifact`].
@@ -57,18 +60,11 @@ pub(super) struct LiveRun {
     /// Whether panics of other threads are reported too.
     whole_process: bool,
     state: Mutex<Contents>,
-    /// What the writer thread has to do.
-    work: Mutex<Work>,
-    bell: Condvar,
+    /// Holds a message while there are changes to write.
+    changed: Sender<()>,
     place: Mutex<()>,
     last_error: Mutex<Option<Error>>,
     keeping: Arc<Keeping>,
-}
-
-#[derive(Debug, Default)]
-struct Work {
-    changed: bool,
-    over: bool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -125,27 +121,28 @@ impl ArtifactBuilder {
         self.facts.into_iter().for_each(|(name, fact)| state.fact(name, fact));
         // A run belongs to no engine, so failures are only logged.
         let keeping = Keeping::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
+        let (changed, changes) = bounded(1);
         let shared = Arc::new(LiveRun {
             path,
             clock,
             owner: std::thread::current().id(),
             whole_process: self.whole_process,
             state: Mutex::new(state),
-            work: Mutex::default(),
-            bell: Condvar::new(),
+            changed,
             place: Mutex::default(),
             last_error: Mutex::default(),
             keeping,
         });
         match shared.write() {
-            Err(Error::Io { kind, .. }) if may_pass(kind) => lock(&shared.work).changed = true,
+            Err(Error::Io { kind, .. }) if may_pass(kind) => shared.request_write(),
             written => written?,
         }
         panics::watch(&shared);
-        let for_writer = shared.clone();
+        let (for_writer, (stop, stopped)) = (shared.clone(), bounded(0));
+        let run = move || for_writer.run(&changes, &stopped);
         let attempt = "start the artifact writer thread";
-        let writer = OwnThread::spawn("tachometer-artifact", attempt, move || for_writer.run())?;
-        Ok(Artifact { shared, writer })
+        let writer = OwnThread::spawn("tachometer-artifact", attempt, run)?;
+        Ok(Artifact { shared, writer, stop: Some(stop) })
     }
 }
 
@@ -243,7 +240,7 @@ impl Artifact {
         self.end(Status::Stopped, None)
     }
 
-    fn end(self, status: Status, error: Option<String>) -> Result<(), Error> {
+    fn end(mut self, status: Status, error: Option<String>) -> Result<(), Error> {
         self.join();
         self.shared.change(|state, _| match error {
             Some(error) => state.fail(error),
@@ -253,17 +250,14 @@ impl Artifact {
         self.shared.write()
     }
 
-    fn join(&self) {
-        self.writer.stop(|| {
-            lock(&self.shared.work).over = true;
-            self.shared.bell.notify_all();
-        });
+    fn join(&mut self) {
+        self.writer.stop(|| self.stop = None);
     }
 }
 
 impl Drop for Artifact {
     fn drop(&mut self) {
-        if lock(&self.shared.work).over {
+        if self.stop.is_none() {
             return;
         }
         self.join();
@@ -291,27 +285,23 @@ impl LiveRun {
             let at = now.elapsed.saturating_sub(state.started.elapsed);
             change(&mut state, at);
         }
-        lock(&self.work).changed = true;
-        self.bell.notify_all();
+        self.request_write();
+    }
+
+    fn request_write(&self) {
+        // A full channel already holds a request.
+        let _ = self.changed.try_send(());
     }
 
     /// The writer's thread.
-    fn run(&self) {
+    fn run(&self, changes: &Receiver<()>, stop: &Receiver<()>) {
         let mut next = Instant::now();
-        loop {
-            let is_idle = |work: &mut Work| !work.changed && !work.over;
-            let changed = self.bell.wait_while(lock(&self.work), is_idle);
-            let work = changed.unwrap_or_else(PoisonError::into_inner);
-            let pause = next.saturating_duration_since(Instant::now());
-            let paused = self.bell.wait_timeout_while(work, pause, |work| !work.over);
-            let mut work = paused.unwrap_or_else(PoisonError::into_inner).0;
-            if work.over {
-                return;
-            }
-            work.changed = false;
-            drop(work);
+        let has_changed = || select! { recv(changes) -> _ => true, recv(stop) -> _ => false };
+        while has_changed() && stop.recv_deadline(next).is_err_and(|why| why.is_timeout()) {
+            // This write includes what changed during the pause.
+            let _ = changes.try_recv();
             if self.write().is_err() {
-                lock(&self.work).changed = true;
+                self.request_write();
             }
             next = Instant::now() + ARTIFACT_PERIOD;
         }
