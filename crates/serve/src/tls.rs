@@ -2,11 +2,10 @@
 
 mod session;
 
-use super::line::{Encryption, Line, Wire};
-use mio::event::Source;
+use super::line::Encryption;
 use rustls::{ServerConfig, ServerConnection};
 use session::Session;
-use std::io::{self, Read, Write};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::Error;
@@ -20,7 +19,7 @@ pub(super) fn encryption(certificate: &Path, secret: &Path) -> Result<Encryption
     let config = Reloading::new(paths, move || config(&certificate, &secret).map(Arc::new))?;
     Ok(Box::new(move |line| {
         let session = ServerConnection::new(config.get()).map_err(io::Error::other)?;
-        Ok(Box::new(Encrypted { line, session: Session::new(session) }))
+        Ok(Box::new(Session::new(line, session)))
     }))
 }
 
@@ -32,36 +31,4 @@ fn config(certificate: &Path, secret: &Path) -> Result<ServerConfig, Error> {
     let mut config = config.map_err(|error| unusable(certificate, secret, &error))?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
-}
-
-struct Encrypted {
-    line: Line,
-    session: Session,
-}
-
-impl Read for Encrypted {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.session.read(&mut self.line, buffer)
-    }
-}
-
-impl Write for Encrypted {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.session.write(&mut self.line, bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.session.flush(&mut self.line)
-    }
-}
-
-impl Wire for Encrypted {
-    fn socket(&mut self) -> &mut dyn Source {
-        self.line.socket()
-    }
-
-    fn end(&mut self) {
-        self.session.end(&mut self.line);
-        self.line.end();
-    }
 }

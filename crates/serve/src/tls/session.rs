@@ -1,5 +1,7 @@
 //! A TLS session over a non-blocking socket.
 
+use crate::line::{Line, Wire};
+use mio::event::Source;
 use rustls::ServerConnection;
 use std::io::{self, ErrorKind, Read, Write};
 
@@ -7,89 +9,74 @@ use std::io::{self, ErrorKind, Read, Write};
 const BUFFERED: usize = 64 << 10;
 
 /// The session of one connection. It returns `WouldBlock` only after the socket did, so an event will come.
-#[derive(Debug)]
-pub(super) struct Session(Box<ServerConnection>);
+pub(super) struct Session {
+    line: Line,
+    tls: ServerConnection,
+}
 
 impl Session {
-    pub(super) fn new(mut connection: ServerConnection) -> Session {
-        connection.set_buffer_limit(Some(BUFFERED));
-        Session(Box::new(connection))
+    pub(super) fn new(line: Line, mut tls: ServerConnection) -> Session {
+        tls.set_buffer_limit(Some(BUFFERED));
+        Session { line, tls }
     }
 
-    pub(super) fn read(
-        &mut self,
-        wire: &mut (impl Read + Write),
-        buffer: &mut [u8],
-    ) -> io::Result<usize> {
+    fn process(&mut self) -> io::Result<()> {
+        let Err(error) = self.tls.process_new_packets() else { return Ok(()) };
+        // Sends the alert that says what was wrong.
+        let _ = self.flush();
+        Err(io::Error::new(ErrorKind::InvalidData, error))
+    }
+}
+
+impl Read for Session {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             // The next write reports what cannot be sent.
-            let _ = self.flush(wire);
-            match self.0.reader().read(buffer) {
+            let _ = self.flush();
+            match self.tls.reader().read(buffer) {
                 // Closed without `close_notify`.
-                Err(error) if error.kind() == ErrorKind::UnexpectedEof => return self.ended(wire),
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => break,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 read => return read,
             }
-            if self.0.read_tls(wire)? == 0 {
-                return self.ended(wire);
+            if self.tls.read_tls(&mut self.line)? == 0 {
+                break;
             }
-            self.process(wire)?;
+            self.process()?;
         }
+        // The end of the stream, unless the session broke before.
+        self.process().map(|()| 0)
     }
+}
 
-    /// The end of the stream, unless the session broke before.
-    fn ended(&mut self, wire: &mut (impl Read + Write)) -> io::Result<usize> {
-        self.process(wire).map(|()| 0)
-    }
-
-    /// Takes as many bytes as it has room for.
-    pub(super) fn write(
-        &mut self,
-        wire: &mut (impl Read + Write),
-        bytes: &[u8],
-    ) -> io::Result<usize> {
+impl Write for Session {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // What is buffered goes first.
-        self.flush(wire)?;
-        let taken = self.0.writer().write(bytes)?;
-        match self.flush(wire) {
+        self.flush()?;
+        let taken = self.tls.writer().write(bytes)?;
+        match self.flush() {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error),
             _ => Ok(taken),
         }
     }
 
-    /// Sends all that is buffered.
-    pub(super) fn flush(&mut self, wire: &mut (impl Read + Write)) -> io::Result<()> {
-        while self.0.wants_write() {
-            match self.0.write_tls(wire) {
-                Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Err(error),
-                Err(error) => return Err(self.why(wire, error)),
-            }
+    fn flush(&mut self) -> io::Result<()> {
+        while self.tls.wants_write() {
+            self.tls.write_tls(&mut self.line)?;
         }
         Ok(())
     }
+}
 
-    /// The alert that the peer sent before it closed, as it does when it refuses a certificate; else `otherwise`.
-    fn why(&mut self, wire: &mut impl Read, otherwise: io::Error) -> io::Error {
-        while matches!(self.0.read_tls(wire), Ok(1..)) {
-            if let Err(error) = self.0.process_new_packets() {
-                return io::Error::new(ErrorKind::InvalidData, error);
-            }
-        }
-        otherwise
+impl Wire for Session {
+    fn socket(&mut self) -> &mut dyn Source {
+        self.line.socket()
     }
 
-    /// Sends `close_notify`.
-    pub(super) fn end(&mut self, wire: &mut (impl Read + Write)) {
-        self.0.send_close_notify();
+    fn end(&mut self) {
+        self.tls.send_close_notify();
         // If it cannot be sent, the peer finds the connection closed.
-        let _ = self.flush(wire);
-    }
-
-    fn process(&mut self, wire: &mut (impl Read + Write)) -> io::Result<()> {
-        let Err(error) = self.0.process_new_packets() else { return Ok(()) };
-        // Sends the alert that says what was wrong.
-        let _ = self.flush(wire);
-        Err(io::Error::new(ErrorKind::InvalidData, error))
+        let _ = self.flush();
+        self.line.end();
     }
 }
