@@ -46,13 +46,7 @@ impl<'a> Named<'a> {
     /// FNV-1a of name and labels, in hexadecimal.
     fn hash(self) -> String {
         let labels = self.labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
-        let mut hash = 0xCBF2_9CE4_8422_2325u64;
-        for text in std::iter::once(self.name).chain(labels) {
-            for byte in text.bytes().chain([0xFF]) {
-                hash = (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
-            }
-        }
-        format!("{hash:016x}")
+        tachometer_input::text::fingerprint(std::iter::once(self.name).chain(labels))
     }
 
     pub(super) fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {

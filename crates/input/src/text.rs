@@ -9,6 +9,13 @@ pub fn truncate(text: &str, bytes: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
+/// Hashes a list of names and values like Prometheus: FNV-1a with a byte 255 after each, in hexadecimal.
+pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
+    let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    let bytes = texts.flat_map(|text| text.bytes().chain([255]));
+    format!("{:016x}", bytes.fold(0xcbf2_9ce4_8422_2325, add))
+}
+
 /// Decodes the contents of a text file.
 ///
 /// # Errors

@@ -13,7 +13,7 @@ use super::worker::{self, Deliver};
 use super::{Notifier, Route, Way};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tachometer_engine::inside::{EngineHandle, checked_labels};
+use tachometer_engine::inside::{EngineHandle, OwnThread, checked_labels};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_net::client::{Client, Options};
@@ -175,19 +175,12 @@ impl NotifierBuilder {
         let (tracker, threads) = (Mutex::new(Tracker::new(wants)), Vec::new());
         let mut notifier = Notifier { tracker, routes, threads, flush_limit, engine };
         for Endpoint { queue, deliver, pace } in endpoints {
-            let thread = std::thread::Builder::new().name("tachometer-notify".to_owned());
             let own = queue.clone();
-            match thread.spawn(move || worker::run(&queue, deliver, &pace)) {
-                Ok(thread) => notifier.threads.push((own, thread.thread().id())),
-                Err(error) => {
-                    // Dropping `notifier` ends those that run.
-                    return Err(Error::Io {
-                        attempt: "start a thread for notifications".to_owned(),
-                        kind: error.kind(),
-                        reason: format!("{error}; raise the limit of processes (ulimit -u)"),
-                    });
-                }
-            }
+            let run = move || worker::run(&queue, deliver, &pace);
+            // After an error, dropping `notifier` ends the threads that run.
+            let thread =
+                OwnThread::spawn("tachometer-notify", "start a thread for notifications", run)?;
+            notifier.threads.push((own, thread));
         }
         Ok(notifier)
     }

@@ -32,10 +32,9 @@ pub use webhook::Webhook;
 
 use queue::{Notification, Queue};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 use tachometer_engine::Engine;
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::inside::{EngineHandle, OwnThread};
 use tachometer_rules::{AlertState, Evaluation, RuleObserver, Rules};
 use tracker::{Due, Tracker};
 
@@ -61,7 +60,7 @@ use tracker::{Due, Tracker};
 pub struct Notifier {
     tracker: Mutex<Tracker>,
     routes: Vec<Route>,
-    threads: Vec<(Arc<Queue>, ThreadId)>,
+    threads: Vec<(Arc<Queue>, OwnThread)>,
     flush_limit: Duration,
     /// Tells a forked child, which has none of the threads.
     engine: EngineHandle,
@@ -116,10 +115,9 @@ impl Notifier {
         // A limit beyond the clock's range counts as a year.
         let end = now.checked_add(limit).unwrap_or(now + Duration::from_secs(31_536_000));
         self.threads.iter().for_each(|(queue, _)| queue.end(end));
-        let own = std::thread::current().id();
         for (queue, thread) in &self.threads {
             // A callback that shuts its own notifier down cannot wait for itself.
-            if *thread != own {
+            if !thread.is_current() {
                 queue.wait_for_end(end);
             }
         }

@@ -51,13 +51,8 @@ pub struct Webhook {
 
 tachometer_net::http_settings!(Webhook);
 
-/// Omits the URL, because any part of it may be secret.
-impl std::fmt::Debug for Webhook {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Webhook { url: _, http, pace } = self;
-        f.debug_struct("Webhook").field("http", http).field("pace", pace).finish_non_exhaustive()
-    }
-}
+// Omits the URL, because any part of it may be secret.
+tachometer_engine::debug! { Webhook { http, pace } }
 
 impl Webhook {
     /// Creates a handler that posts to `url`, which has the form
@@ -213,13 +208,5 @@ fn common<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
 /// The number by which Alertmanager knows an alert: FNV-1a of its labels, each name and value with a byte 255 behind
 /// it.
 fn fingerprint(labels: &Labels) -> String {
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
-    let mut add = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    for (name, value) in labels.iter() {
-        for text in [name, value] {
-            text.bytes().for_each(&mut add);
-            add(255);
-        }
-    }
-    format!("{hash:016x}")
+    tachometer_input::text::fingerprint(labels.iter().flat_map(|(name, value)| [name, value]))
 }

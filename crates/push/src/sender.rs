@@ -14,7 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::inside::{Work, Working};
+use tachometer_engine::inside::{OwnThread, Work, Working};
 use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
 
 /// A target's client.
@@ -149,12 +149,7 @@ impl Sender {
             }
         };
         // The thread is not joined, because connecting cannot be interrupted.
-        let thread = std::thread::Builder::new().name("tachometer-send".to_owned());
-        thread.spawn(run).map_err(|error| Error::Io {
-            attempt: "start the thread of a push target".to_owned(),
-            kind: error.kind(),
-            reason: format!("{error}; raise the limit on threads (ulimit -u)"),
-        })?;
+        OwnThread::spawn("tachometer-send", "start the thread of a push target", run)?;
         Ok(sender)
     }
 

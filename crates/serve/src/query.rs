@@ -46,9 +46,8 @@ impl Filter {
 pub(super) fn parse(query: &str) -> Result<Query, String> {
     let mut read = Query::default();
     let mut filters = 0;
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let (key, value) = (decoded(key)?, decoded(value)?);
+    for pair in pairs(query) {
+        let (key, value) = pair?;
         let label = key.strip_prefix("label[").and_then(|rest| rest.strip_suffix(']'));
         match (&*key, label) {
             ("refresh", _) => {
@@ -102,24 +101,21 @@ pub(super) fn shown(text: &str) -> String {
     if start.len() < text.len() { format!("{start:?}…") } else { format!("{start:?}") }
 }
 
+/// Returns the decoded names and values of a query string or a form.
+pub(super) fn pairs(text: &str) -> impl Iterator<Item = Result<(String, String), String>> {
+    text.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        Ok((decoded(name)?, decoded(value)?))
+    })
+}
+
 /// Percent-decoded, with `+` for a space.
 pub(super) fn decoded(text: &str) -> Result<String, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'+' => b' ',
-            b'%' => {
-                let mut digit = || rest.next().and_then(|d| char::from(d).to_digit(16));
-                let (Some(high), Some(low)) = (digit(), digit()) else {
-                    return Err(format!("{} has a % without two hexadecimal digits", shown(text)));
-                };
-                (high * 16 + low) as u8
-            }
-            byte => byte,
-        });
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !text.split('%').skip(1).all(is_escape) {
+        return Err(format!("{} has a % without two hexadecimal digits", shown(text)));
     }
-    String::from_utf8(bytes)
+    String::from_utf8(percent_encoding::percent_decode_str(&text.replace('+', " ")).collect())
         .map_err(|_| format!("{} is not valid UTF-8 after percent-decoding", shown(text)))
 }
 

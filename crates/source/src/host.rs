@@ -3,10 +3,10 @@
 use super::{PollLimits, Sample, SampleKind, Samples, Source, SourceError};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use tachometer_catalogue::node::Flow;
 use tachometer_engine::LabelEnum;
+use tachometer_input::read_at_most;
 
 /// A source for the local machine's CPU, memory, disk and network usage. It uses the same metric
 /// names as the catalogue's node metrics.
@@ -108,12 +108,9 @@ impl HostSource {
     /// The text of a file that is not longer than `limit`.
     fn text(&self, file: &str, limit: usize) -> Result<String, SourceError> {
         let path = self.root.join(file);
-        let most = u64::try_from(limit).unwrap_or(u64::MAX).saturating_add(1);
-        let mut bytes = Vec::new();
-        let read = File::open(&path).and_then(|file| file.take(most).read_to_end(&mut bytes));
-        match read {
-            Ok(len) if len > limit => Err(SourceError::TooLarge { limit }),
-            Ok(_) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        match File::open(&path).and_then(|file| read_at_most(file, limit)) {
+            Ok(None) => Err(SourceError::TooLarge { limit }),
+            Ok(Some(bytes)) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
             Err(error) => Err(SourceError::Unreachable {
                 reason: format!("{} cannot be read: {error}", path.display()),
             }),
@@ -202,8 +199,7 @@ fn interface(line: &str) -> Option<(String, [f64; 2])> {
 
 /// The first number behind `name` at the beginning of a line.
 fn after(text: &str, name: &str) -> Option<f64> {
-    let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
-    rest.split_whitespace().next()?.parse().ok()
+    first(text.lines().find_map(|line| line.strip_prefix(name))?)
 }
 
 /// The part of the file system of `path` that is full for whoever is not root: 0–1. `None` if it cannot be told.

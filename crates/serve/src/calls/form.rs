@@ -1,6 +1,6 @@
 //! Parameters of a call: from the body of a POST and from behind the `?`, the body's first, as Go's `http.Request` has them.
 
-use crate::query::decoded;
+use crate::query::pairs;
 use tachometer_limits::MAX_HTTP_PARAMETERS;
 
 /// Names and values, percent-decoded.
@@ -13,13 +13,11 @@ impl Form {
         let body = std::str::from_utf8(body)
             .map_err(|_| "the request body is not valid UTF-8".to_owned())?;
         let mut all = Vec::new();
-        let pairs = body.split('&').chain(query.split('&'));
-        for pair in pairs.filter(|pair| !pair.is_empty()) {
+        for pair in pairs(body).chain(pairs(query)) {
             if all.len() == MAX_HTTP_PARAMETERS {
                 return Err(format!("more than {MAX_HTTP_PARAMETERS} parameters"));
             }
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            all.push((decoded(name)?, decoded(value)?));
+            all.push(pair?);
         }
         Ok(Form(all))
     }
