@@ -2,7 +2,7 @@
 
 use ipnet::IpNet;
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{AddrParseError, IpAddr};
 use std::str::FromStr;
 
 /// An IP address range in CIDR notation, such as `10.0.0.0/8` or `fd00::/8`. An address without a
@@ -23,17 +23,24 @@ pub struct Network(IpNet);
 /// The error returned when a string cannot be parsed as a [`Network`]. Its message describes the
 /// expected format.
 #[derive(Clone, PartialEq, Eq)]
-pub struct InvalidNetwork(String);
+pub struct InvalidNetwork {
+    message: String,
+    source: Option<AddrParseError>,
+}
 
 impl fmt::Display for InvalidNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.message)
     }
 }
 
 tachometer_engine::debug! { InvalidNetwork as text }
 
-impl std::error::Error for InvalidNetwork {}
+impl std::error::Error for InvalidNetwork {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.source.as_ref().map(|error| error as _)
+    }
+}
 
 impl Network {
     /// Returns `true` if `address` is in this network. An IPv4-mapped IPv6 address such as
@@ -54,12 +61,17 @@ impl FromStr for Network {
 
     fn from_str(text: &str) -> Result<Network, InvalidNetwork> {
         let shown: String = text.chars().take(80).collect();
-        let invalid = |reason: &str| InvalidNetwork(format!("{shown:?} {reason}"));
         let (address, prefix) = text.split_once('/').unzip();
         // The standard library refuses leading zeros, which other programs read as octal.
-        let network = match (address.unwrap_or(text).parse::<IpAddr>(), prefix) {
-            (Ok(address), None) => return Ok(Network::from(address)),
-            (address, _) => address.ok().and_then(|_| text.parse::<IpNet>().ok()),
+        let address = address.unwrap_or(text).parse::<IpAddr>();
+        let invalid = |reason: &str| InvalidNetwork {
+            message: format!("{shown:?} {reason}"),
+            source: address.clone().err(),
+        };
+        let network = match (&address, prefix) {
+            (Ok(address), None) => return Ok(Network::from(*address)),
+            (Ok(_), Some(_)) => text.parse::<IpNet>().ok(),
+            (Err(_), _) => None,
         };
         let network = network.ok_or_else(|| {
             invalid(

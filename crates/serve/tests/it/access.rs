@@ -270,3 +270,12 @@ fn the_request_timeout_can_be_longer_than_the_default() {
     first.send("ics HTTP/1.1\r\nHost: test\r\n\r\n");
     assert_eq!(first.answer().status, 200);
 }
+
+#[test]
+fn an_invalid_address_is_the_source_of_an_invalid_network() {
+    use std::error::Error as _;
+    let error = |text: &str| text.parse::<tachometer::serve::Network>().unwrap_err();
+    assert!(error("10.0.0/8").source().is_some_and(|cause| cause.is::<std::net::AddrParseError>()));
+    assert!(error("10.0.0.0/33").source().is_none());
+    assert!(error("10.0.0.1/8").source().is_none());
+}
