@@ -37,6 +37,15 @@ impl Auth {
         secrets.iter().fold(false, |good, secret| good | secret.get().is(given))
     }
 
+    /// Describes the kinds of credentials that are accepted.
+    pub(super) fn accepted(&self) -> &'static str {
+        match (self.basic.is_empty(), self.bearer.is_empty()) {
+            (false, false) => "a user name and password, or a bearer token",
+            (false, true) => "a user name and password",
+            (true, _) => "a bearer token",
+        }
+    }
+
     /// The values of `WWW-Authenticate`.
     pub(super) fn challenges(&self) -> impl Iterator<Item = &'static str> {
         let basic = "Basic realm=\"tachometer\", charset=\"UTF-8\"";

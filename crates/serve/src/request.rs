@@ -225,8 +225,8 @@ pub(super) fn read(method: &str, target: &str, headers: &Headers<'_>, rules: &Ru
     let open = path == Path::Health && !rules.auth.closed_health;
     let known = rules.auth.lets_in(all(headers, "authorization").next());
     if !open && !known {
-        let why = "authentication required: send a user name and password, or a bearer token";
-        return refused(path, Code::Unauthorized, why.to_owned());
+        let why = format!("authentication required: send {}", rules.auth.accepted());
+        return refused(path, Code::Unauthorized, why);
     }
     if path == Path::Other {
         let at = &rules.prefix;

@@ -279,3 +279,18 @@ fn an_invalid_address_is_the_source_of_an_invalid_network() {
     assert!(error("10.0.0.0/33").source().is_none());
     assert!(error("10.0.0.1/8").source().is_none());
 }
+
+#[test]
+fn a_401_response_asks_only_for_credentials_that_are_accepted() {
+    let engine = engine();
+    let password = || Listener::builder().basic_auth("ann", "secret");
+    for (builder, wanted) in [
+        (Listener::builder().bearer_token("t0ken"), "a bearer token"),
+        (password(), "a user name and password"),
+        (password().bearer_token("t0ken"), "a user name and password, or a bearer token"),
+    ] {
+        let (_listener, address) = bind(&engine, builder);
+        let expected = format!("401 Unauthorized: authentication required: send {wanted}\n");
+        assert_eq!(get(address, "/metrics").body, expected);
+    }
+}
