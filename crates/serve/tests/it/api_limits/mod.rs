@@ -1,0 +1,55 @@
+//! The query API at its limits.
+
+mod concurrency;
+mod requests;
+mod sizes;
+
+use serde_json::Value;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::query::{Settings, Source};
+use tachometer::{Engine, Listener, ManualClock, Registry};
+use test_support::http::client::Answer;
+use test_support::promql::memory::Memory;
+
+const END: i64 = 1_700_000_600;
+
+fn memory() -> Memory {
+    let samples: Vec<_> = (0..=600).map(|i| ((END - 600 + i) * 1_000, i as f64)).collect();
+    Memory::default().with(&[("__name__", "a"), ("x", "1")], &samples)
+}
+
+fn engine() -> (Registry, Engine) {
+    let registry = Registry::new();
+    registry.counter("events_total", "Events.").unwrap().add(7);
+    let clock = ManualClock::at(Duration::from_secs(END as u64));
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
+    let engine = engine.start().unwrap();
+    (registry, engine)
+}
+
+fn serve(source: impl Source + 'static, settings: Settings) -> (Engine, Listener, SocketAddr) {
+    let (_registry, engine) = engine();
+    let builder = Listener::builder().query(Arc::new(source), settings);
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let address = listener.local_addr();
+    (engine, listener, address)
+}
+
+fn kind(answer: &Answer) -> (u16, String) {
+    let body: Value = serde_json::from_str(&answer.body).unwrap();
+    (answer.status, body["errorType"].as_str().unwrap_or_default().to_owned())
+}
+
+fn post(head: &str, body: &str) -> String {
+    let length = body.len();
+    format!(
+        "POST /api/v1/query HTTP/1.1\r\nHost: test\r\nContent-Type: application/x-www-form-urlencoded\r\n\
+         Content-Length: {length}\r\n{head}\r\n{body}"
+    )
+}
+
+fn patient() -> Settings {
+    Settings { time_limit: Duration::from_secs(36_000), ..Settings::default() }
+}

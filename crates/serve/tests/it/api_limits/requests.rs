@@ -1,0 +1,210 @@
+//! Forms, parameters and credentials, through a listener, a responder and a router.
+
+use super::{engine, kind, memory, post, serve};
+use serde_json::Value;
+use std::sync::Arc;
+use tachometer::limits::MAX_HTTP_FORM_BYTES;
+use tachometer::query::Settings;
+use tachometer::serve::Responder;
+use tachometer::{Listener, ListenerBuilder};
+use test_support::http::client::{Answer, Client, get};
+
+#[test]
+fn forms_come_in_pieces_and_one_after_the_other() {
+    let (_engine, _listener, address) = serve(memory(), Settings::default());
+    let value = |answer: &Answer| {
+        let body: Value = serde_json::from_str(&answer.body).unwrap();
+        body["data"]["result"][1].as_str().map(str::to_owned)
+    };
+    let mut client = Client::connect(address);
+    let pair = post("", "query=1%2B1")
+        + &post("", "query=3&time=4")
+        + "GET /health HTTP/1.1\r\nHost: t\r\n\r\n";
+    client.send(&pair);
+    assert_eq!(value(&client.answer()).as_deref(), Some("2"));
+    assert_eq!(value(&client.answer()).as_deref(), Some("3"));
+    assert_eq!(client.answer().status, 200);
+    // What the body says comes before what the target does, and both are decoded.
+    client.send(post("", "query=2%2B4+&x=").replace("/query ", "/query?query=9&time= "));
+    assert_eq!(value(&client.answer()).as_deref(), Some("6"));
+    for (body, target) in [("query=%zz", "?"), ("query=1", "?x=%ff")] {
+        client.send(post("", body).replace("/query ", &format!("/query{target} ")));
+        assert_eq!(client.answer().status, 400, "{body} {target}");
+    }
+    for piece in post("", "query=1%2B4").as_bytes().chunks(7) {
+        client.send(piece);
+        // A segment each; whether the listener sees them so does not matter to the answer.
+        std::thread::yield_now();
+    }
+    assert_eq!(value(&client.answer()).as_deref(), Some("5"));
+    // Longer than the buffer for heads.
+    let long = format!("query=7&x={}", "y".repeat(MAX_HTTP_FORM_BYTES - 10));
+    client.send(post("", &long));
+    assert_eq!(value(&client.answer()).as_deref(), Some("7"));
+    client.send(post("", &(long + "y")));
+    assert_eq!(client.answer().status, 413);
+    assert!(client.has_ended());
+    for (request, wanted) in [
+        (post("Transfer-Encoding: chunked\r\n", ""), 411),
+        (post("Content-Length: 3\r\n", "query=1"), 400),
+        (post("", "query=1").replace("-urlencoded", "-other"), 400),
+        (post("", "query=1").replace("/query ", "/metadata "), 405),
+        (post("", "query=1").replace("POST", "PUT"), 405),
+        (post("", "query=1").replace("/api", "/other"), 404),
+    ] {
+        let mut client = Client::connect(address);
+        client.send(&request);
+        assert_eq!(client.answer().status, wanted, "{request}");
+    }
+    let mut client = Client::connect(address);
+    client.send(post("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
+    client.hang_up_half();
+    assert_eq!(client.answer().status, 400);
+}
+
+#[test]
+fn queries_are_for_those_who_may_scrape() {
+    let (_registry, engine) = engine();
+    let builder = || ListenerBuilder::default().bearer_token("secret").prefix("/in");
+    let closed = builder().query(Arc::new(memory()), Settings::default());
+    let listener = closed.bind(&engine, "127.0.0.1:0").unwrap();
+    for path in ["/api/v1/query?query=1", "/api/v1/labels", "/metrics/aggregated"] {
+        let mut client = Client::connect(listener.local_addr());
+        assert_eq!(client.get(&format!("/in{path}")).status, 401);
+        let head = "Host: test\r\nAuthorization: Bearer secret\r\n";
+        client.send(format!("GET /in{path} HTTP/1.1\r\n{head}\r\n"));
+        assert_eq!(client.answer().status, 200, "{path}");
+    }
+    let mut client = Client::connect(listener.local_addr());
+    client.send(post("", "query=1").replace("/api", "/in/api"));
+    assert_eq!(client.answer().status, 401);
+    // Without a source there is nothing to ask.
+    let open = Listener::bind(&engine, "127.0.0.1:0").unwrap();
+    assert_eq!(get(open.local_addr(), "/api/v1/query?query=1").status, 404);
+}
+
+#[test]
+fn a_hosts_own_server_answers_the_same() {
+    let (_registry, engine) = engine();
+    let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
+    let listener = builder.clone().bind(&engine, "127.0.0.1:0").unwrap();
+    let responder: Responder = builder.responder(&engine).unwrap();
+    for target in [
+        "/api/v1/query?query=a&time=1700000600",
+        "/api/v1/query",
+        "/api/v1/labels",
+        "/metrics/aggregated?time=1700000600",
+    ] {
+        let own = responder.respond("GET", target, []);
+        let served = get(listener.local_addr(), target);
+        assert_eq!((own.status(), own.body()), (served.status, served.body.as_bytes()));
+    }
+    let headers = [("Content-Type", &b"application/x-www-form-urlencoded; charset=utf-8"[..])];
+    let posted = |body: Vec<u8>| responder.respond_with("POST", "/api/v1/query", headers, body);
+    assert!(posted(b"query=2%2B2&time=1".to_vec()).body().ends_with(b"[1,\"4\"]}}"));
+    assert_eq!(posted(vec![b'a'; MAX_HTTP_FORM_BYTES + 1]).status(), 413);
+}
+
+/// As an axum router, below a prefix.
+#[test]
+fn a_router_answers_queries_and_reads_forms() {
+    let (_registry, engine) = engine();
+    let builder = ListenerBuilder::default().prefix("/in");
+    let router = builder.query(Arc::new(memory()), Settings::default()).router(&engine).unwrap();
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_io().build();
+    let runtime = runtime.unwrap();
+    let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+    let address = socket.local_addr().unwrap();
+    runtime.spawn(async move { axum::serve(socket, router).await });
+    let form = |body: &str| {
+        let mut client = Client::connect(address);
+        client.send(post("", body).replace("/api", "/in/api"));
+        client.answer()
+    };
+    let answer = form("query=2*3&time=1");
+    assert!(answer.status == 200 && answer.body.ends_with("[1,\"6\"]}}"), "{answer:?}");
+    assert_eq!(form(&"y".repeat(MAX_HTTP_FORM_BYTES + 1)).status, 413);
+    assert_eq!(kind(&get(address, "/in/api/v1/query")), (400, "bad_data".to_owned()));
+    let values = get(address, "/in/api/v1/label/x/values");
+    assert!(values.body.contains("[\"1\"]"), "{values:?}");
+    assert_eq!(get(address, "/in/metrics/aggregated").status, 200);
+    assert_eq!(get(address, "/in/api/v1/none").status, 404);
+}
+
+#[test]
+fn times_are_seconds_or_rfc3339_and_durations_seconds_or_units() {
+    let (_registry, engine) = engine();
+    let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
+    let responder = builder.responder(&engine).unwrap();
+    let ask = |parameter: &str, text: &str| {
+        let text: String = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
+        let target = format!("/api/v1/query?query=1&{parameter}={text}");
+        let answer = responder.respond("GET", &target, []);
+        (answer.status(), String::from_utf8_lossy(answer.body()).into_owned())
+    };
+    for (text, seconds) in [
+        ("0", "0"),
+        ("1700000000", "1700000000"),
+        ("1700000000.1235", "1700000000.124"),
+        ("1.7e9", "1700000000"),
+        ("-1.5", "-1.500"),
+        ("2023-11-14T22:13:20Z", "1700000000"),
+        ("2023-11-14T22:13:20.123456Z", "1700000000.123"),
+        ("2023-11-15T00:13:20.5+02:00", "1700000000.500"),
+        ("2023-11-14T16:43:20-05:30", "1700000000"),
+        ("0001-01-01T00:00:00Z", "-62135596800"),
+        // What Prometheus's clients write for an open beginning and end.
+        ("-292273086-05-16T16:47:06Z", "-9007199254740.992"),
+        ("292277025-08-18T07:12:54.999999999Z", "9007199254740.992"),
+    ] {
+        let (status, body) = ask("time", text);
+        assert!(status == 200 && body.contains(&format!("[{seconds},")), "{text}: {body}");
+    }
+    for (number, wanted) in [
+        ("0", "0"),
+        ("-0", "-0"),
+        ("0.1", "0.1"),
+        ("NaN", "NaN"),
+        ("Inf", "+Inf"),
+        ("1e300", "1e+300"),
+        ("-1.5e21", "-1.5e+21"),
+        ("1e20", "100000000000000000000"),
+        ("1e-6", "0.000001"),
+        ("1.25e-7", "1.25e-07"),
+        ("5e-324", "5e-324"),
+    ] {
+        let answer = responder.respond("GET", &format!("/api/v1/query?query=vector({number})"), []);
+        let body = String::from_utf8_lossy(answer.body()).into_owned();
+        assert!(body.contains(&format!(",\"{wanted}\"]")), "{number}: {body}");
+    }
+    for text in [
+        "now",
+        "NaN",
+        "inf",
+        "1e30",
+        "2023-11-14",
+        "2023-11-14 22:13:20Z",
+        "2023-13-14T22:13:20Z",
+        "2023-02-29T22:13:20Z",
+        "2023-11-14T24:13:20Z",
+        "2023-11-14T22:13:20",
+        "2023-11-14T22:13:20.Z",
+        "2023-11-14T22:13:20+2:00",
+        "2023-11-14T22:13:20é",
+        "20é3-11-14T22:13:20Z",
+        "+023-11-14T22:13:20Z",
+    ] {
+        assert_eq!(ask("time", text).0, 400, "{text}");
+    }
+    for (text, status) in [
+        ("15", 200),
+        ("0.5", 200),
+        ("1h30m", 200),
+        ("1m1h", 400),
+        ("1e30", 400),
+        ("300y", 400),
+        ("NaN", 400),
+    ] {
+        assert_eq!(ask("timeout", text).0, status, "{text}");
+    }
+}

@@ -1,0 +1,147 @@
+//! Limits on samples, points, lists and the size of responses.
+
+use super::{END, engine, kind, memory, patient, serve};
+use serde_json::Value;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::limits::{
+    MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS, MAX_HTTP_PARAMETERS, MAX_HTTP_QUERY_ANSWER_BYTES,
+    MAX_QUERY_STEPS,
+};
+use tachometer::query::Settings;
+use tachometer::serve::{EndpointAnswer, EndpointError, EndpointRequest};
+use tachometer::{Error, Listener, ListenerBuilder};
+use test_support::http::client::{Client, get};
+use test_support::promql::memory::Memory;
+
+#[test]
+fn time_samples_and_points_are_bounded() {
+    let settings = Settings { max_samples: 100, max_points: 50, ..Settings::default() };
+    let (_engine, _listener, address) = serve(memory(), settings);
+    let ask = |target: &str| kind(&get(address, target));
+    assert_eq!(ask("/api/v1/query?query=a&time=1700000600"), (422, "execution".to_owned()));
+    assert_eq!(
+        ask("/metrics/aggregated?window=10m&time=1700000600"),
+        (422, "execution".to_owned())
+    );
+    assert_eq!(ask("/api/v1/query?query=a&time=1700000600&lookback_delta=10s").0, 200);
+    assert_eq!(ask("/api/v1/query?query=a&lookback_delta=x"), (400, "bad_data".to_owned()));
+    let range = |points: u64| {
+        format!("/api/v1/query_range?query=vector(1)&start=0&end={}&step=1", points - 1)
+    };
+    assert_eq!(ask(&range(51)), (422, "execution".to_owned()));
+    assert_eq!(ask(&range(50)).0, 200);
+    assert_eq!(ask("/api/v1/query?query=a&timeout=0"), (503, "timeout".to_owned()));
+    assert_eq!(ask("/api/v1/query?query=a&timeout=-1"), (503, "timeout".to_owned()));
+    let (_engine, _listener, address) = serve(memory(), Settings::default());
+    assert_eq!(kind(&get(address, &range(MAX_QUERY_STEPS))).0, 200);
+    let beyond = kind(&get(address, &range(MAX_QUERY_STEPS + 1)));
+    assert_eq!(beyond, (400, "bad_data".to_owned()));
+    let many = "x=1&".repeat(MAX_HTTP_PARAMETERS) + "query=1";
+    assert_eq!(kind(&get(address, &format!("/api/v1/query?{many}"))), (400, "bad_data".to_owned()));
+}
+
+#[test]
+fn answers_are_bounded() {
+    let mut memory = Memory::default();
+    for x in 0..300 {
+        memory = memory.with(&[("__name__", "a"), ("x", &x.to_string())], &[(0, 0.123456789)]);
+    }
+    let settings = Settings { lookback: Duration::from_secs(20_000), ..patient() };
+    let (_registry, engine) = engine();
+    let builder = Listener::builder().query(Arc::new(memory), settings);
+    let target =
+        |query: &str| format!("/api/v1/query_range?query={query}&start=0&end=10999&step=1");
+    // A responder has no socket, so that no timeout limits the large responses.
+    let responder = builder.clone().responder(&engine).unwrap();
+    let ask = |query: &str| {
+        let answer = responder.respond("GET", &target(query), []);
+        (answer.status(), String::from_utf8_lossy(answer.body()).into_owned())
+    };
+    let (status, body) = ask("a");
+    assert_eq!(status, 422);
+    assert!(body.contains(r#""errorType":"execution""#), "{body}");
+    assert!(body.contains(&MAX_HTTP_QUERY_ANSWER_BYTES.to_string()), "{body}");
+    let assert_complete = |status: u16, body: &str, series: usize| {
+        let points = body.matches("\"0.123456789\"").count();
+        assert_eq!((status, points, &body[body.len() - 5..]), (200, series * 11_000, "]}]}}"));
+    };
+    let (status, body) = ask("topk(100,a)");
+    assert_complete(status, &body, 100);
+
+    // A listener writes a response of more than 1 MiB in pieces while it sends them.
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let mut client = Client::connect(listener.local_addr());
+    let answer = client.get(&target("a%7Bx=~%22%5B0-9%5D%22%7D"));
+    assert_complete(answer.status, &answer.body, 10);
+    assert!(answer.body.len() > 2 << 20);
+    let length = answer.header("Content-Length").and_then(|length| length.parse().ok());
+    assert_eq!(length, Some(answer.body.len()));
+    assert_eq!(client.get("/health").status, 200);
+}
+
+#[test]
+fn a_limit_cuts_lists_and_says_so() {
+    let memory = memory().with(&[("__name__", "b"), ("y", "2")], &[(END * 1_000, 1.0)]);
+    let (_engine, _listener, address) = serve(memory, Settings::default());
+    let all = "match[]=%7B__name__!=%22%22%7D";
+    for path in ["series", "labels", "label/__name__/values"] {
+        let ask = |limit: &str| -> Value {
+            let answer = get(address, &format!("/api/v1/{path}?{all}&limit={limit}"));
+            serde_json::from_str(&answer.body).unwrap()
+        };
+        let cut = ask("1");
+        assert_eq!(cut["data"].as_array().unwrap().len(), 1, "{cut}");
+        assert_eq!(cut["warnings"][0], "results truncated due to limit");
+        let whole = ask("0");
+        assert!(whole["data"].as_array().unwrap().len() >= 2 && whole.get("warnings").is_none());
+        assert_eq!(ask("-1")["errorType"], "bad_data");
+    }
+}
+
+#[test]
+fn endpoints_of_the_hosts_own_have_free_paths_and_bounded_answers() {
+    let (_registry, engine) = engine();
+    let with = |paths: &[String]| {
+        let add = |builder: ListenerBuilder, path: &String| {
+            builder.endpoint(path, |_| Ok(EndpointAnswer::json("{}")))
+        };
+        paths.iter().fold(Listener::builder(), add).responder(&engine)
+    };
+    for path in
+        ["", "/", "nodes", "/nodes/", "//nodes", "/a b", "/a?b", "/metrics", "/api/v1/query"]
+    {
+        assert!(with(&[path.to_owned()]).is_err(), "{path}");
+    }
+    for path in ["/api/v1/bundles", "/api/v1/live", "/api/v1/rules", "/page/app.js"] {
+        let error = with(&[path.to_owned()]).unwrap_err().to_string();
+        assert!(error.contains(path) && error.contains("a built-in route"), "{error}");
+    }
+    let error = with(&["/api/v1/nodes", "/api/v1/nodes"].map(str::to_owned)).unwrap_err();
+    assert!(error.to_string().contains("already registered"), "{error}");
+    let mut all: Vec<_> = (0..MAX_HTTP_ENDPOINTS).map(|at| format!("/nodes/{at}")).collect();
+    assert!(with(&all).is_ok());
+    all.push("/one/more".to_owned());
+    let error = with(&all).unwrap_err();
+    assert!(matches!(error, Error::TooMany { limit: MAX_HTTP_ENDPOINTS, .. }), "{error}");
+
+    let huge =
+        |_: &EndpointRequest<'_>| Ok(EndpointAnswer::json("x".repeat(MAX_HTTP_ANSWER_BYTES + 1)));
+    let echo = |request: &EndpointRequest<'_>| {
+        let text = request.parameter("text");
+        let text = text.ok_or_else(|| EndpointError::BadRequest("no text".to_owned()))?;
+        Ok(EndpointAnswer::new("text/plain", text))
+    };
+    let builder = Listener::builder().endpoint("/huge", huge).endpoint("/echo", echo);
+    let responder = builder.responder(&engine).unwrap();
+    let ask = |target: &str| {
+        let answer = responder.respond("GET", target, []);
+        (answer.status(), String::from_utf8_lossy(answer.body()).into_owned())
+    };
+    assert_eq!(ask("/echo?text=a%20b"), (200, "a b".to_owned()));
+    for (target, status, kind) in [("/echo", 400, "bad_data"), ("/huge", 422, "execution")] {
+        let answer = ask(target);
+        assert!(answer.0 == status && answer.1.contains(kind), "{answer:?}");
+    }
+    assert_eq!(ask("/nothing").0, 404);
+}
