@@ -1,61 +1,59 @@
-//! Starts the requests of targets that share a server in the order in which they became due.
+//! Makes targets that share a server connect in the order in which they became due.
+//!
+//! A request waits only until the previous one has connected, so it does not wait for a server that
+//! is slow to read or to respond.
 
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long a request waits for the previous one to end. After that they run concurrently.
-const HEAD_START: Duration = Duration::from_millis(50);
+/// How long a request waits for a previous one that cannot connect. These waits run concurrently.
+const MAX_WAIT: Duration = Duration::from_secs(2);
 
-/// The queue of requests to one server. It holds only the last request's channel, which gets a
-/// message when that request starts and closes when it ends.
+/// The queue of requests to one server. It holds only the last request's channel, which closes when
+/// that request has connected or failed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Order(Arc<Mutex<Option<Receiver<()>>>>);
 
-/// A request's place in an [`Order`]. Drop it when the request has ended.
+/// A request's place in an [`Order`].
 #[derive(Debug)]
 pub(super) struct Ticket {
     previous: Option<Receiver<()>>,
-    started: Sender<()>,
+    next: Sender<()>,
 }
 
 impl Order {
     pub(super) fn ticket(&self) -> Ticket {
-        let (started, receiver) = channel();
+        let (next, receiver) = channel();
         let previous = self.0.lock().unwrap_or_else(PoisonError::into_inner).replace(receiver);
-        Ticket { previous, started }
+        Ticket { previous, next }
     }
 }
 
 impl Ticket {
-    /// Waits until the previous request has ended or has had its head start.
-    pub(super) fn wait(&self) {
-        if let Some(previous) = self.previous.as_ref().filter(|previous| previous.recv().is_ok()) {
-            let _ = previous.recv_timeout(HEAD_START);
+    /// Waits for this request's turn, for no longer than its own `timeout`. Dropping the result
+    /// starts the next request.
+    pub(super) fn wait(self, timeout: Duration) -> Sender<()> {
+        if let Some(previous) = self.previous {
+            let _ = previous.recv_timeout(timeout.min(MAX_WAIT));
         }
-        let _ = self.started.send(());
+        self.next
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::mpsc::TryRecvError;
 
     #[test]
-    fn a_request_starts_after_the_previous_one_even_if_that_never_ends() {
+    fn a_request_starts_even_if_the_previous_one_never_connects() {
         let order = Order::default();
-        let (first, second) = (order.ticket(), order.ticket());
-        let (started, starts) = channel();
-        std::thread::scope(|scope| {
-            let started = &started;
-            scope.spawn(move || {
-                second.wait();
-                started.send("second").unwrap();
-            });
-            std::thread::sleep(HEAD_START * 2);
-            started.send("first").unwrap();
-            first.wait();
-        });
-        assert_eq!(starts.try_iter().collect::<Vec<_>>(), ["first", "second"]);
+        let (_first, second, third) = (order.ticket(), order.ticket(), order.ticket());
+        let connecting = second.wait(Duration::from_millis(1));
+        let turn = third.previous.unwrap();
+        assert_eq!(turn.try_recv(), Err(TryRecvError::Empty));
+        drop(connecting);
+        assert_eq!(turn.try_recv(), Err(TryRecvError::Disconnected));
     }
 }

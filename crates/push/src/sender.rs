@@ -138,12 +138,15 @@ impl Sender {
         let transport = sender.transport.clone();
         let run = move || {
             for (payload, ticket) in queue {
-                ticket.wait();
+                let next = ticket.wait(timeout);
+                transport.dialer().inspect(|dialer| dialer.drop_on_connect(Some(next)));
                 let _working = Working::begin(Work::Pushes);
                 let outcome = catch_unwind(AssertUnwindSafe(|| transport.send(&payload, timeout)))
                     .unwrap_or_else(|_| {
                         Outcome::Failed(Failure::Panic, "the client panicked".to_owned())
                     });
+                // The attempt may have failed before it connected.
+                transport.dialer().inspect(|dialer| dialer.drop_on_connect(None));
                 // This only fails once the pusher has stopped.
                 let _ = events.send(Event::Finished(lane, outcome));
             }

@@ -11,7 +11,7 @@ use crate::url::{Authority, Url};
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
 use tachometer_engine::Error;
 
 /// Connects to one server.
@@ -28,6 +28,7 @@ pub struct Dialer {
     failures: AtomicU64,
     latest: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
+    on_connect: Mutex<Option<mpsc::Sender<()>>>,
 }
 
 tachometer_engine::debug! { Dialer { target } }
@@ -54,6 +55,7 @@ impl Dialer {
             failures: AtomicU64::new(0),
             latest: Mutex::default(),
             is_aborted: AtomicBool::new(false),
+            on_connect: Mutex::default(),
         }
     }
 
@@ -143,7 +145,13 @@ impl Dialer {
         Err(Failure::new(Why::Connect, format!("cannot connect to {whom}{last}")))
     }
 
+    /// Replaces the sender that is dropped as soon as the next TCP connection is established.
+    pub fn drop_on_connect(&self, sender: Option<mpsc::Sender<()>>) {
+        *self.on_connect.lock().unwrap_or_else(PoisonError::into_inner) = sender;
+    }
+
     fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
+        self.drop_on_connect(None);
         // A failure only adds latency.
         let _ = stream.set_nodelay(true);
         let stream = Arc::new(stream);

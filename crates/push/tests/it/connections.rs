@@ -6,8 +6,9 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use tachometer::{Listener, Pusher, Target};
+use tachometer::{Engine, Listener, Pusher, Registry, Target, TextEncoder};
 use test_support::http::tools;
+use test_support::loopback::NEVER;
 use test_support::process::{run_in, this_test};
 use test_support::push::authority::{self, Authority, Identity, NOW};
 use test_support::push::fake::{Fake, say, wait_until};
@@ -305,4 +306,32 @@ fn otlp_targets_and_proxies_follow_the_environment() {
         }
     });
     assert!(log.is_none_or(|log| log.contains("OTEL_EXPORTER_OTLP_TIMEOUT has an invalid value")));
+}
+
+#[test]
+fn targets_of_one_server_connect_in_order_without_waiting_for_responses() {
+    let registry = Registry::new();
+    registry.counter("n_total", "N.").unwrap().inc();
+    let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let paths: Vec<_> = (0..32).map(|number| format!("/{number}")).collect();
+    let mut builder = Pusher::builder(&engine).flush_within(NEVER);
+    for path in &paths {
+        let url = format!("http://{}{path}", server.local_addr().unwrap());
+        builder = builder
+            .target(path, Target::http(url, TextEncoder::new()).every(NEVER).time_limit(NEVER));
+    }
+    let pusher = builder.start().unwrap();
+    let flush = std::thread::spawn(move || pusher.stop());
+
+    // No request is answered until all have arrived.
+    let mut connections: Vec<_> =
+        paths.iter().map(|_| BufReader::new(server.accept().unwrap().0)).collect();
+    for (connection, path) in connections.iter_mut().zip(&paths) {
+        let mut line = String::new();
+        connection.read_line(&mut line).unwrap();
+        assert_eq!(line, format!("POST {path} HTTP/1.1\r\n"));
+        connection.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").unwrap();
+    }
+    assert!(flush.join().unwrap().is_complete());
 }
