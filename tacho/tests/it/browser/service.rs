@@ -67,3 +67,26 @@ fn the_page_is_only_healthy_while_nothing_is_pending_firing_degraded_or_unknown(
     process.stop_listening();
     browser.wait_for_health("unknown");
 }
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_component_is_unknown_until_one_of_its_alerting_rules_has_data() {
+    let rule = "{alert: QueueLong, expr: queue > 5, labels: {component: orders}}";
+    let file = RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rule}]}}]"));
+    let registry = Registry::new();
+    let mut process = Process::start(&registry, file.expect("rules"), true);
+    process.advance(1);
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    let text = browser.wait("the chip", |browser| browser.text("#health .chip.unknown"));
+    assert_eq!(text, "orders unknown");
+    let title = browser.run("return document.querySelector('#health .chip.unknown').title");
+    assert_eq!(title, "None of its alerting rules has data.");
+
+    registry.gauge("queue", "Orders that are waiting.").expect("a gauge").set(1.0);
+    process.advance(1);
+    browser.wait("the healthy chip", |browser| {
+        browser.text("#health .chips").filter(|text| text.contains("orders healthy"))
+    });
+    assert_eq!(browser.count("#health .chip.unknown"), 0);
+}
