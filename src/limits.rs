@@ -1,151 +1,206 @@
-//! The engine's limits, what happens when each is reached, and where that is reported.
+//! The limits of tachometer, what happens when each is reached, and where that is reported.
 //!
 //! A limit at which data is dropped, or a rule cannot be evaluated, also degrades monitoring: one line is logged when that starts and
 //! one when it ends, `/health` lists it under `degraded`, and `tachometer_degradations` counts it. The application stays ready.
 //!
+//! A limit whose name starts with `DEFAULT_` can be configured. "An error" is returned to the caller and names the limit.
+//!
+//! # Recording and snapshots
+//!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`ARENA_BYTES`] of one thread, or the part of it that is writable so far | updates go to the storage that all threads share, which is slower but loses nothing | `tachometer_overflow_records_total` |
-//! | [`ARENA_BYTES`] and [`MAX_SHARDS`], for exemplars | the value is recorded and its exemplar is dropped | `tachometer_dropped_exemplars_total` |
-//! | [`MAX_SHARDS`] threads alive at once | further threads record in the shared storage, and [`prepare_thread`](crate::prepare_thread) returns an error | `tachometer_overflow_records_total` |
-//! | [`MAX_SCALARS`], [`MAX_HISTOGRAMS`] in the process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | registration returns [`Error::TooMany`](crate::Error::TooMany); new label values of a family go to its overflow series | the error, `tachometer_overflow_series_records_total` |
-//! | [`BATCH_VALUES`] of one [`record_all`](crate::Histogram::record_all) | the remaining values may be in a later snapshot | nowhere: nothing is lost |
-//! | the system has no memory for a histogram's buckets | the observation is lost | `tachometer_lost_records_total` |
-//! | series of one family ([`DEFAULT_FAMILY_LIMIT`]) | further label sets share the series `overflow="true"` | `tachometer_overflow_series_records_total` |
-//! | [`MAX_FAMILY_LIMIT`] that a registry's settings can give, [`MAX_SAMPLE_EVERY`] | an error when they are made; a sampler takes the limit | the error |
-//! | [`MAX_LABELS`], [`MAX_NAME_BYTES`], [`MAX_HELP_BYTES`] | registration returns an error that names the limit | the error |
-//! | [`MAX_LABEL_VALUE_BYTES`] | an error at registration; a family's value goes to its overflow series | `tachometer_overflow_series_records_total` |
-//! | [`DEFAULT_CUT_TIMEOUT`], unless set, for a thread that blocks or spins inside an update or a group | the snapshot is published as incomplete, with every finished update | `tachometer_incomplete_cuts_total` |
-//! | [`MAX_PREEMPTION`] beyond that timeout, for a thread that is waiting for a CPU | the same | `tachometer_incomplete_cuts_total` |
-//! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | the group writes its updates directly, and the cut repeats if it overlaps the group; if that keeps happening, the snapshot is incomplete | `tachometer_incomplete_cuts_total` |
-//! | [`MAX_STRAGGLERS`] threads that an incomplete snapshot names | the others are only counted | `tachometer_moving_shards_total` |
-//! | [`STRAGGLER_SERIES`] for the names of such threads, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread continues | further names share the series `overflow="true"` | `tachometer_overflow_series_records_total` |
-//! | [`CALLBACK_TIMEOUT`] for a gauge's callback or one that runs before snapshots | snapshots continue without it, and its gauge is NaN until it returns | `tachometer_degradations` |
-//! | [`MAX_BLOCKED_CALLBACKS`] of an engine, or a quarter of that for one metric | the other callbacks of the engine or metric are skipped | `tachometer_degradations` |
-//! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a problem that keeps returning | monitoring is no longer reported as degraded | the log |
-//! | [`CLOCK_TOLERANCE`] that the system's clock is off, for less than [`CLOCK_PATIENCE`] | the engine's time goes on | `tachometer_clock_jumps_total` |
-//! | [`CLOCK_SLEW`] that the system's clock is behind | the engine's time steps back, as a tenth slower would take days | `tachometer_clock_off_seconds` |
-//! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries, answers and pages, unless a [`Budget`](crate::Budget) says otherwise | cached scrape responses are dropped, then 503 for whoever asks for more; a part is left to rules, and one to pages | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |
-//! | [`MIN_BUDGET_MEMORY`], [`MIN_BUDGET_PROCESSOR`] of a budget | applying it returns an error | the error |
-//! | a budget of processor time | queries wait, then rules are evaluated and histories get rows less often, each at least every [`LONGEST_STEP`] | `/stats`, `tachometer_processor_seconds_total` |
-//! | [`MAX_REJECTED`] refused static handles | further ones share the last entry | `tachometer_rejected_registrations` |
-//! | [`METRICS_THREAD_HANDLES`] that a thread remembers (feature `metrics`) | the macro finds the handle in the recorder's own table: slower | nowhere |
-//! | [`MAX_OPENRAFT_MARKS`] along a log (features `openraft` and `raft`) | each stands for twice the time: ages and weights within it are less exact | nowhere: nothing is lost |
-//! | [`MAX_CONFIG_BYTES`] of a configuration file | it is refused | the error |
-//! | [`MAX_SECRET_BYTES`] of a file with a secret, [`MAX_PEM_BYTES`] of a PEM file | it is refused | the error |
-//! | [`MIN_DECODED_BYTES`] plus [`MAX_INPUT_EXPANSION`] times its size, at most [`MAX_DECODED_BYTES`], of memory for a backend's response | it is refused | `tachometer_backend_calls_total`, the error |
-//! | the same for a source's page, plus [`SOURCE_SERIES_BYTES`] for each series that it may give | the poll fails | `tachometer_source_failures_total` |
-//! | [`MAX_SOURCES`], [`MAX_SOURCE_NAME_BYTES`] (feature `source`, as all of the following) | adding one returns an error | the error |
-//! | [`MIN_SOURCE_TIME`], [`MAX_SOURCE_TIME`] of intervals and time limits | adding the source returns an error | the error |
-//! | [`DEFAULT_SOURCE_TIME_LIMIT`] for a poll, unless set | it has failed; what it still gives counts for nothing, and it is not polled again before it returns | `tachometer_source_failures_total{reason="timeout"}` |
-//! | [`DEFAULT_SOURCE_BYTES`] of a poll, unpacked, unless set | it has failed | `tachometer_source_failures_total{reason="too_large"}` |
-//! | [`DEFAULT_SOURCE_SERIES`] of a source, unless set | its poll has failed | `tachometer_source_failures_total{reason="too_many_series"}` |
-//! | [`MAX_NAME_BYTES`], [`MAX_LABELS`], [`MAX_LABEL_VALUE_BYTES`] of a series that a source gives | the series is left out, for the engine and for receivers | `tachometer_source_left_out_total{reason="invalid"}` |
-//! | [`MAX_HELP_BYTES`] of a help that a source gives | the engine shows its beginning | nowhere |
-//! | [`SOURCE_STALE_INTERVALS`] without a completed poll, or one failed poll, unless `stale_after` is set | the series of the source end | `tachometer_source_age_seconds` |
-//! | [`MAX_MAPPING_METRICS`], [`MAX_MAPPING_STEPS`] of a mapping of JSON | making it returns an error | the error |
-//! | [`MAX_SOURCE_MESSAGE_BYTES`] of what a server or command says | an error shows its beginning, or its end | nowhere |
-//! | [`MAX_OTLP_ATTRIBUTES`] of a resource or scope, [`MIN_OTLP_BUCKETS`] | `OtlpEncoder`'s setter returns an error that names the limit | the error |
-//! | [`DEFAULT_REMOTE_WRITE_BUCKETS`] of a native histogram by remote write, unless set | its buckets become twice as wide until they are few enough; count and sum stay exact | the histogram's `schema` |
-//! | [`MAX_OTLP_REQUEST_BYTES`] of a request that a target pushes | the rest goes into another request | `tachometer_push_sent_total` |
-//! | [`DEFAULT_OTLP_BUCKETS`] of a histogram's point, unless set | its buckets become twice as wide until they are few enough; count, sum and extremes stay exact | the point's `scale` |
-//! | [`MAX_KEPT_BYTES`] of an encoder | further histograms that did not change are encoded again each time | nowhere: the pages are the same |
-//! | [`DEFAULT_REMOTE_WRITE_SERIES`], [`DEFAULT_REMOTE_WRITE_BYTES`] of a remote write request | the rest goes into another request | the number of requests |
-//! | [`MAX_REMOTE_WRITE_MARKERS`] that a remote write target is still to get | those that ended first are not sent: such series end when the receiver's lookback is over | nowhere |
-//! | [`MAX_HTTP_CONNECTIONS`] at once (feature `http`, as all of the following) | further ones get 503 and are closed, or only closed past [`MAX_HTTP_REFUSALS`] | `tachometer_http_connections_refused_total` |
-//! | [`MAX_HTTP_HEADER_BYTES`], [`MAX_HTTP_HEADERS`] of a request | 431, and the connection is closed | `tachometer_http_requests_total{code="431"}` |
-//! | [`HTTP_HEADER_TIMEOUT`] for a request | 408, and the connection is closed | `tachometer_http_requests_total{code="408"}` |
-//! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] of a connection | it is closed | `tachometer_http_connections_closed_total` |
-//! | [`MAX_HTTP_FILTERS`] of one scrape | 400 | `tachometer_http_requests_total{code="400"}` |
-//! | [`MAX_RECEIVED_BUCKET_LISTS`] lists of bucket bounds from other processes | further histograms are exported with the default bounds | a warning in the log |
-//! | [`MAX_ENDED_SUMS`] sums over a label that contain ended series | those without a live series are no longer exported | `tachometer_degradations` |
-//! | [`MAX_HTTP_RENDERS`] different pages at once | further scrapes wait for the next turn | – |
-//! | [`MAX_HTTP_PAGES`] being sent at once | the connections that still read the oldest are closed | `tachometer_http_connections_closed_total{limit="pages"}` |
-//! | [`MAX_HTTP_QUERIES`] queries at once (features `http` and `promql`, as all of the following) | further ones get 503 `unavailable` | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
-//! | [`MAX_HTTP_FORM_BYTES`] of a call's body | 413, and the connection is closed | `tachometer_http_requests_total{code="413"}` |
-//! | [`MAX_HTTP_PARAMETERS`] of a call | 400 | `tachometer_http_requests_total{code="400"}` |
-//! | [`MAX_HTTP_ANSWER_BYTES`] of a call's answer, [`MAX_HTTP_QUERY_ANSWER_BYTES`] of a query's | 422 | `tachometer_http_requests_total{code="422"}` |
-//! | [`MAX_HTTP_ENDPOINTS`] of the host's own | an error at `bind` | nowhere: the caller is told |
-//! | [`HTTP_LEAVE_PATIENCE`] after a client closed, or its half of the connection | its query ends; whoever still reads gets 503 `canceled` | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
-//! | [`HTTP_QUERY_GRACE`] after a query's time limit | 503 `timeout`, and the connection is closed | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
-//! | [`HTTP_BACKEND_THREADS`] calls to a query backend at once (feature `backend`, as the following) | further ones wait | nowhere: they are answered |
-//! | [`DEFAULT_QUERY_TIME_LIMIT`], [`MAX_HTTP_ANSWER_BYTES`] of a backend's answer, unless set | 503 `timeout`, 422 `execution` | `tachometer_backend_calls_total{outcome="timeout"}`, `{outcome="too_large"}` |
-//! | [`MAX_BACKEND_WINDOW_MS`] of samples that are fetched | what is older is not seen | nowhere |
-//! | [`MAX_QUANTILES`] of an encoder | an error when it is set up | the error |
-//! | [`MAX_INFLUX_KEY_BYTES`], [`MAX_GRAPHITE_PATH_BYTES`] of a series | it goes by its name and a hash of its labels | the tag `collision` |
-//! | [`STATSD_DATAGRAM_BYTES`] of a datagram | a datagram ends at a line; a series too long for one goes by its name and a hash of its labels | the tag `collision` |
-//! | [`MAX_STATSD_LINES`] of a histogram in one delta | its buckets are combined until they fit | nowhere: counts stay exact |
-//! | [`MAX_JSON_BYTES`], [`MAX_JSON_COUNT`] of a page that is read (feature `json`) | an error that says where | the error |
-//! | [`MAX_DECODED_BYTES`] of memory for a JSON snapshot, [`MAX_JSON_MEMBERS`] labels of one of its series | it is refused before that memory is allocated | the error |
-//! | [`MAX_PUSH_TARGETS`] of a pusher (feature `push`, as all of the following) | starting it returns an error | the error |
-//! | [`MAX_PUSH_GONE_SERIES`] that went while a target was away | what further ones had in the end is not sent | `tachometer_push_dropped_total{reason="gone"}` |
-//! | a target's spool: [`DEFAULT_PUSH_SPOOL_ENTRIES`], [`DEFAULT_PUSH_SPOOL_BYTES`], at most [`MAX_PUSH_SPOOL_BYTES`] | the oldest payload is dropped | `tachometer_push_dropped_total{reason="full"}` |
-//! | a payload larger than its spool | it is dropped | `tachometer_push_dropped_total{reason="too_large"}` |
-//! | [`DEFAULT_PUSH_TIME_LIMIT`] for an attempt | it ends, and is made again after a pause of [`DEFAULT_PUSH_RETRY_FIRST`] to [`DEFAULT_PUSH_RETRY_LONGEST`] | `tachometer_push_failures_total{reason="timeout"}` |
-//! | [`PUSH_DATAGRAMS_AT_ONCE`] | the next ones follow after [`PUSH_DATAGRAMS_PAUSE`] | `tachometer_push_duration_seconds` |
-//! | [`MAX_PUSH_RETRY_AFTER`] that a server asks for | the pause is this long and no longer | `tachometer_push_failures_total{reason="status"}` |
-//! | [`MAX_PUSH_RESPONSE_HEAD_BYTES`] of a response's headers, [`MAX_PUSH_RESPONSE_HEADERS`] of a proxy's | the attempt ends, and is made again | `tachometer_push_failures_total{reason="malformed"}` |
-//! | [`MAX_PUSH_LINES_BYTES`] of a request in a line-based format | the rest goes into another request | `tachometer_push_sent_total` |
-//! | [`MAX_PUSH_RESPONSE_BYTES`] of a response's body | the rest is not read; the status stands | nowhere: nothing is lost |
-//! | [`MAX_PUSH_MESSAGE_BYTES`] of what a server says about points that it rejects | the rest of the message is cut off | nowhere: the points are counted |
-//! | [`DEFAULT_PUSH_FLUSH_LIMIT`] for the last flush | what is left is dropped, or stays in the spool's file | `tachometer_push_dropped_total{reason="shutdown"}`, and `Flush` |
-//! | [`DEFAULT_HISTORY_BYTES`] of a history, or a quarter of the control group's limit, unless set (feature `history`) | retention is shortened; series are refused once they take two thirds, and those that rules read have priority | health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
-//! | [`HISTORY_GAP`] between two generations of a history | in a longer gap rows do not age | [`Window::longest_gap`](crate::history::Window::longest_gap) |
-//! | [`HISTORY_PATIENCE`] to read what a history's directory has | readers have what is there by then | `tachometer_history_log_replay_seconds` |
-//! | [`DEFAULT_HISTORY_DISK_BYTES`] of a history's directory, unless set (feature `history`, as the next three) | the oldest segment of the coarsest tier is deleted, then of finer ones | health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
-//! | [`MAX_HISTORY_QUEUE_ROWS`], [`MAX_HISTORY_QUEUE_BYTES`] that wait for the disk | rows are not written until it has caught up | health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
-//! | [`MAX_HISTORY_RECORD_BYTES`] of one row | it is not written | health, the log, `tachometer_history_log_dropped_rows_total{reason="failed"}` |
-//! | [`MAX_HISTORY_DAMAGE`] reports of damage | further damage is skipped without one | `tachometer_history_log_damaged_segments` |
-//! | [`MAX_QUERY_BYTES`], [`MAX_QUERY_OPERATIONS`], [`MAX_QUERY_DEPTH`], [`MAX_QUERY_REGEXES`], [`MAX_QUERY_REGEX_BYTES`] of a PromQL query (feature `promql`, as all of the following) | it is refused | the error |
-//! | [`DEFAULT_QUERY_TIME_LIMIT`], [`DEFAULT_QUERY_SAMPLES`], [`DEFAULT_QUERY_BYTES`] of memory for a request, over all of its parts | it ends with an error that says what to ask instead | the error |
-//! | [`DEFAULT_QUERY_POINTS`], [`MAX_QUERY_STEPS`], [`MAX_QUERY_SUBSTEPS`] of an evaluation | the same | the error |
-//! | [`MAX_RULE_FILES`] of a configuration | it is refused | the error |
-//! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] of a rule file (feature `rules`, as all of the following) | it is refused | the error |
-//! | [`MAX_RULE_FILES_EXPANDED_BYTES`] of all rule files of a configuration | the configuration is refused | the error |
-//! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] of a template's expansion | the text is the error, in its place | the text itself |
-//! | [`MAX_RULE_ALERTS`] of one alerting rule | as at its group's `limit`, the alerts that are there stay, new ones are left out, and the rule counts as failed | health, the log, `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
-//! | [`MAX_RECORDED_SERIES`] of all rules together | further series are not kept for later rules; the caller still gets them | health, the log, `Rules::dropped` |
-//! | [`MAX_RECORDED_BYTES`] of all rules together | the oldest recorded samples are dropped, and then further series | health, the log |
-//! | [`MAX_ALERT_TIME`] of a threshold of alerts | it is refused | the error |
-//! | [`MAX_SILENCES`] | a further one is refused | the error |
-//! | [`RULE_OVERDUE_INTERVALS`] without a generation (features `rules` and `history`, as all of the following) | rules are evaluated at the clock's time, each interval | `tachometer_rule_overdue_evaluations_total` |
-//! | [`RULE_METRICS_PERIOD`] between two looks for the metrics that a rule misses | a metric that comes later ends the note so much later, unless the rule has a result | nowhere: nothing is lost |
-//! | [`RULE_STATE_PERIOD`], [`RULE_STATE_REFRESH`] between two writes of the rules' state | it is written later | nowhere: nothing is lost while the process runs |
-//! | [`MAX_RULE_STATE_BYTES`] of the rules' state | it is not written; of a file, it is set aside as damaged | `tachometer_rule_state_failures_total` |
-//! | [`MAX_RULE_EVENTS`], [`MAX_RULE_EVENT_BYTES`] that are kept for streams of events (feature `http`, as all of the following) | the oldest go; who wanted them is told how many, or is closed if it reads too slowly | `tachometer_http_connections_closed_total{limit="slow"}` |
-//! | [`MAX_HTTP_EVENT_STREAMS`] at once | further ones get 503 | `tachometer_http_requests_total{path="/api/v1/events",code="503"}` |
-//! | [`HTTP_EVENT_BATCH_BYTES`] for a stream of events at a time | the rest comes when those have gone | nowhere: nothing is lost |
-//! | [`HTTP_EVENT_HEARTBEAT`] without an event | the stream has a comment | nowhere |
-//! | [`MAX_HTTP_LIVE_STREAMS`] of the live page at once (feature `page`, as all of the following) | further ones get 503 | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
-//! | [`MAX_HTTP_LIVE_QUERIES`] of one stream | 400 | `tachometer_http_requests_total{path="/api/v1",code="400"}` |
-//! | [`MAX_HTTP_LIVE_SHARED`] answers of one moment that streams share | further ones are evaluated for each stream | nowhere: nothing is lost |
-//! | [`HTTP_LIVE_TIME_LIMIT`] for the queries of a tick | those that are left say so in the tick | the tick |
-//! | [`HTTP_LIVE_GAP`], [`HTTP_LIVE_BACKEND_GAP`] between two ticks | generations in between have none | nowhere: the next has the newest values |
-//! | [`HTTP_LIVE_PATIENCE`] without a generation | there is a tick all the same, which says how old the data are | nowhere |
-//! | [`MAX_HEATMAP_COLUMNS`] of a heat map | 400 | `tachometer_http_requests_total{path="/api/v1",code="400"}` |
-//! | [`MAX_HEALTH_COMPONENTS`] of a health report (feature `health`, as all of the following) | alerts of further ones count for `other`; a builder's setting is refused | `tachometer_health_left_out{what="components"}`, the report, the error |
-//! | [`MAX_HEALTH_ISSUES`] of each list of a component | the worst and oldest are shown; the others count all the same | `tachometer_health_left_out{what="issues"}`, and the report |
-//! | [`MAX_HEALTH_TEXT_BYTES`] of a text in it | it is cut, and ends with `…` | the text itself |
-//! | [`MAX_HEALTH_CHECKS`], [`MAX_HEALTH_NAME_BYTES`] of a component's or check's name, [`MIN_HEALTH_INTERVAL`] | starting returns an error; an alert's component of a longer name is `other` | the error, the report |
-//! | [`MAX_NOTIFY_ENDPOINTS`] of a notifier (feature `notify`, as all of the following) | starting it returns an error | the error |
-//! | [`DEFAULT_NOTIFY_QUEUE`] alerts that wait for a handler, unless set | the oldest that say only that alerts resolved are dropped, then the oldest | `tachometer_notify_dropped_total{reason="full"}` |
-//! | [`MAX_NOTIFY_BATCH`] alerts of a request to Alertmanager | the rest goes into further requests | nowhere: nothing is lost |
-//! | [`MAX_WEBHOOK_ALERTS`] of a webhook's message | changed alerts go into further messages; of others, the message says how many it lacks | `truncatedAlerts` of the message |
-//! | [`DEFAULT_NOTIFY_TIME_LIMIT`] for an attempt | it ends, and is made again after a pause of [`DEFAULT_NOTIFY_RETRY_FIRST`] to [`DEFAULT_NOTIFY_RETRY_LONGEST`] | `tachometer_notify_failures_total{reason="timeout"}` |
-//! | [`MAX_NOTIFY_RETRY_AFTER`] that a server asks for | the pause is this long and no longer | `tachometer_notify_failures_total{reason="status"}` |
-//! | [`MAX_NOTIFY_MESSAGE_BYTES`] of what a server says when it fails | the rest is not read | nowhere: the status stands |
-//! | [`MAX_NOTIFY_LINE_BYTES`] of a line in the log | values of labels and annotations after that are left out, and the line ends in `cut=true` | the line itself |
-//! | [`DEFAULT_NOTIFY_FLUSH_LIMIT`] for the last flush | what waits is dropped | `tachometer_notify_dropped_total{reason="shutdown"}`, and `notify::Flush` |
-//! | [`MIN_LOAD_RATE`], [`MAX_LOAD_RATE`] of a load (feature `testing`, as all of the following) | it is refused | the error |
-//! | [`MAX_NETWORK_NODES`], [`MAX_NETWORK_PARTITIONS`] of a test's network | it is refused | the error |
-//! | [`MAX_TEST_LINES`] of what an assertion lists | the rest is counted | the message |
-//! | [`MAX_WAITED_VALUES`] that a wait in vain tells | those in the middle are left out | the message, `testing::Waited::left_out` |
-//! | [`MAX_ARTIFACT_EVENTS`] of a run (features `testing` and `json`, as all of the following) | the first half stays, of the others the latest | `dropped_events` of the artifact |
-//! | [`MAX_ARTIFACT_READINGS`] of its memory | every second one goes, but for the first and the latest | nowhere: they lie further apart |
-//! | [`MAX_ARTIFACT_FACTS`] | further ones are left out | `dropped_facts` of the artifact |
-//! | [`MAX_ARTIFACT_TEXT_BYTES`] of a text in it | it is cut, and ends with `…` | the text itself |
-//! | [`MAX_JSON_BYTES`] of an artifact, [`MAX_DECODED_BYTES`] of its metrics in memory | its metrics are left out | `metrics_left_out` of the artifact |
-//! | [`ARTIFACT_PERIOD`] between two writes | what came meanwhile goes out with the next | nowhere: nothing is lost, but to a SIGKILL |
+//! | [`ARENA_BYTES`] of one thread, or the part of it that is writable so far | Updates go to the storage that all threads share, which is slower but loses nothing. | `tachometer_overflow_records_total` |
+//! | [`ARENA_BYTES`] and [`MAX_SHARDS`], for exemplars | The value is recorded and its exemplar is dropped. | `tachometer_dropped_exemplars_total` |
+//! | [`MAX_SHARDS`] live threads | Further threads record in the shared storage, and [`prepare_thread`](crate::prepare_thread) returns an error. | `tachometer_overflow_records_total` |
+//! | [`MAX_SCALARS`] and [`MAX_HISTOGRAMS`] per process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | Registration returns [`Error::TooMany`](crate::Error::TooMany). New label values of a family go to its overflow series. | An error, `tachometer_overflow_series_records_total` |
+//! | [`BATCH_VALUES`] per [`record_all`](crate::Histogram::record_all) | The remaining values may appear in a later snapshot. | – |
+//! | The system has no memory for a histogram's buckets | The observation is lost. | `tachometer_lost_records_total` |
+//! | [`DEFAULT_FAMILY_LIMIT`] series per family | Further label sets share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
+//! | [`MAX_FAMILY_LIMIT`] and [`MAX_SAMPLE_EVERY`] in a registry's settings | The settings are rejected. A sampler uses the limit instead. | An error |
+//! | [`MAX_LABELS`], [`MAX_NAME_BYTES`], [`MAX_HELP_BYTES`] | Registration fails. | An error |
+//! | [`MAX_LABEL_VALUE_BYTES`] | Registration fails. A family records in its overflow series instead. | An error, `tachometer_overflow_series_records_total` |
+//! | [`MAX_REJECTED`] rejected static handles | Further handles share the last entry. | `tachometer_rejected_registrations` |
+//! | [`DEFAULT_CUT_TIMEOUT`] for a thread that blocks or spins inside an update or a group | The snapshot is published as incomplete, with every finished update. | `tachometer_incomplete_cuts_total` |
+//! | [`MAX_PREEMPTION`] beyond that timeout, for a thread that is waiting for a CPU | The snapshot is published as incomplete. | `tachometer_incomplete_cuts_total` |
+//! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | The group writes its updates directly, and the cut repeats if it overlaps the group. If that keeps happening, the snapshot is incomplete. | `tachometer_incomplete_cuts_total` |
+//! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | The others are only counted. | `tachometer_moving_shards_total` |
+//! | [`STRAGGLER_SERIES`] for the names of such threads, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread continues | Further names share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
+//! | [`CALLBACK_TIMEOUT`] for a gauge's callback or one that runs before snapshots | Snapshots continue without it, and its gauge is NaN until it returns. | `tachometer_degradations` |
+//! | [`MAX_BLOCKED_CALLBACKS`] per engine, or a quarter of that per metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
+//! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a recurring problem | Monitoring is no longer reported as degraded. | The log |
+//! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |
+//! | The system clock is behind by [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 10% slower would take days. | `tachometer_clock_off_seconds` |
+//! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
+//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Each checkpoint covers twice the time, so the ages and sizes of entries are less exact. | – |
+//!
+//! # Budgets and configuration
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries and responses, or what a [`Budget`](crate::Budget) allows | Cached scrape responses are dropped, and then requests get status 503. One share is reserved for rules, and one for scrapes. | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |
+//! | [`MIN_BUDGET_MEMORY`], [`MIN_BUDGET_PROCESSOR`] | The budget is rejected. | An error |
+//! | A budget of CPU time | Queries wait. Then rules are evaluated and history rows are stored less often, but at least every [`LONGEST_STEP`]. | `/stats`, `tachometer_processor_seconds_total` |
+//! | [`MAX_CONFIG_BYTES`] per configuration file, [`MAX_SECRET_BYTES`] per file with a secret, [`MAX_PEM_BYTES`] per PEM file | The file is rejected. | An error |
+//! | [`MAX_RULE_FILES`], and [`MAX_RULE_FILES_EXPANDED_BYTES`] for all of them | The configuration is rejected. | An error |
+//!
+//! # Encoders
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_QUANTILES`] per encoder, [`MAX_OTLP_ATTRIBUTES`] per resource or scope, [`MIN_OTLP_BUCKETS`] | The setting is rejected. | An error |
+//! | [`DEFAULT_OTLP_BUCKETS`] or [`DEFAULT_REMOTE_WRITE_BUCKETS`] per histogram | Buckets double in width until they fit. The count, the sum and OTLP's extremes stay exact. | The histogram's `scale` or `schema` |
+//! | [`MAX_KEPT_BYTES`] cached per encoder | Further unchanged histograms are encoded again each time. The output is the same. | – |
+//! | [`DEFAULT_REMOTE_WRITE_SERIES`] or [`DEFAULT_REMOTE_WRITE_BYTES`] per remote write request | The rest goes into another request. | The number of requests |
+//! | [`MAX_REMOTE_WRITE_MARKERS`] staleness markers to be sent again | The oldest are not sent. Their series end after the receiver's lookback. | – |
+//! | [`MAX_RECEIVED_BUCKET_LISTS`] lists of bucket bounds from other processes | Further histograms are exported with the default bounds. | The log |
+//! | [`MAX_INFLUX_KEY_BYTES`] or [`MAX_GRAPHITE_PATH_BYTES`] per series | The series is identified by its name and a hash of its labels. | The `collision` tag |
+//! | [`STATSD_DATAGRAM_BYTES`] per datagram | The datagram ends after a whole line. A series that cannot fit is identified by its name and a hash of its labels. | The `collision` tag |
+//! | [`MAX_STATSD_LINES`] per histogram in one delta | Buckets are merged until they fit. Counts stay exact. | – |
+//! | [`MAX_JSON_BYTES`], [`MAX_JSON_COUNT`] in a JSON snapshot that is parsed (`json` feature) | The snapshot is rejected. | An error with the location |
+//! | [`MAX_DECODED_BYTES`] of memory for a JSON snapshot, [`MAX_JSON_MEMBERS`] labels per series | The snapshot is rejected before that memory is allocated. | An error |
+//!
+//! # The listener (`http` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_HTTP_CONNECTIONS`] concurrent connections | Further connections get status 503 and are closed. Beyond [`MAX_HTTP_REFUSALS`], they are closed without a response. | `tachometer_http_connections_refused_total` |
+//! | [`MAX_HTTP_HEADER_BYTES`] or [`MAX_HTTP_HEADERS`] per request | The status is 431, and the connection is closed. | `tachometer_http_requests_total{code="431"}` |
+//! | [`HTTP_HEADER_TIMEOUT`] for receiving a request | The status is 408, and the connection is closed. | `tachometer_http_requests_total{code="408"}` |
+//! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] per connection | The connection is closed. | `tachometer_http_connections_closed_total` |
+//! | [`MAX_HTTP_FILTERS`] per scrape | The status is 400. | `tachometer_http_requests_total{code="400"}` |
+//! | [`MAX_ENDED_SUMS`] sums over a label that contain ended series | Sums without a live series are no longer exported. | `tachometer_degradations` |
+//! | [`MAX_HTTP_RENDERS`] distinct scrape responses rendered at once | Further scrapes wait for the next round. | – |
+//! | [`MAX_HTTP_PAGES`] distinct scrape responses being sent | The connections that are still reading the oldest are closed. | `tachometer_http_connections_closed_total{limit="pages"}` |
+//! | [`MAX_HTTP_ENDPOINTS`] custom endpoints | `bind` fails. | An error |
+//!
+//! # Queries (`promql` feature, and `http` or `backend` for their endpoints)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_QUERY_BYTES`], [`MAX_QUERY_OPERATIONS`], [`MAX_QUERY_DEPTH`], [`MAX_QUERY_REGEXES`], [`MAX_QUERY_REGEX_BYTES`] | The query is rejected. | An error |
+//! | [`DEFAULT_QUERY_TIME_LIMIT`], [`DEFAULT_QUERY_SAMPLES`], [`DEFAULT_QUERY_BYTES`] of memory for all parts of a request | The query fails. | An error that suggests a cheaper query |
+//! | [`DEFAULT_QUERY_POINTS`], [`MAX_QUERY_STEPS`], [`MAX_QUERY_SUBSTEPS`] per evaluation | The query fails. | An error that suggests a cheaper query |
+//! | [`MAX_HTTP_QUERIES`] concurrent queries | Further queries get status 503, `unavailable`. | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
+//! | [`MAX_HTTP_FORM_BYTES`] per request body | The status is 413, and the connection is closed. | `tachometer_http_requests_total{code="413"}` |
+//! | [`MAX_HTTP_PARAMETERS`] per request | The status is 400. | `tachometer_http_requests_total{code="400"}` |
+//! | [`MAX_HTTP_QUERY_ANSWER_BYTES`] per response to a query, [`MAX_HTTP_ANSWER_BYTES`] per other response | The status is 422. | `tachometer_http_requests_total{code="422"}` |
+//! | [`HTTP_LEAVE_PATIENCE`] after a client closes or half-closes its connection | The query is canceled. A client that is still reading gets status 503, `canceled`. | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
+//! | [`HTTP_QUERY_GRACE`] after a query's timeout | The status is 503, `timeout`, and the connection is closed. | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
+//! | [`HTTP_BACKEND_THREADS`] concurrent requests to a backend | Further requests wait. | – |
+//! | [`DEFAULT_QUERY_TIME_LIMIT`] and [`MAX_HTTP_ANSWER_BYTES`] for a backend's response, unless configured | The status is 503, `timeout`, or 422, `execution`. | `tachometer_backend_calls_total{outcome="timeout"}`, `{outcome="too_large"}` |
+//! | Memory for a backend's response: [`MIN_DECODED_BYTES`] plus [`MAX_INPUT_EXPANSION`] times its size, at most [`MAX_DECODED_BYTES`] | The response is rejected. | An error, `tachometer_backend_calls_total` |
+//! | [`MAX_BACKEND_WINDOW_MS`] of samples fetched from a backend | Older samples are ignored. | – |
+//!
+//! # The dashboard (`page` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_HTTP_LIVE_STREAMS`] concurrent streams | Further streams get status 503. | `tachometer_http_requests_total{path="/api/v1",code="503"}` |
+//! | [`MAX_HTTP_LIVE_QUERIES`] per stream, [`MAX_HEATMAP_COLUMNS`] per heat map | The status is 400. | `tachometer_http_requests_total{path="/api/v1",code="400"}` |
+//! | [`MAX_HTTP_LIVE_SHARED`] results shared between streams | Further queries are evaluated separately for each stream. | – |
+//! | [`HTTP_LIVE_TIME_LIMIT`] for the queries of one update | The remaining queries fail. | The update |
+//! | [`HTTP_LIVE_GAP`] or [`HTTP_LIVE_BACKEND_GAP`] between updates | Snapshots in between cause no update. The next update has the latest values. | – |
+//! | [`HTTP_LIVE_PATIENCE`] without a snapshot | An update is sent anyway, with the age of the data. | – |
+//!
+//! # Push targets (`push` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_PUSH_TARGETS`] per pusher | The pusher does not start. | An error |
+//! | [`MAX_PUSH_GONE_SERIES`] series removed while a target is unavailable | The final values of further series are not sent. | `tachometer_push_dropped_total{reason="gone"}` |
+//! | [`DEFAULT_PUSH_SPOOL_ENTRIES`] or [`DEFAULT_PUSH_SPOOL_BYTES`] per spool, at most [`MAX_PUSH_SPOOL_BYTES`] | The oldest payload is dropped. | `tachometer_push_dropped_total{reason="full"}` |
+//! | A payload is larger than its spool | The payload is dropped. | `tachometer_push_dropped_total{reason="too_large"}` |
+//! | [`DEFAULT_PUSH_TIME_LIMIT`] per attempt | The attempt is retried after a backoff of [`DEFAULT_PUSH_RETRY_FIRST`] to [`DEFAULT_PUSH_RETRY_LONGEST`]. | `tachometer_push_failures_total{reason="timeout"}` |
+//! | [`MAX_PUSH_RETRY_AFTER`] requested by a server | The backoff is capped at the limit. | `tachometer_push_failures_total{reason="status"}` |
+//! | [`PUSH_DATAGRAMS_AT_ONCE`] | The next datagrams follow after [`PUSH_DATAGRAMS_PAUSE`]. | `tachometer_push_duration_seconds` |
+//! | [`MAX_OTLP_REQUEST_BYTES`] per OTLP request, [`MAX_PUSH_LINES_BYTES`] per request in a line-based format | The rest goes into another request. | `tachometer_push_sent_total` |
+//! | [`MAX_PUSH_RESPONSE_HEAD_BYTES`] of response headers, [`MAX_PUSH_RESPONSE_HEADERS`] from a proxy | The attempt fails and is retried. | `tachometer_push_failures_total{reason="malformed"}` |
+//! | [`MAX_PUSH_RESPONSE_BYTES`] of a response body | The rest is not read. The status decides the outcome. | – |
+//! | [`MAX_PUSH_MESSAGE_BYTES`] of a server's message about rejected points | The message is truncated. The points are still counted. | – |
+//! | [`DEFAULT_PUSH_FLUSH_LIMIT`] for the final flush | The remaining payloads are dropped, or stay in the spool file. | `tachometer_push_dropped_total{reason="shutdown"}`, `push::Flush` |
+//!
+//! # Sources (`source` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_SOURCES`], [`MAX_SOURCE_NAME_BYTES`], and [`MIN_SOURCE_TIME`] to [`MAX_SOURCE_TIME`] for intervals and timeouts | The source is not added. | An error |
+//! | [`DEFAULT_SOURCE_TIME_LIMIT`] per poll | The poll fails, and a late result is discarded. The source is not polled again until it returns. | `tachometer_source_failures_total{reason="timeout"}` |
+//! | [`DEFAULT_SOURCE_BYTES`] per poll, after decompression | The poll fails. | `tachometer_source_failures_total{reason="too_large"}` |
+//! | [`DEFAULT_SOURCE_SERIES`] per source | The poll fails. | `tachometer_source_failures_total{reason="too_many_series"}` |
+//! | Memory for a response: as for a backend, plus [`SOURCE_SERIES_BYTES`] for each series that the source is allowed | The poll fails. | `tachometer_source_failures_total` |
+//! | [`MAX_NAME_BYTES`], [`MAX_LABELS`], [`MAX_LABEL_VALUE_BYTES`] for a polled series | Neither the engine nor receivers get the series. | `tachometer_source_left_out_total{reason="invalid"}` |
+//! | [`MAX_HELP_BYTES`] for a polled help text | The engine truncates the text. | – |
+//! | [`SOURCE_STALE_INTERVALS`] without a completed poll, or one failed poll, unless `stale_after` is set | The series of the source end. | `tachometer_source_age_seconds` |
+//! | [`MAX_MAPPING_METRICS`], [`MAX_MAPPING_STEPS`] | The JSON mapping is rejected. | An error |
+//! | [`MAX_SOURCE_MESSAGE_BYTES`] of a server's or command's message | The error shows only its beginning or its end. | – |
+//!
+//! # History (`history` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once series take two thirds, and those that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
+//! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
+//! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
+//! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
+//! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
+//! | [`MAX_HISTORY_RECORD_BYTES`] per row | The row is not written. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="failed"}` |
+//! | [`MAX_HISTORY_DAMAGE`] reports of damage | Further damage is skipped without a report. | `tachometer_history_log_damaged_segments` |
+//!
+//! # Rules (`rules` feature, and `history` for a rule manager or `http` for event streams)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] | The rule file is rejected. | An error |
+//! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] per expansion | The template expands to an error message. | The expanded text |
+//! | [`MAX_RULE_ALERTS`] per alerting rule | As at the group's `limit`, existing alerts stay, new ones are omitted, and the rule counts as failed. | Health, the log, `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
+//! | [`MAX_RECORDED_SERIES`] for all rules | Further series are returned to the caller, but are not kept for later rules. | Health, the log, `Rules::dropped` |
+//! | [`MAX_RECORDED_BYTES`] for all rules | The oldest recorded samples are dropped, and then new series. | Health, the log |
+//! | [`MAX_ALERT_TIME`] in an alert threshold, [`MAX_SILENCES`] | The threshold or silence is rejected. | An error |
+//! | [`RULE_OVERDUE_INTERVALS`] without a snapshot | Rules are evaluated at the current time, once per interval. | `tachometer_rule_overdue_evaluations_total` |
+//! | [`RULE_METRICS_PERIOD`] between checks for a rule's missing metrics | The note about a missing metric stays until the next check, unless the rule has a result. | – |
+//! | [`RULE_STATE_PERIOD`] or [`RULE_STATE_REFRESH`] between writes of rule state | The state is written later. Nothing is lost while the process runs. | – |
+//! | [`MAX_RULE_STATE_BYTES`] of rule state | The state is not written. A larger file is set aside as damaged. | `tachometer_rule_state_failures_total` |
+//! | [`MAX_RULE_EVENTS`] or [`MAX_RULE_EVENT_BYTES`] buffered for event streams | The oldest are dropped. A client is told how many it missed, or is disconnected if it reads too slowly. | `tachometer_http_connections_closed_total{limit="slow"}` |
+//! | [`MAX_HTTP_EVENT_STREAMS`] concurrent event streams | Further streams get status 503. | `tachometer_http_requests_total{path="/api/v1/events",code="503"}` |
+//! | [`HTTP_EVENT_BATCH_BYTES`] per write to an event stream | The rest follows once the batch has been sent. | – |
+//! | [`HTTP_EVENT_HEARTBEAT`] without an event | The stream is sent a comment. | – |
+//!
+//! # Health (`health` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_HEALTH_COMPONENTS`] per report | Alerts of further components count for `other`. A builder with more fails to start. | `tachometer_health_left_out{what="components"}`, the report, an error |
+//! | [`MAX_HEALTH_ISSUES`] in each list of a component | The worst and oldest are listed. The others still affect the state. | `tachometer_health_left_out{what="issues"}`, the report |
+//! | [`MAX_HEALTH_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The report |
+//! | [`MAX_HEALTH_CHECKS`], [`MIN_HEALTH_INTERVAL`], [`MAX_HEALTH_NAME_BYTES`] per name of a component or check | The builder fails to start. An alert whose component has a longer name counts for `other`. | An error, the report |
+//!
+//! # Notifications (`notify` feature)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MAX_NOTIFY_ENDPOINTS`] per notifier | The notifier does not start. | An error |
+//! | [`DEFAULT_NOTIFY_QUEUE`] alerts queued per handler | The oldest notifications of resolved alerts are dropped first, and then the oldest of the others. | `tachometer_notify_dropped_total{reason="full"}` |
+//! | [`MAX_NOTIFY_BATCH`] alerts per request to Alertmanager | The rest goes into further requests. | – |
+//! | [`MAX_WEBHOOK_ALERTS`] per webhook message | Changed alerts go into further messages. Unchanged ones are omitted and counted. | The message's `truncatedAlerts` |
+//! | [`DEFAULT_NOTIFY_TIME_LIMIT`] per attempt | The attempt is retried after a backoff of [`DEFAULT_NOTIFY_RETRY_FIRST`] to [`DEFAULT_NOTIFY_RETRY_LONGEST`]. | `tachometer_notify_failures_total{reason="timeout"}` |
+//! | [`MAX_NOTIFY_RETRY_AFTER`] requested by a server | The backoff is capped at the limit. | `tachometer_notify_failures_total{reason="status"}` |
+//! | [`MAX_NOTIFY_MESSAGE_BYTES`] of a server's error message | The message is truncated. The status decides the outcome. | – |
+//! | [`MAX_NOTIFY_LINE_BYTES`] per log line | Further labels and annotations are omitted, and the line ends with `cut=true`. | The line |
+//! | [`DEFAULT_NOTIFY_FLUSH_LIMIT`] for the final flush | The remaining notifications are dropped. | `tachometer_notify_dropped_total{reason="shutdown"}`, `notify::Flush` |
+//!
+//! # Test utilities (`testing` feature, and `json` for run artifacts)
+//!
+//! | Limit | At the limit | Reported in |
+//! |---|---|---|
+//! | [`MIN_LOAD_RATE`], [`MAX_LOAD_RATE`], [`MAX_NETWORK_NODES`], [`MAX_NETWORK_PARTITIONS`] | The load or network is rejected. | An error |
+//! | [`MAX_TEST_LINES`] in a list of an assertion message | The remaining lines are only counted. | The message |
+//! | [`MAX_WAITED_VALUES`] reported by a wait that times out | The values in the middle are omitted. | The message, `testing::Waited::left_out` |
+//! | [`MAX_ARTIFACT_EVENTS`] per run | The first half is kept, and the other half holds the latest events. | The artifact's `dropped_events` |
+//! | [`MAX_ARTIFACT_READINGS`] of memory usage | Every second reading is dropped, except the first and the latest. | – |
+//! | [`MAX_ARTIFACT_FACTS`] per run | Further facts are dropped. | The artifact's `dropped_facts` |
+//! | [`MAX_ARTIFACT_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The artifact |
+//! | [`MAX_JSON_BYTES`] per artifact, [`MAX_DECODED_BYTES`] of memory for its metrics | The metrics are omitted. | The artifact's `metrics_left_out` |
+//! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. Only a `SIGKILL` can lose them. | – |
 
 pub use tachometer_engine::limits::*;
 pub use tachometer_export::limits::*;
