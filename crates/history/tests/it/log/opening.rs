@@ -1,6 +1,6 @@
 //! What a host sees while the past of its history is still being read, or cannot be.
 
-use crate::log::stand::{Folder, Life, START, builder, points, seconds, segments};
+use crate::log::stand::{Folder, Life, START, builder, keep_up, points, seconds, segments};
 use std::time::Duration;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
 use tachometer::{Counter, History};
@@ -14,10 +14,11 @@ fn large(folder: &Folder) -> usize {
         |at: usize| life.engine.registry().metric("many_total", "M.").label("at", at.to_string());
     let many: Vec<Counter> = (0..500).map(|at| metric(at).counter().unwrap()).collect();
     let history = builder(&folder.log()).start(&life.engine).unwrap();
-    for _ in 0..3_000 {
+    for step in 1..=3_000 {
         many.iter().zip(1..).for_each(|(one, by)| one.add(by));
         life.clock.advance(seconds(1));
         life.engine.refresh();
+        keep_up(&history, step);
     }
     history.sync(PATIENCE).unwrap();
     segments(&folder.log()).len()
