@@ -119,6 +119,15 @@ pub(crate) enum Base {
 }
 
 impl Base {
+    pub(crate) fn of(histogram: Option<Arc<HistogramSnapshot>>) -> Base {
+        histogram.map_or(Base::None, Base::Live)
+    }
+
+    /// Packs all counts of a histogram.
+    pub(crate) fn pack(all: &Gain) -> Base {
+        Base::Packed(plain::whole(all).into())
+    }
+
     pub(crate) fn gain(&self) -> Option<Gain> {
         match self {
             Base::None => None,
@@ -130,7 +139,7 @@ impl Base {
     /// The same in as few bytes as are quickly read.
     pub(crate) fn packed(&self) -> Base {
         match self {
-            Base::Live(histogram) => Base::Packed(plain::whole(&Gain::whole(histogram)).into()),
+            Base::Live(histogram) => Base::pack(&Gain::whole(histogram)),
             _ => self.clone(),
         }
     }

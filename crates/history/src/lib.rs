@@ -12,7 +12,7 @@
 //!
 //! ```text
 //! snapshot ─▶ store         a row of the finest tier; at the end of a step also one of a coarser tier
-//!               ├─▶ staged  the row waits as a whole; each generation gives it to a part of the series
+//!               ├─▶ staged  the values that changed; each snapshot moves a part of them to their series
 //!               │     ▼
 //!               │   head    one series in the open block of 240 rows; its column grows
 //!               │     ▼     (packing: pieces for numbers, plain for histograms)
@@ -57,8 +57,8 @@
 //!
 //! # Performance and visibility
 //!
-//! Rows are appended on the aggregator thread, after the snapshot is published. The time taken is
-//! proportional to the number of series, where histograms count only if they changed; see
+//! Rows are appended on the aggregator thread, after the snapshot is published. Apart from one
+//! comparison per series, the time taken is proportional to the number of series that changed; see
 //! `tachometer_history_append_seconds` and `benches/history.rs`. A window includes every snapshot
 //! that was published before it was requested. A panic while appending is caught and counted in
 //! `tachometer_callback_panics_total`.
@@ -168,6 +168,7 @@ mod settings;
 mod store;
 #[cfg(test)]
 mod tests;
+mod total;
 mod window;
 
 /// What others take of this crate's inside.
@@ -351,7 +352,9 @@ impl History {
         let read = |series| Some((series, store.read(series, &rows)?));
         let mut found: Vec<_> = named().filter(carries).filter_map(read).collect();
         // With an upgrade a metric may have become another: then it is what it was last.
-        if let Some((last, _)) = found.iter().max_by_key(|(one, _)| (one.live, one.seen)) {
+        if let Some((last, _)) =
+            found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.seen))
+        {
             let mut of = last.key.definition.clone();
             found.retain(|(series, _)| series.key.definition.kind == of.kind);
             // After a restart a histogram is in whole units until its first duration. Earlier durations must keep their fractions.

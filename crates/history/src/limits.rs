@@ -15,8 +15,6 @@ pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
 /// The minimum and maximum number of snapshots over which the histograms of a coarser tier's row
 /// are compared. Within these bounds, the work ends one snapshot before the next row.
 pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
-/// The number of values of a column that are compressed together while their block is open.
-pub(crate) const HISTORY_PIECE_ROWS: usize = 40;
 /// The number of rows of the finest tier over which the histogram values at the start of a block are
 /// compressed. Until then, each keeps a whole snapshot alive.
 pub(crate) const HISTORY_SETTLING_ROWS: usize = 48;
@@ -24,6 +22,9 @@ pub(crate) const HISTORY_SETTLING_ROWS: usize = 48;
 pub(crate) const HISTORY_AGING_GENERATIONS: usize = 32;
 /// The minimum number of bytes compressed per snapshot, so that a small history finishes quickly.
 pub(crate) const HISTORY_PACKING_WORK: usize = 4 << 10;
+/// The maximum number of label sets that are remembered while a log is loaded, so that series can
+/// share them. At the limit, all are forgotten.
+pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 
 const _: () = assert!(
     HISTORY_SEGMENT_BYTES.0 as u64 * HISTORY_SEGMENTS / 2 <= MIN_HISTORY_DISK_BYTES,

@@ -70,7 +70,7 @@ pub fn gained(figures: u8, bytes: &[u8], rows: Range<u32>) -> Part {
 
 /// Packs numbers, counts or the bits of floats.
 pub fn pack_numbers(values: &[u64], floats: bool) -> Vec<u8> {
-    numbers::pack(values, floats, true)
+    numbers::pack(values, floats)
 }
 
 /// Reads so many of what [`pack_numbers`] wrote.

@@ -85,7 +85,7 @@ fn bytes_are_counted_right_while_rows_wait() {
     let displaced = [88, 104].map(|kib| run(kib << 10, 1_500, 40).counts.displaced);
     assert!(displaced[0] > 0);
     let store = run(64 << 20, 1_500, 40);
-    assert!(store.tiers.iter().any(|tier| !tier.staged.is_empty()), "a part of the rows waits");
+    assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "a part of the rows waits");
     assert!(store.counts.aged > 0);
 }
 
@@ -93,7 +93,7 @@ fn bytes_are_counted_right_while_rows_wait() {
 fn what_waits_is_told_as_what_was_handed_out() {
     let host = Host::new();
     let gauge = |at: usize| host.metric(["level", "noise"][at % 2], at).gauge().unwrap();
-    let gauges: Vec<Gauge> = (0..50).map(gauge).collect();
+    let gauges: Vec<Gauge> = (0..100).map(gauge).collect();
     let late: Family<Counter, 1> = host.brief("late_total", 3).family(["key"]).unwrap();
     let mut store = Store::new(&[(1_000, 600_000), (15_000, 3_600_000)], 64 << 20);
     // The time of each generation, and its numbers: what the store is to tell.
@@ -104,7 +104,7 @@ fn what_waits_is_told_as_what_was_handed_out() {
             4 => at as f64,
             _ => (step * step * (at + 3) % 997) as f64 / 100.0,
         };
-        let numbers: Vec<f64> = (0..50).map(number).collect();
+        let numbers: Vec<f64> = (0..100).map(number).collect();
         gauges.iter().zip(&numbers).for_each(|(one, number)| one.set(*number));
         // A series comes and goes in the middle of what waits.
         if step % 100 == 57 || step % 240 == 236 {
@@ -112,7 +112,9 @@ fn what_waits_is_told_as_what_was_handed_out() {
         }
         host.append(&mut store);
         shown.push((store.axis.last().unwrap(), numbers));
-        waited += u64::from(!store.tiers[0].staged.is_empty());
+        let mut tracks = store.series.iter().flatten().map(|series| &series.tracks[0]);
+        let is_behind = tracks.any(|track| !track.has_row(store.tiers[0].rows));
+        waited += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
         let open = store.tiers[0].open_block();
         let mut heads = store.series.iter().flatten().map(|series| &series.tracks[0].head);
         unclosed += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
@@ -162,7 +164,7 @@ fn histograms_that_wait_are_told_as_what_was_handed_out() {
         let snapshot = host.append(&mut store);
         let sizes = |at: usize| snapshot.histogram_with("size", &[("at", &at.to_string())]).ok();
         shown.push((store.axis.last().unwrap(), (0..10).map(sizes).collect::<Vec<_>>()));
-        let holds = (0..10).any(|column| store.tiers[1].staged.held(column).is_some());
+        let holds = store.by_key.values().any(|&id| store.tiers[1].staged.held(id).is_some());
         waited += u64::from(holds);
         if !holds && step % 29 != 0 {
             continue;

@@ -164,7 +164,7 @@ impl Chunk {
     pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
         self.body = match &self.body {
             Body::Raw(values) if !dense => Body::Raw(Arc::new(values.settled(floats))),
-            Body::Raw(values) => Body::Packed(numbers::pack(&values.values(), floats, true).into()),
+            Body::Raw(values) => Body::Packed(numbers::pack(&values.values(), floats).into()),
             Body::Gains(gains) => {
                 let rows = gains.rows.as_slice().to_vec();
                 Body::Settled(Arc::new(Gains { base: gains.base.packed(), rows }))

@@ -7,7 +7,6 @@ use crate::column::{ALLOCATION, Base, Origin, Runs};
 use crate::packing::pieces::Pieces;
 use crate::packing::plain;
 use std::sync::Arc;
-use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::inside::Gain;
 
 /// A column that grows: of the open block, or of one that has closed without the series having come to it.
@@ -55,35 +54,22 @@ impl Head {
         }
     }
 
-    /// Whether what a histogram had when the block began is packed, or nothing.
-    pub(crate) fn is_settled(&self) -> bool {
-        !self.is_empty() && !matches!(&self.body, Open::Gains { base: Base::Live(_), .. })
-    }
-
-    /// Columns of one row grow at different rows, as `stagger` says: not all of them in one generation.
+    /// Adds a row with a number.
     pub(crate) fn push_scalar(
         &mut self,
         (block, row): (u32, u16),
         value: u64,
         origin: Origin,
-        (floats, stagger): (bool, usize),
+        floats: bool,
     ) {
-        match &mut self.body {
-            body if self.runs.first.len == 0 => *body = Open::Same(value),
-            Open::Same(same) if *same == value => {}
-            Open::Same(same) => {
-                let mut values = Pieces::repeated(*same, self.runs.len(), floats);
-                values.push(value, floats, stagger);
-                self.body = Open::Values(values);
-            }
-            Open::Values(values) => values.push(value, floats, stagger),
-            Open::Gains { .. } => {}
+        if let Some(pieces) = self.pieces_for(&[value], floats) {
+            pieces.extend(&[value], floats);
         }
         self.block = block;
         self.runs.push(row, origin);
     }
 
-    /// As [`Head::push_scalar`], of rows that go on from the last one; `reads` if this is only read afterwards.
+    /// Adds one or more rows that continue the last one. If `reads`, the column is only read afterwards.
     pub(crate) fn extend_scalars(
         &mut self,
         (block, row): (u32, u16),
@@ -91,29 +77,59 @@ impl Head {
         floats: bool,
         reads: bool,
     ) {
-        let Some(&first) = values.first() else { return };
-        if self.runs.first.len == 0 {
-            self.body = Open::Same(first);
-        }
-        if let Open::Same(same) = self.body
-            && values.iter().any(|value| *value != same)
-        {
-            self.body = Open::Values(Pieces::repeated(same, self.runs.len(), floats));
-        }
-        match &mut self.body {
-            Open::Values(pieces) if reads => pieces.append(values),
-            Open::Values(pieces) => pieces.extend(values, floats),
-            Open::Same(_) | Open::Gains { .. } => {}
+        match self.pieces_for(values, floats) {
+            Some(pieces) if reads => pieces.append(values),
+            Some(pieces) => pieces.extend(values, floats),
+            None => {}
         }
         self.block = block;
         self.runs.extend(row, values.len() as u16);
     }
 
-    /// Adds `rows` rows from `row` on, in which nothing changed. `value` is the last number.
-    pub(crate) fn repeat(&mut self, row: u16, rows: u16, value: u64, floats: bool) {
-        if let Open::Values(pieces) = &mut self.body {
-            pieces.extend(&vec![value; rows.into()], floats);
+    /// Adds `rows` rows that continue the last one with the same `value`.
+    pub(crate) fn repeat_scalar(
+        &mut self,
+        (block, row): (u32, u16),
+        rows: u16,
+        value: u64,
+        floats: bool,
+    ) {
+        if let Some(pieces) = self.pieces_for(&[value], floats) {
+            pieces.repeat(value, rows.into(), floats);
         }
+        self.block = block;
+        self.runs.extend(row, rows);
+    }
+
+    /// Returns the pieces to which `values` must be added, or `None` if the column then has one value throughout.
+    fn pieces_for(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
+        if self.is_empty() {
+            self.body = Open::Same(values[0]);
+        }
+        if let Open::Same(same) = self.body
+            && values.iter().any(|value| *value != same)
+        {
+            let mut pieces = Pieces::default();
+            pieces.repeat(same, self.runs.len(), floats);
+            self.body = Open::Values(pieces);
+        }
+        match &mut self.body {
+            Open::Values(pieces) => Some(pieces),
+            Open::Same(_) | Open::Gains { .. } => None,
+        }
+    }
+
+    /// Adds `rows` rows that continue the last one, in which a histogram gained nothing. `base` is what it has.
+    pub(crate) fn repeat_histogram(
+        &mut self,
+        (block, row): (u32, u16),
+        rows: u16,
+        base: impl FnOnce() -> Base,
+    ) {
+        if self.is_empty() {
+            self.body = Open::Gains { base: base(), rows: Vec::new(), last: 0 };
+        }
+        self.block = block;
         self.runs.extend(row, rows);
     }
 
@@ -123,11 +139,10 @@ impl Head {
         (block, row): (u32, u16),
         (gain, stagger): (&Gain, usize),
         origin: Origin,
-        before: impl FnOnce() -> Option<Arc<HistogramSnapshot>>,
+        before: impl FnOnce() -> Base,
     ) {
         if self.is_empty() {
-            let known = if origin == Origin::New { None } else { before() };
-            let base = known.map_or(Base::None, Base::Live);
+            let base = if origin == Origin::New { Base::None } else { before() };
             self.body = Open::Gains { base, rows: Vec::new(), last: 0 };
         }
         if let Open::Gains { rows, last, .. } = &mut self.body
@@ -147,10 +162,6 @@ impl Head {
         self.runs.push(row, origin);
     }
 
-    pub(crate) fn heap(&self) -> usize {
-        self.growing() + self.base_heap()
-    }
-
     /// Looks at where a histogram's next row goes.
     pub(crate) fn touch(&self) -> u64 {
         match &self.body {
@@ -159,21 +170,12 @@ impl Head {
         }
     }
 
-    /// Bytes of what a histogram had before.
-    pub(crate) fn base_heap(&self) -> usize {
-        match &self.body {
-            Open::Gains { base, .. } => base.heap(),
-            _ => 0,
-        }
-    }
-
-    /// Bytes of all else: it grows with each row.
-    pub(crate) fn growing(&self) -> usize {
+    pub(crate) fn heap(&self) -> usize {
         let body = match &self.body {
             Open::Same(_) => 0,
             Open::Values(values) => values.heap(),
-            Open::Gains { rows, .. } => {
-                rows.capacity() + if rows.capacity() > 0 { ALLOCATION } else { 0 }
+            Open::Gains { base, rows, .. } => {
+                base.heap() + rows.capacity() + if rows.capacity() > 0 { ALLOCATION } else { 0 }
             }
         };
         body + self.runs.heap()

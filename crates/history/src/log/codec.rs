@@ -1,7 +1,6 @@
 //! The numbers of a row as bytes, and back. Reading never panics: bytes that no encoder wrote are an error with a reason.
 
 use crate::packing::plain::varint;
-use tachometer_engine::inside::Gain;
 
 pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
@@ -61,6 +60,7 @@ impl<'a> Input<'a> {
         Ok(taken)
     }
 
+    #[cold]
     fn wide(&mut self, bits: u32) -> Result<u128, &'static str> {
         let mut value = 0u128;
         for shift in (0..bits).step_by(7) {
@@ -77,15 +77,26 @@ impl<'a> Input<'a> {
         Err("a number is too large")
     }
 
-    pub(super) fn number(&mut self) -> Result<u64, &'static str> {
-        // Most numbers are small.
-        if let Some((&byte @ 0..0x80, rest)) = self.0.split_first() {
-            self.0 = rest;
-            return Ok(u64::from(byte));
+    /// Reads a number of up to 63 bits. Returns `None` and reads nothing if it is longer or incomplete.
+    #[inline]
+    fn short(&mut self) -> Option<u64> {
+        let mut value = 0;
+        for (at, &byte) in self.0.iter().take(9).enumerate() {
+            value |= u64::from(byte & 0x7f) << (7 * at);
+            if byte < 0x80 {
+                self.0 = &self.0[at + 1..];
+                return Some(value);
+            }
         }
-        self.wide(64).map(|value| value as u64)
+        None
     }
 
+    #[inline]
+    pub(super) fn number(&mut self) -> Result<u64, &'static str> {
+        self.short().map_or_else(|| self.wide(64).map(|value| value as u64), Ok)
+    }
+
+    #[inline]
     pub(super) fn signed(&mut self) -> Result<i64, &'static str> {
         self.number().map(|value| (value >> 1) as i64 ^ -((value & 1) as i64))
     }
@@ -113,25 +124,38 @@ impl<'a> Input<'a> {
         if lead + trail >= 8 {
             return Err("a float has no bytes");
         }
-        let mut bytes = [0; 8];
-        bytes[lead..8 - trail].copy_from_slice(self.take(8 - trail - lead)?);
-        Ok(last ^ u64::from_be_bytes(bytes))
+        let bytes = self.take(8 - trail - lead)?.iter();
+        Ok(last ^ bytes.fold(0, |bits, &byte| bits << 8 | u64::from(byte)) << (8 * trail))
     }
 
-    /// Buckets below `most`, each with a count.
-    pub(super) fn gain(&mut self, most: usize) -> Result<Gain, &'static str> {
+    /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below `most`, and returns the sum.
+    #[inline]
+    pub(super) fn gain(
+        &mut self,
+        most: u32,
+        mut each: impl FnMut(u32, u64),
+    ) -> Result<u128, &'static str> {
         let length = self.count()?;
-        let mut buckets = Vec::with_capacity(length.min(most));
-        let mut next = 0u64;
+        let (mut rest, mut next) = (self.0, 0u64);
         for _ in 0..length {
-            let ordinal = next.saturating_add(self.number()?);
-            let count = self.number()?;
-            if ordinal >= most as u64 || count == 0 {
+            let (gap, count);
+            (gap, count, rest) = match rest {
+                [gap, count, rest @ ..] if gap | count < 0x80 => {
+                    (u64::from(*gap), u64::from(*count), rest)
+                }
+                rest => {
+                    let mut input = Input(rest);
+                    (input.number()?, input.number()?, input.0)
+                }
+            };
+            let ordinal = next.saturating_add(gap);
+            if ordinal >= most.into() || count == 0 {
                 return Err("a bucket is invalid");
             }
-            buckets.push((ordinal as u32, count));
+            each(ordinal as u32, count);
             next = ordinal + 1;
         }
-        Ok(Gain { buckets, sum: self.wide(128)? })
+        self.0 = rest;
+        self.short().map_or_else(|| self.wide(128), |sum| Ok(sum.into()))
     }
 }

@@ -3,26 +3,48 @@
 use super::codec::Input;
 use super::encode::{KINDS, UNITS, flags};
 use crate::column::Origin;
+use crate::limits::MAX_SHARED_LABEL_SETS;
 use crate::store::series::Key;
+use crate::store::track::Class;
+use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::inside::{Gain, check_metric_name};
+use tachometer_engine::inside::{Labels, check_metric_name};
 use tachometer_engine::limits::{MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::{Buckets, Definition, HistogramSnapshot, Precision};
 
+/// The state of a series in a segment.
 #[derive(Debug)]
-pub(super) struct Named {
-    pub(super) key: Key,
+struct Named {
+    class: Class,
     /// Whether the last row had it.
-    pub(super) there: bool,
-    /// The number that it showed last.
+    there: bool,
+    /// The number of buckets that a histogram can have.
+    ordinals: u32,
+    /// Its last number, or the count of a histogram.
     bits: u64,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+impl Named {
+    /// Validates a histogram's gain at the end of `payload`, and returns its position there.
+    #[inline]
+    fn gain(
+        &mut self,
+        payload: &[u8],
+        input: &mut Input<'_>,
+    ) -> Result<Range<usize>, &'static str> {
+        let (start, mut count) = (payload.len() - input.0.len(), u128::from(self.bits));
+        input.gain(self.ordinals, |_, more| count += u128::from(more))?;
+        self.bits = u64::try_from(count).map_err(|_| "a histogram has too many values")?;
+        Ok(start..payload.len() - input.0.len())
+    }
+}
+
+#[derive(Clone, Debug)]
 pub(super) enum Content {
     Scalar(u64),
-    /// All that a histogram has, where it came; what it has more, where it changed.
-    Histogram(Gain),
+    /// The position in the payload of all that a histogram has.
+    Histogram(Range<usize>),
 }
 
 /// A series that came or began anew.
@@ -39,26 +61,82 @@ pub(super) struct Came {
 #[derive(Debug, Default)]
 pub(super) struct Row {
     pub(super) time: i64,
+    /// The series that get the segment's next numbers.
+    pub(super) named: Vec<Key>,
     pub(super) gone: Vec<usize>,
     pub(super) came: Vec<Came>,
-    pub(super) changed: Vec<(usize, Content)>,
+    /// The numbers that changed, with their new values.
+    pub(super) scalars: Vec<(usize, u64)>,
+    /// The histograms that changed, with the positions of their gains in the payload.
+    pub(super) gains: Vec<(usize, Range<usize>)>,
+}
+
+/// The definitions and label sets that were decoded. Series and segments share them.
+#[derive(Debug, Default)]
+pub(super) struct Names {
+    definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,
+    /// The memory of all definitions.
+    pub(super) definition_bytes: usize,
+    /// By their encoding.
+    labels: HashMap<Box<[u8]>, Labels, foldhash::fast::RandomState>,
+}
+
+impl Names {
+    fn definition(&mut self, definition: Definition) -> Arc<Definition> {
+        if let Some(known) = self.definitions.get(&definition.name).filter(|it| ***it == definition)
+        {
+            return known.clone();
+        }
+        let texts = definition.name.len() + definition.help.len();
+        self.definition_bytes += size_of::<Definition>() + texts + 64;
+        let definition = Arc::new(definition);
+        self.definitions.insert(definition.name.clone(), definition.clone());
+        definition
+    }
+
+    fn labels(&mut self, input: &mut Input<'_>) -> Result<Labels, &'static str> {
+        let start = input.0;
+        for _ in 0..2 * input.count()? {
+            let length = input.count()?;
+            input.take(length)?;
+        }
+        let bytes = &start[..start.len() - input.0.len()];
+        if let Some(known) = self.labels.get(bytes) {
+            return Ok(known.clone());
+        }
+        let labels = labels(&mut Input(bytes))?;
+        if self.labels.len() >= MAX_SHARED_LABEL_SETS {
+            self.labels.clear();
+        }
+        self.labels.insert(bytes.into(), labels.clone());
+        Ok(labels)
+    }
 }
 
 /// What the rows of a segment build on.
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
     definitions: Vec<Arc<Definition>>,
-    pub(super) series: Vec<Named>,
+    series: Vec<Named>,
     time: i64,
 }
 
 impl Decoder {
     /// Reads a row. After an error nothing more can be read.
-    pub(super) fn read(&mut self, payload: &[u8], row: &mut Row) -> Result<(), &'static str> {
+    pub(super) fn read(
+        &mut self,
+        payload: &[u8],
+        names: &mut Names,
+        row: &mut Row,
+    ) -> Result<(), &'static str> {
         let input = &mut Input(payload);
         self.time = self.time.checked_add(input.signed()?).ok_or("a timestamp is too large")?;
         row.time = self.time;
-        (row.gone, row.came, row.changed) = Default::default();
+        row.named.clear();
+        row.gone.clear();
+        row.came.clear();
+        row.scalars.clear();
+        row.gains.clear();
         let mut last = -1;
         for _ in 0..input.count()? {
             let number = self.number(input, &mut last)?;
@@ -70,7 +148,7 @@ impl Decoder {
         }
         let mut last = -1;
         for _ in 0..input.count()? {
-            let came = self.came(input, &mut last)?;
+            let came = self.came((payload, input), &mut last, names, &mut row.named)?;
             row.came.push(came);
         }
         let mut last = -1;
@@ -84,18 +162,15 @@ impl Decoder {
             if !series.there {
                 return Err("a row changes an unknown series");
             }
-            let content = if series.key.is_histogram() {
-                let most = HistogramSnapshot::most_ordinals(series.key.definition.precision);
-                Content::Histogram(input.gain(most)?)
-            } else {
-                series.bits = if series.key.is_float() {
-                    input.float(series.bits)?
-                } else {
-                    series.bits.wrapping_add(input.signed()? as u64)
-                };
-                Content::Scalar(series.bits)
+            series.bits = match series.class {
+                Class::Histogram => {
+                    row.gains.push((number, series.gain(payload, input)?));
+                    continue;
+                }
+                Class::Float => input.float(series.bits)?,
+                Class::Counter | Class::Integer => series.bits.wrapping_add(input.signed()? as u64),
             };
-            row.changed.push((number, content));
+            row.scalars.push((number, series.bits));
         }
         if !input.0.is_empty() {
             return Err("unexpected bytes follow a row");
@@ -103,6 +178,7 @@ impl Decoder {
         Ok(())
     }
 
+    #[inline]
     fn number(&self, input: &mut Input<'_>, last: &mut i64) -> Result<usize, &'static str> {
         let number = input.signed()?.checked_add(*last + 1);
         let number = number.filter(|number| (0..self.series.len() as i64).contains(number));
@@ -110,7 +186,13 @@ impl Decoder {
         Ok(*last as usize)
     }
 
-    fn came(&mut self, input: &mut Input<'_>, last: &mut i64) -> Result<Came, &'static str> {
+    fn came(
+        &mut self,
+        (payload, input): (&[u8], &mut Input<'_>),
+        last: &mut i64,
+        names: &mut Names,
+        named: &mut Vec<Key>,
+    ) -> Result<Came, &'static str> {
         let says = input.byte()?;
         let origin = match says & (flags::NEW | flags::UNKNOWN) {
             0 => Origin::Continues,
@@ -122,8 +204,11 @@ impl Decoder {
             return Err("a flag is unknown");
         }
         let number = if says & flags::NAMED != 0 {
-            let key = self.key(input)?;
-            self.series.push(Named { key, there: false, bits: 0 });
+            let key = self.key(input, names)?;
+            let class = Class::of(key.definition.kind);
+            let ordinals = HistogramSnapshot::most_ordinals(key.definition.precision) as u32;
+            self.series.push(Named { class, there: false, ordinals, bits: 0 });
+            named.push(key);
             self.series.len() - 1
         } else {
             self.number(input, last)?
@@ -131,9 +216,9 @@ impl Decoder {
         let age = i64::try_from(input.number()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
         series.there = true;
-        let content = if series.key.is_histogram() {
-            let most = HistogramSnapshot::most_ordinals(series.key.definition.precision);
-            Content::Histogram(input.gain(most)?)
+        let content = if series.class == Class::Histogram {
+            series.bits = 0;
+            Content::Histogram(series.gain(payload, input)?)
         } else {
             let bits =
                 input.take(8)?.first_chunk().ok_or("the data ends in the middle of a number")?;
@@ -144,25 +229,28 @@ impl Decoder {
         Ok(Came { number, origin, began: self.time.saturating_sub(age), unknown, content })
     }
 
-    fn key(&mut self, input: &mut Input<'_>) -> Result<Key, &'static str> {
+    fn key(&mut self, input: &mut Input<'_>, names: &mut Names) -> Result<Key, &'static str> {
         let number = input.number()?;
         if number == self.definitions.len() as u64 {
-            let definition = definition(input)?;
-            self.definitions.push(Arc::new(definition));
+            self.definitions.push(names.definition(definition(input)?));
         }
         let definition = usize::try_from(number).ok().and_then(|at| self.definitions.get(at));
         let definition = definition.ok_or("a definition is missing")?.clone();
-        let count = input.count()?;
-        let mut labels: Vec<(String, String)> = Vec::with_capacity(count.min(MAX_LABELS));
-        for _ in 0..count {
-            let name = input.text(MAX_NAME_BYTES)?;
-            if labels.last().is_some_and(|last| last.0.as_str() >= name) {
-                return Err("labels are not sorted");
-            }
-            labels.push((name.to_owned(), input.text(usize::MAX)?.to_owned()));
-        }
-        Ok(Key { definition, labels: labels.into() })
+        Ok(Key { definition, labels: names.labels(input)? })
     }
+}
+
+fn labels(input: &mut Input<'_>) -> Result<Labels, &'static str> {
+    let count = input.count()?;
+    let mut labels: Vec<(String, String)> = Vec::with_capacity(count.min(MAX_LABELS));
+    for _ in 0..count {
+        let name = input.text(MAX_NAME_BYTES)?;
+        if labels.last().is_some_and(|last| last.0.as_str() >= name) {
+            return Err("labels are not sorted");
+        }
+        labels.push((name.to_owned(), input.text(usize::MAX)?.to_owned()));
+    }
+    Ok(labels.into())
 }
 
 fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {

@@ -15,11 +15,11 @@
 
 use super::codec::{put, put_float, put_gain, put_signed, put_text};
 use crate::column::Origin;
-use crate::store::series::{Current, Key};
+use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::inside::Gain;
-use tachometer_engine::{Definition, Kind, Unit};
+use tachometer_engine::{Definition, HistogramSnapshot, Kind, Unit};
 
 /// What the flags of a series that came say.
 pub(super) mod flags {
@@ -43,15 +43,24 @@ fn code<T: PartialEq>(all: &[T], one: &T) -> u8 {
     all.iter().position(|other| other == one).unwrap_or(all.len()) as u8
 }
 
+/// The value of a series in a row.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Value<'a> {
+    /// A number, and whether it is the bits of a float.
+    Scalar(u64, bool),
+    /// A histogram, and what it gained since the previous row.
+    Histogram(&'a HistogramSnapshot, &'a Gain),
+}
+
 /// What a tier's log has of a series.
 #[derive(Clone, Copy, Debug)]
 struct SeriesInLog {
     /// The segment in which it has a number, and that.
     segment: u32,
     number: u32,
-    /// The row that had it last.
-    row: u64,
-    /// The number that it showed there.
+    /// Whether it is in the rows of that segment until it is removed.
+    is_there: bool,
+    /// Its last number.
     last: u64,
     /// The row in which it began, and whether it is known that it began from zero.
     began: i64,
@@ -59,8 +68,14 @@ struct SeriesInLog {
 }
 
 impl SeriesInLog {
-    const NONE: SeriesInLog =
-        SeriesInLog { segment: 0, number: 0, row: 0, last: 0, began: i64::MIN, unknown: true };
+    const NONE: SeriesInLog = SeriesInLog {
+        segment: 0,
+        number: 0,
+        is_there: false,
+        last: 0,
+        began: i64::MIN,
+        unknown: true,
+    };
 }
 
 /// Lines of a list of series, with the number of the last one.
@@ -90,9 +105,8 @@ pub(crate) struct Encoder {
     places: Vec<SeriesInLog>,
     /// Definitions of the segment by their address, which is theirs for as long as they are held.
     definitions: HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
-    /// How many segments and rows were begun.
+    /// How many segments were begun.
     segment: u32,
-    row: u64,
     /// How many series have numbers in this segment.
     numbers: u32,
     first_time: i64,
@@ -104,11 +118,7 @@ pub(crate) struct Encoder {
     /// Whether a segment is open, and the row is to be written.
     open: bool,
     recording: bool,
-    /// Series of the row before, and of this one: the store's numbers, and the segment's.
-    before: Vec<(u32, u32)>,
-    now: Vec<(u32, u32)>,
-    /// Series of this row that the row before did not have.
-    added: usize,
+    gone: Lines,
     came: Lines,
     changed: Lines,
 }
@@ -127,13 +137,11 @@ impl Encoder {
             (self.numbers, self.bytes, self.key_bytes) = (0, 0, 0);
             (self.first_time, self.last_time) = (time, 0);
             self.definitions.clear();
-            self.before.clear();
+            self.gone.clear();
         }
-        (self.time, self.open, self.recording, self.added) = (time, true, true, 0);
-        self.row += 1;
+        (self.time, self.open, self.recording) = (time, true, true);
         self.came.clear();
         self.changed.clear();
-        self.now.clear();
     }
 
     /// Begins a row that is not written down. The next one that is begins a segment.
@@ -141,15 +149,31 @@ impl Encoder {
         (self.time, self.open, self.recording) = (time, false, false);
     }
 
-    /// Adds a series to the row: what it has more than before, or all that it has if the store does not know what came
-    /// before. `key` is called only if the segment has no number for the series yet.
+    /// Whether the segment has a series that is not gone.
+    pub(crate) fn has(&self, id: u32) -> bool {
+        let place = self.places.get(id as usize);
+        place.is_some_and(|place| place.is_there && place.segment == self.segment)
+    }
+
+    /// Leaves a series out from the next row on.
+    pub(crate) fn remove(&mut self, id: u32) {
+        if self.has(id) {
+            self.places[id as usize].is_there = false;
+            self.gone.count += 1;
+            self.gone.number(self.places[id as usize].number);
+        }
+    }
+
+    /// Adds a series to the row: its change, or its whole value if it does not continue or the store has dropped what came
+    /// `before`. A series that the segment [has](Encoder::has) stays in its rows, and needs this only when it changes.
+    ///
+    /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn show<'k>(
         &mut self,
         id: u32,
         key: impl FnOnce() -> Option<&'k Key>,
-        (shown, float): (&Current, bool),
+        value: Value<'_>,
         before: Option<Origin>,
-        gain: &Gain,
     ) {
         let origin = before.unwrap_or(Origin::Continues);
         if self.places.len() <= id as usize {
@@ -167,23 +191,19 @@ impl Encoder {
         if !known && key.is_none() {
             return;
         }
-        let there = known && place.row + 1 == self.row;
-        self.added += usize::from(!there);
-        place.row = self.row;
+        let there = std::mem::replace(&mut place.is_there, true) && known;
         if there && before == Some(Origin::Continues) {
-            match shown {
-                Current::Scalar(value) if *value == place.last => {}
-                Current::Histogram(_) if gain.is_empty() => {}
-                current => {
+            match value {
+                Value::Scalar(value, _) if value == place.last => {}
+                Value::Histogram(_, gain) if gain.is_empty() => {}
+                value => {
                     self.changed.count += 1;
                     self.changed.number(place.number);
                     let out = &mut self.changed.bytes;
-                    match current {
-                        Current::Histogram(_) => put_gain(out, &gain.buckets, gain.sum),
-                        Current::Scalar(value) if float => {
-                            put_float(out, *value, place.last);
-                        }
-                        Current::Scalar(value) => {
+                    match value {
+                        Value::Histogram(_, gain) => put_gain(out, &gain.buckets, gain.sum),
+                        Value::Scalar(value, true) => put_float(out, value, place.last),
+                        Value::Scalar(value, false) => {
                             put_signed(out, value.wrapping_sub(place.last) as i64);
                         }
                     }
@@ -208,20 +228,19 @@ impl Encoder {
             }
             // Before any time there is: a series whose beginning no log has.
             put(&mut self.came.bytes, self.time.saturating_sub(place.began) as u64);
-            match shown {
-                Current::Scalar(value) => {
+            match value {
+                Value::Scalar(value, _) => {
                     self.came.bytes.extend_from_slice(&value.to_le_bytes());
                 }
-                Current::Histogram(now) => {
+                Value::Histogram(now, _) => {
                     let all = Gain::whole(now);
                     put_gain(&mut self.came.bytes, &all.buckets, all.sum);
                 }
             }
         }
-        if let Current::Scalar(value) = *shown {
+        if let Value::Scalar(value, _) = value {
             place.last = value;
         }
-        self.now.push((id, place.number));
     }
 
     /// Whether the row is to be written down.
@@ -233,20 +252,7 @@ impl Encoder {
     pub(super) fn end(&mut self, out: &mut Vec<u8>) -> bool {
         let from = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
-        let gone = self.before.len() + self.added - self.now.len();
-        put(out, gone as u64);
-        if gone > 0 {
-            let mut last = -1;
-            for &(id, number) in &self.before {
-                let place = self.places[id as usize];
-                // The store may have given its number to another series since.
-                if (place.row, place.number) != (self.row, number) {
-                    put_signed(out, i64::from(number) - last - 1);
-                    last = i64::from(number);
-                }
-            }
-        }
-        for lines in [&self.came, &self.changed] {
+        for lines in [&self.gone, &self.came, &self.changed] {
             put(out, lines.count);
             out.extend_from_slice(&lines.bytes);
         }
@@ -256,12 +262,13 @@ impl Encoder {
         if begins {
             self.key_bytes = self.bytes;
         }
-        std::mem::swap(&mut self.before, &mut self.now);
+        self.gone.clear();
         begins
     }
 
     /// The series of a number is no more; the number may be another's.
     pub(super) fn forget(&mut self, id: u32) {
+        self.remove(id);
         if let Some(place) = self.places.get_mut(id as usize) {
             *place = SeriesInLog::NONE;
         }
@@ -276,11 +283,9 @@ impl Encoder {
     }
 
     pub(super) fn heap(&self) -> usize {
-        let lists = 8 * (self.before.capacity() + self.now.capacity());
-        let lines = self.came.bytes.capacity() + self.changed.bytes.capacity();
+        let lines = [&self.gone, &self.came, &self.changed].map(|lines| lines.bytes.capacity());
         self.places.capacity() * size_of::<SeriesInLog>()
-            + lists
-            + lines
+            + lines.iter().sum::<usize>()
             + self.definitions.capacity() * 32
     }
 }

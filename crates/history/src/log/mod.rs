@@ -21,11 +21,13 @@ mod reading;
 mod replay;
 mod status;
 mod thread;
+mod total;
 mod writer;
 
 pub use status::{Damage, Persistence};
 
 pub(super) use directory::Directory;
+pub(super) use encode::Value;
 pub(super) use format::{assemble, take_apart};
 pub(super) use looking::look;
 pub(super) use queue::{Counts, Queue};
@@ -50,16 +52,16 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Begins a row of `tier`. All series of it are then shown to the tier's encoder.
-    pub(super) fn begin(&mut self, tier: usize, time: i64) {
+    /// Begins a row of `tier`. Returns `true` if it is the first of a segment, which must be shown all series.
+    pub(super) fn begin(&mut self, tier: usize, time: i64) -> bool {
         let encoder = &mut self.encoders[tier];
-        match self.queue.admits(tier) {
-            Some(begins) => {
-                let over = encoder.is_over(time, self.longest[tier], self.segment_bytes);
-                encoder.begin(time, begins || over);
-            }
-            None => encoder.leave_out(time),
-        }
+        let Some(begins) = self.queue.admits(tier) else {
+            encoder.leave_out(time);
+            return false;
+        };
+        let begins = begins || encoder.is_over(time, self.longest[tier], self.segment_bytes);
+        encoder.begin(time, begins);
+        begins
     }
 
     /// Ends the row, and has it written. Its segment ages by `time`.

@@ -1,9 +1,9 @@
 //! Reads all segments of a directory into a store, and makes the writer of new ones.
 
-use super::decode::Row;
+use super::decode::{Decoder, Names, Row};
 use super::directory::{Directory, Found};
 use super::format::{self, HEADER, Header};
-use super::replay::{Replay, Segment as Filled};
+use super::replay::Replay;
 use super::writer::{TierFiles, Writer};
 use super::{Damage, Log, Place};
 use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
@@ -123,17 +123,20 @@ fn read(
     mut into: Option<(&mut Replay<'_>, usize)>,
     ended: &mut dyn FnMut(usize) -> bool,
 ) -> (Option<i64>, Scanned) {
-    let (mut segment, mut row, mut last) = (Filled::default(), Row::default(), None);
+    let (mut decoder, mut row, mut last) = (Decoder::default(), Row::default(), None);
+    let (mut ids, mut unused_names) = (Vec::new(), Names::default());
     let scanned = format::rows(from, header, length, |bytes| {
         if ended(bytes.len()) {
             return Err("reading was cancelled");
         }
-        segment.decoder.read(bytes, &mut row)?;
-        let time = row.time;
-        if let Some((replay, tier)) = &mut into {
-            replay.row(*tier, &mut segment, std::mem::take(&mut row))?;
+        match &mut into {
+            Some((replay, tier)) => {
+                decoder.read(bytes, &mut replay.names, &mut row)?;
+                replay.row(*tier, &mut ids, bytes, &mut row)?;
+            }
+            None => decoder.read(bytes, &mut unused_names, &mut row)?,
         }
-        last = Some(time);
+        last = Some(row.time);
         Ok(())
     });
     (last, scanned)

@@ -15,10 +15,9 @@ pub(crate) struct BitWriter {
 }
 
 impl BitWriter {
-    /// With room for so many bytes.
-    pub(crate) fn with_capacity(bytes: usize) -> Self {
-        // Words are written as a whole.
-        BitWriter { out: Vec::with_capacity(bytes + 8), held: 0, used: 0 }
+    /// A writer that appends to `out`.
+    pub(crate) fn appending(out: Vec<u8>) -> Self {
+        BitWriter { out, held: 0, used: 0 }
     }
 
     /// The lowest `width` bits of `value`, 64 at most.

@@ -12,22 +12,18 @@ use crate::packing::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
 
 /// Numbers in a short frame.
 const SHORT_FRAME: usize = 48;
-/// Digits behind the point up to which floats are tried as decimals.
-const MOST_DIGITS: u32 = 6;
+/// The powers of ten with which floats are tried as decimals.
+const SCALES: [f64; 7] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
 /// How floats are said to be bits and no decimals.
-const AS_BITS: u64 = MOST_DIGITS as u64 + 1;
+const AS_BITS: u64 = SCALES.len() as u64;
 
-/// Packs numbers: counts, or the bits of floats.
+/// Packs numbers, which are counts or the bits of floats, to the fewest bytes.
 ///
-/// Of all orders in frames; if it is to be done `thoroughly`, in short ones too, and of the order that takes the fewest bits in
-/// frames in a Rice code as well: that takes several times as long to tell, and where it is the best, frames of the same order
-/// are the best frames.
-pub(crate) fn pack(values: &[u64], floats: bool, thoroughly: bool) -> Vec<u8> {
-    let decimals = if floats { decimals(values) } else { None };
-    let (mode, numbers) = match decimals {
-        Some((digits, numbers)) => (u64::from(digits), numbers),
-        None => (AS_BITS, values.iter().map(|&value| value as i64).collect()),
-    };
+/// It tries all orders in frames, and the best of them in a Rice code as well. That takes several times as long to try, and
+/// where it is the best, frames of the same order are the best frames.
+pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
+    let mut numbers = vec![0; values.len()];
+    let mode = to_integers(values, floats, &mut numbers);
     let differences = |numbers: &[i64]| -> Vec<i64> {
         numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0])).collect()
     };
@@ -39,19 +35,17 @@ pub(crate) fn pack(values: &[u64], floats: bool, thoroughly: bool) -> Vec<u8> {
         if order > 0 && orders[order - 1].is_empty() {
             break;
         }
-        let (way, bits) = Way::frames(numbers, thoroughly);
+        let (way, bits) = Way::frames(numbers);
         if bits + 70 * order < best.0 {
             best = (bits + 70 * order, order, way);
         }
     }
-    if thoroughly {
-        let (way, bits) = Way::rice(&orders[best.1]);
-        if bits + 70 * best.1 < best.0 {
-            best = (bits, best.1, way);
-        }
+    let (way, bits) = Way::rice(&orders[best.1]);
+    if bits + 70 * best.1 < best.0 {
+        best = (bits, best.1, way);
     }
     let (bits, order, way) = best;
-    let mut out = BitWriter::with_capacity(1 + bits.div_ceil(8));
+    let mut out = BitWriter::appending(Vec::with_capacity(24 + bits.div_ceil(8)));
     out.put(mode, 3);
     out.put(order as u64, 2);
     out.put(way.number(), 2);
@@ -63,6 +57,70 @@ pub(crate) fn pack(values: &[u64], floats: bool, thoroughly: bool) -> Vec<u8> {
 /// The `count` numbers that were packed.
 pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
     unpack_some(bytes, count, count)
+}
+
+/// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` is as long as `values`.
+///
+/// `out` grows by exactly the bytes that are needed. They begin with `header`, which is given their number without it.
+pub(crate) fn pack_frame<const N: usize>(
+    (values, floats): (&[u64], bool),
+    scratch: &mut [i64],
+    out: &mut Vec<u8>,
+    header: impl FnOnce(usize) -> [u8; N],
+) {
+    let mode = to_integers(values, floats, scratch);
+    let (mut order, mut heads) = (0, [0; 2]);
+    let mut range = range_of(scratch);
+    while order < 2 && order + 1 < scratch.len() {
+        let numbers = &mut scratch[order..];
+        let differences = numbers.windows(2).map(|pair| pair[1].wrapping_sub(pair[0]));
+        let next = differences.fold((i64::MAX, i64::MIN), widen);
+        let bits = |(lowest, highest): (i64, i64)| 64 - highest.abs_diff(lowest).leading_zeros();
+        let saved = bits(range).saturating_sub(bits(next)) as usize * numbers.len();
+        if saved <= varint_bits(zigzag(next.0)) {
+            break;
+        }
+        heads[order] = zigzag(numbers[0]);
+        (1..numbers.len())
+            .rev()
+            .for_each(|at| numbers[at] = numbers[at].wrapping_sub(numbers[at - 1]));
+        (order, range) = (order + 1, next);
+    }
+    let (heads, numbers) = (&heads[..order], &scratch[order..]);
+    let frame = Frame::within(numbers, range);
+    let head_bits: usize = heads.iter().map(|head| varint_bits(*head)).sum();
+    let bytes = (7 + head_bits + frame.bits(numbers.len())).div_ceil(8);
+    out.reserve_exact(N + bytes);
+    out.extend_from_slice(&header(bytes));
+    let mut writer = BitWriter::appending(std::mem::take(out));
+    writer.put(mode | (order as u64) << 3 | Way::Frame(frame).number() << 5, 7);
+    heads.iter().for_each(|head| writer.varint(*head));
+    frame.write(numbers, &mut writer);
+    *out = writer.finish();
+}
+
+/// Returns one of the numbers that [`pack_frame`] packed.
+pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
+    let mut reader = BitReader::new(bytes);
+    let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
+    let mut heads = [0; 2];
+    heads.iter_mut().take(order).for_each(|head| *head = unzigzag(reader.varint()));
+    let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
+    // The frame's numbers up to `index` count once, or for the second order once for each row from theirs on.
+    let count = (index + 1).saturating_sub(order) as u64;
+    let distances = (0..if width == 0 { 0 } else { count }).map(|_| reader.take(width as u32));
+    let (last, once, by_rows) = distances.fold((0, 0u64, 0u64), |(_, once, by_rows), distance| {
+        let once = once.wrapping_add(distance);
+        (distance, once, by_rows.wrapping_add(once))
+    });
+    let (lowests, distances) = match order {
+        0 => (1, last),
+        1 => (count, once),
+        _ => (count * (count + 1) / 2, by_rows),
+    };
+    let start = heads[0].wrapping_add(heads[1].wrapping_mul(index as i64));
+    let number = start.wrapping_add(lowest.wrapping_mul(lowests as i64));
+    from_integer(mode, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
 /// As [`unpack`], the first `some` of them.
@@ -101,25 +159,34 @@ pub(crate) fn unpack_some(bytes: &[u8], count: usize, some: usize) -> Vec<u64> {
         }
         numbers[depth] = head;
     }
-    let divisor = 10f64.powi(mode as i32);
-    let value = |number: i64| match mode {
-        AS_BITS => number as u64,
-        _ => (number as f64 / divisor).to_bits(),
-    };
     numbers.truncate(some);
-    numbers.into_iter().map(value).collect()
+    numbers.into_iter().map(|number| from_integer(mode, number)).collect()
 }
 
-/// The floats as whole numbers of `10^-digits`, with the fewest digits that say each of them exactly.
-fn decimals(values: &[u64]) -> Option<(u32, Vec<i64>)> {
+/// Converts `values` to `numbers`, and returns how: as decimals with so many digits, or [`AS_BITS`].
+fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
+    floats.then(|| decimals(values, numbers)).flatten().map_or_else(
+        || {
+            numbers.iter_mut().zip(values).for_each(|(number, value)| *number = *value as i64);
+            AS_BITS
+        },
+        |digits| digits as u64,
+    )
+}
+
+fn from_integer(mode: u64, number: i64) -> u64 {
+    SCALES.get(mode as usize).map_or(number as u64, |scale| (number as f64 / scale).to_bits())
+}
+
+/// Converts floats to whole numbers of `10^-digits`, and returns the fewest digits with which that is exact.
+fn decimals(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
     /// Behind the point of a number there is no room once this was added, if it is below half of 2⁵²: that rounds it, and the
     /// lowest bits are the number.
     const ROUNDS: f64 = (3u64 << 51) as f64;
     const MOST: f64 = (1u64 << 51) as f64;
     /// So many are looked at together: a processor does two at once where none of them is to end it.
     const TOGETHER: usize = 16;
-    let mut numbers = vec![0; values.len()];
-    let mut exact = |scale: f64| {
+    SCALES.into_iter().position(|scale| {
         let mut parts = values.chunks(TOGETHER).zip(numbers.chunks_mut(TOGETHER));
         parts.all(|(values, numbers)| {
             let mut same = true;
@@ -131,9 +198,7 @@ fn decimals(values: &[u64]) -> Option<(u32, Vec<i64>)> {
             }
             same
         })
-    };
-    let digits = (0..=MOST_DIGITS).find(|&digits| exact(10f64.powi(digits as i32)))?;
-    Some((digits, numbers))
+    })
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -153,14 +218,10 @@ impl Way {
         }
     }
 
-    /// One frame, or short ones if `short` says so and they take fewer bits; how many.
-    fn frames(numbers: &[i64], short: bool) -> (Way, usize) {
+    /// One frame, or short ones if they take fewer bits; how many.
+    fn frames(numbers: &[i64]) -> (Way, usize) {
         if numbers.is_empty() {
             return (Way::ShortFrames, 0);
-        }
-        if !short {
-            let frame = Frame::of(numbers);
-            return (Way::Frame(frame), frame.bits(numbers.len()));
         }
         let (mut all, mut bits): (Option<Frame>, usize) = (None, 0);
         for numbers in numbers.chunks(SHORT_FRAME) {
@@ -226,6 +287,15 @@ fn varint_bits(value: u64) -> usize {
     8 * (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
 }
 
+fn widen((lowest, highest): (i64, i64), number: i64) -> (i64, i64) {
+    (lowest.min(number), highest.max(number))
+}
+
+/// The smallest and the largest number.
+fn range_of(numbers: &[i64]) -> (i64, i64) {
+    numbers.iter().copied().fold((i64::MAX, i64::MIN), widen)
+}
+
 /// What numbers have in common that are written in as many bits each.
 #[derive(Clone, Copy, Debug)]
 struct Frame {
@@ -237,10 +307,11 @@ struct Frame {
 
 impl Frame {
     fn of(numbers: &[i64]) -> Frame {
-        let (lowest, highest) =
-            numbers.iter().fold((i64::MAX, i64::MIN), |(lowest, highest), &number| {
-                (lowest.min(number), highest.max(number))
-            });
+        Frame::within(numbers, range_of(numbers))
+    }
+
+    /// Like [`Frame::of`], with the smallest and the largest number.
+    fn within(numbers: &[i64], (lowest, highest): (i64, i64)) -> Frame {
         // Nearly always 1 after a few numbers.
         let mut divisor = 0;
         for number in numbers {
@@ -278,7 +349,7 @@ impl Frame {
         out.varint(zigzag(self.lowest));
         out.varint(divisor);
         out.put(width.into(), 7);
-        for number in numbers {
+        for number in numbers.iter().filter(|_| width > 0) {
             let distance = number.abs_diff(self.lowest);
             // Most often there is nothing to divide by, and that takes longer than all else.
             out.put(if divisor == 1 { distance } else { distance / divisor }, width);

@@ -4,8 +4,9 @@
 //! packed as a whole, as coarser tiers do when a block has closed.
 
 use crate::column::ALLOCATION;
-use crate::limits::{HISTORY_PIECE_ROWS, HISTORY_STAGED_ROWS};
+use crate::limits::HISTORY_STAGED_ROWS;
 use crate::packing::numbers;
+use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// How many numbers a piece has, and how many bytes.
 const HEAD: usize = 4;
@@ -24,11 +25,13 @@ pub(crate) struct Pieces {
 }
 
 impl Pieces {
-    /// `value` so many times.
-    pub(crate) fn repeated(value: u64, times: usize, floats: bool) -> Self {
-        let mut pieces = Pieces::default();
-        pieces.extend(&vec![value; times], floats);
-        pieces
+    /// Adds `value` so many `times`, at most those of a block.
+    pub(crate) fn repeat(&mut self, value: u64, times: usize, floats: bool) {
+        if times >= TOGETHER {
+            // In a piece of its own, it takes no bits per number.
+            self.pack_tail(floats);
+        }
+        self.extend(&[value; HISTORY_BLOCK_ROWS][..times], floats);
     }
 
     /// Adds numbers that come together.
@@ -38,7 +41,13 @@ impl Pieces {
         }
         self.append(values);
         if self.tail.len() >= TOGETHER {
-            let tail = std::mem::take(&mut self.tail);
+            self.pack_tail(floats);
+        }
+    }
+
+    fn pack_tail(&mut self, floats: bool) {
+        let tail = std::mem::take(&mut self.tail);
+        if !tail.is_empty() {
             self.pack(&tail, floats);
         }
     }
@@ -49,34 +58,15 @@ impl Pieces {
         self.tail.extend_from_slice(values);
     }
 
-    /// Adds one number. Columns of one row grow at different rows, as `stagger` says.
-    pub(crate) fn push(&mut self, value: u64, floats: bool, stagger: usize) {
-        // The first piece is the shorter one, so that not all columns pack theirs at the same row.
-        let most = match self.count {
-            0 => HISTORY_PIECE_ROWS - stagger % (HISTORY_PIECE_ROWS * 3 / 4),
-            _ => HISTORY_PIECE_ROWS,
-        };
-        if self.tail.len() >= most {
-            let mut tail = std::mem::take(&mut self.tail);
-            self.pack(&tail, floats);
-            tail.clear();
-            self.tail = tail;
-        }
-        if self.tail.len() == self.tail.capacity() {
-            let more = (self.tail.len() / 2).max(8) + stagger % 8;
-            let room = HISTORY_PIECE_ROWS.saturating_sub(self.tail.len());
-            self.tail.reserve_exact(more.min(room).max(1));
-        }
-        self.tail.push(value);
-    }
-
     /// Adds a piece of these numbers.
     fn pack(&mut self, values: &[u64], floats: bool) {
-        let bytes = numbers::pack(values, floats, false);
-        self.packed.reserve_exact(HEAD + bytes.len());
-        self.packed.extend_from_slice(&(values.len() as u16).to_le_bytes());
-        self.packed.extend_from_slice(&(bytes.len() as u16).to_le_bytes());
-        self.packed.extend_from_slice(&bytes);
+        let (mut short, mut long) = ([0; HISTORY_STAGED_ROWS], Vec::new());
+        let scratch = short.get_mut(..values.len()).unwrap_or_else(|| {
+            long.resize(values.len(), 0);
+            &mut long
+        });
+        let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
+        numbers::pack_frame::<HEAD>((values, floats), scratch, &mut self.packed, header);
         self.count += values.len() as u16;
     }
 
@@ -124,7 +114,7 @@ impl Pieces {
         let mut before = 0;
         for (count, piece) in self.pieces() {
             if index < before + count {
-                return numbers::unpack_some(piece, count, index - before + 1).pop();
+                return Some(numbers::unpack_from_frame(piece, index - before));
             }
             before += count;
         }
@@ -138,13 +128,12 @@ impl Pieces {
 }
 
 /// A piece of numbers of which nothing can be said takes eight bytes each, and less than that for its head.
-const _: () = assert!(16 * HISTORY_PIECE_ROWS < u16::MAX as usize);
+const _: () = assert!(16 * (HISTORY_BLOCK_ROWS + TOGETHER) < u16::MAX as usize);
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use tachometer_limits::HISTORY_BLOCK_ROWS;
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
@@ -155,22 +144,31 @@ mod tests {
             (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
             together in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
             floats in any::<bool>(),
-            stagger in any::<usize>(),
+            order in 0..3,
         ) {
-            let mut pieces = Pieces::repeated(same, times, floats);
+            let mut pieces = Pieces::default();
+            pieces.repeat(same, times, floats);
             let mut expected = vec![same; times];
-            let values: Vec<u64> = values.into_iter().map(|(value, shift)| value >> shift).collect();
+            let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
+            let mut values: Vec<u64> = values.into_iter().map(noise).collect();
+            for _ in 0..order {
+                (1..values.len()).for_each(|at| values[at] += values[at - 1]);
+            }
+            if floats && order > 0 {
+                values.iter_mut().for_each(|value| *value = (*value as f64 / 100.0).to_bits());
+            }
             let mut rest = &values[..];
             for many in together.into_iter().cycle() {
                 if rest.is_empty() {
                     break;
                 }
                 let (some, more) = rest.split_at(many.min(rest.len()));
-                match some {
-                    [value] => pieces.push(*value, floats, stagger),
-                    _ => pieces.extend(some, floats),
-                }
+                pieces.extend(some, floats);
                 expected.extend_from_slice(some);
+                if many % 4 == 0 {
+                    pieces.repeat(some[0], times, floats);
+                    expected.resize(expected.len() + times, some[0]);
+                }
                 prop_assert_eq!(pieces.len(), expected.len());
                 rest = more;
             }
@@ -189,14 +187,14 @@ mod tests {
 
     #[test]
     fn a_noisy_column_takes_half_of_its_numbers_at_most() {
-        for (floats, stagger) in [(true, 0), (true, 44), (false, 17)] {
+        for floats in [true, false] {
             let mut pieces = Pieces::default();
             for at in 0..HISTORY_BLOCK_ROWS as u64 {
                 let noise = at * at * 2_654_435_761 % 2_003;
                 let value =
                     if floats { (noise as f64 / 100.0).to_bits() } else { at * 15_000 + noise };
-                pieces.push(value, floats, stagger);
-                assert!(pieces.heap() <= 8 * HISTORY_PIECE_ROWS + 2 * pieces.len() + 64);
+                pieces.extend(&[value], floats);
+                assert!(pieces.heap() <= 8 * TOGETHER + 2 * pieces.len() + 64);
             }
             assert!(pieces.heap() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", pieces.heap());
         }

@@ -24,8 +24,7 @@ impl Store {
         let exported = |cell: Cell<_>| series.key.exported(cell.value());
         found.clear();
         let parts = parts.iter().filter_map(|(part, rows)| {
-            let staged = &self.tiers[part.tier].staged;
-            Some((*part, rows.clone(), series.view(part.tier, part.block, staged)?))
+            Some((*part, rows.clone(), series.view(part.tier, part.block, &self.tiers[part.tier])?))
         });
         stretches(parts, found);
         let zero_before = |stretch: &Stretch<View<'a>>| {

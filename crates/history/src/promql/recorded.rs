@@ -7,7 +7,7 @@
 use crate::History;
 use crate::column::Origin;
 use crate::held::Later;
-use crate::store::series::{Current, Key, Series};
+use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -42,14 +42,6 @@ struct Place {
 }
 
 impl Recorded {
-    /// Their places in the store.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
-        let ids = self.places.values().map(|place| place.id).filter(|id| *id != REFUSED);
-        let mut ids: Vec<u32> = ids.collect();
-        ids.sort_unstable();
-        ids.into_iter()
-    }
-
     /// Marks the series that the store has evicted as refused.
     pub(crate) fn refuse(&mut self, is_gone: impl Fn(u32) -> bool) {
         for place in self.places.values_mut().filter(|one| one.id != REFUSED && is_gone(one.id)) {
@@ -139,11 +131,11 @@ impl Store {
         });
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
         // What the program has itself counts.
-        if let Some(series) = series.filter(|series| series.column.is_none()) {
-            if !series.live {
-                series.restart(Origin::New);
+        if let Some(series) = series.filter(|series| !series.in_layout) {
+            if !std::mem::replace(&mut series.live, true) {
+                self.restart(id, Origin::New);
             }
-            (series.live, series.current) = (true, Current::Scalar(value.to_bits()));
+            self.set_value(id, value.to_bits());
         }
     }
 
@@ -168,7 +160,7 @@ impl Store {
         self.recorded.refused -= usize::from(place.bytes.is_none());
         self.admission.has_ended = true;
         let series = self.series.get_mut(place.id as usize).and_then(Option::as_mut);
-        if let Some(series) = series.filter(|series| series.column.is_none()) {
+        if let Some(series) = series.filter(|series| !series.in_layout) {
             // Coarser tiers may have yet to show it, however short it was.
             (series.live, series.seen) = (false, place.seen);
             self.leaving.push(place.id);

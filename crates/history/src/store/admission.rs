@@ -7,6 +7,7 @@ use crate::column::Origin;
 #[cfg(feature = "promql")]
 use crate::promql::interest::Interests;
 use crate::store::series::{Key, Series};
+use crate::store::track::Class;
 use crate::store::{REFUSED, Store};
 use tachometer_engine::Definition;
 #[cfg(feature = "promql")]
@@ -142,6 +143,7 @@ impl Store {
             if self.series.len() == self.series.capacity() {
                 // As `Series::shared_cost` assumes.
                 self.series.reserve_exact(1 + self.series.len() / 8);
+                self.grow_tables(self.series.capacity());
             }
             self.series.push(None);
             (self.series.len() - 1) as u32
@@ -156,8 +158,21 @@ impl Store {
         series.reach = self.reach(&series.key.definition, &series.key.labels);
         (series.serial, series.owns_labels) = (self.admission.inserted, owns_labels);
         self.fixed += series.cost();
+        (self.values[id as usize], self.classes[id as usize]) = (0, series.class);
         self.series[id as usize] = Some(series);
         id
+    }
+
+    /// Makes room for IDs below `series` in the other tables that have an entry for each.
+    fn grow_tables(&mut self, series: usize) {
+        self.values.reserve_exact(series - self.values.len());
+        self.values.resize(series, 0);
+        self.classes.reserve_exact(series - self.classes.len());
+        self.classes.resize(series, Class::Integer);
+        for tier in &mut self.tiers {
+            tier.staged.grow(series);
+            tier.changed.grow(series);
+        }
     }
 
     /// Counts a series' labels if the history owns them. Those of a live series belong to the engine's layout.
@@ -175,7 +190,8 @@ impl Store {
         let Some(series) = self.series[id as usize].take() else { return };
         self.fixed -= series.cost();
         for (tier, track) in series.tracks.iter().enumerate() {
-            self.columns = self.columns.saturating_sub(track.bytes(tier));
+            self.columns = self.columns.saturating_sub(track.bytes());
+            self.end_in(tier, id);
             self.chunks = self.chunks.saturating_sub(track.chunks.len());
         }
         self.by_key.remove(&series.key);
@@ -188,7 +204,7 @@ impl Store {
 
     /// Removes series until they take at most `target` bytes, and returns how many of them were live.
     ///
-    /// If live series may be removed, no rows may be staged, and columns must be assigned afterwards.
+    /// If live series were removed, [`Store::count_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, most: Eviction) -> u64 {
         if self.fixed <= target {
             return 0;
@@ -222,7 +238,8 @@ impl Store {
         let is_gone = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
         self.leaving.retain(|&id| !is_gone(id));
         if live > 0 {
-            self.ids.iter_mut().filter(|id| is_gone(**id)).for_each(|id| *id = REFUSED);
+            let ids = self.ids.scalars.iter_mut().chain(&mut self.ids.histograms);
+            ids.filter(|id| is_gone(**id)).for_each(|id| *id = REFUSED);
             #[cfg(feature = "promql")]
             self.recorded.refuse(is_gone);
         }
@@ -235,10 +252,8 @@ impl Store {
         self.evict(target, Eviction::Ended);
         let is_removable = |series: &Series| most == Eviction::All || series.reach == 0;
         if self.fixed > target && self.series.iter().flatten().any(is_removable) {
-            self.hand_out_all();
-            self.tell();
             self.evict(target, most);
-            self.assign_columns();
+            self.count_refused();
             self.admission.ceiling = Some(self.fixed);
             self.admission.retry_at = self.counts.generations + 10 * RETRY_GENERATIONS;
         }

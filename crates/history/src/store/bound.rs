@@ -13,8 +13,8 @@ use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HIST
 use crate::log::Log;
 use crate::store::Store;
 use crate::store::admission::Eviction;
-use crate::store::series::Grown;
 use crate::store::tier::Tier;
+use crate::store::track::{Class, Grown};
 use tachometer_engine::inside::Gains;
 
 /// While there are rules, series are evicted rather than retained for less than this many milliseconds.
@@ -127,29 +127,27 @@ impl Store {
 
     /// Lets so many series, at most, let go what lies before a tier's oldest block; how many chunks went.
     fn age(&mut self, tier: usize, most: usize) -> u64 {
-        let Store { tiers, series, .. } = self;
-        if tiers[tier].aging.1 == 0 {
+        let (mut next, left) = self.tiers[tier].aging;
+        if left == 0 {
             return 0;
         }
         let (mut grown, mut dropped) = (Grown::default(), 0);
-        let (block, open) = (tiers[tier].first_block, tiers[tier].open_block());
-        let (rows, previous_rows) =
-            (tiers[tier].rows_of(block), tiers[tier].rows_of(open.wrapping_sub(1)));
-        let Tier { aging: (next, left), staged, .. } = &mut tiers[tier];
-        for _ in 0..most.min(*left) {
-            let places = series.len();
-            if let Some(series) = &mut series[*next % places] {
-                // Nothing of what goes comes to it later.
-                grown.add(series.push_staged(tier, staged));
-                grown.add(series.tracks[tier].turn(open, previous_rows));
-                let gone = series.tracks[tier].drop_before(block, Some(rows));
+        for _ in 0..most.min(left) {
+            next %= self.series.len();
+            // No row of a dropped block may be added later.
+            self.catch_up(tier, next as u32);
+            if let Some(series) = &mut self.series[next] {
+                let (track, tier) = (&mut series.tracks[tier], &self.tiers[tier]);
+                grown.add(track.turn(tier.open_block(), tier));
+                let gone =
+                    track.drop_before(tier.first_block, Some(tier.rows_of(tier.first_block)));
                 dropped -= gone.chunks;
                 grown.add(gone);
             }
-            *next = (*next + 1) % places;
-            *left -= 1;
+            next += 1;
         }
-        let over = *left == 0;
+        self.tiers[tier].aging = (next, left.saturating_sub(most));
+        let over = most >= left;
         self.grew(grown);
         if over {
             self.forget();
@@ -170,6 +168,7 @@ impl Store {
 
     /// Packs something of what is next to be packed, of about so much work; how much it was.
     fn pack_next(&mut self, at: usize, most: usize) -> usize {
+        self.catch_up(self.packing[at].tier, self.packing[at].next as u32);
         let Store { tiers, series, packing, .. } = self;
         let Packing { tier, block, next, dense, .. } = &mut packing[at];
         let is_dense = tiers[*tier].dense;
@@ -177,10 +176,9 @@ impl Store {
             (*next, *dense) = (*next + 1, None);
             return Packing::VISIT;
         };
-        let mut grown = series.push_staged(*tier, &tiers[*tier].staged);
-        let (float, precision) = (series.key.is_float(), series.key.definition.precision);
+        let (float, precision) = (series.class == Class::Float, series.key.definition.precision);
         let track = &mut series.tracks[*tier];
-        grown.add(track.turn(*block + 1, tiers[*tier].rows_of(*block)));
+        let mut grown = track.turn(*block + 1, &tiers[*tier]);
         let before = track.head.heap();
         track.head.settle();
         grown.bytes += track.head.heap() as isize - before as isize;
@@ -218,8 +216,11 @@ impl Store {
     /// Drops all rows of a tier.
     fn clear_tier(&mut self, tier: usize) {
         for series in self.series.iter_mut().flatten() {
+            if series.live {
+                self.tiers[tier].changed.insert(series.place);
+            }
             let track = &mut series.tracks[tier];
-            self.columns = self.columns.saturating_sub(track.bytes(tier));
+            self.columns = self.columns.saturating_sub(track.bytes());
             let chunks = track.clear();
             self.chunks = self.chunks.saturating_sub(chunks);
             self.counts.displaced += 1 + chunks as u64;
@@ -233,11 +234,7 @@ impl Store {
     fn clear(&mut self) {
         (0..self.tiers.len()).for_each(|tier| self.clear_tier(tier));
         // No tier waits any more to show what has gone.
-        for id in std::mem::take(&mut self.leaving) {
-            if let Some(series) = &mut self.series[id as usize] {
-                series.seen = 0;
-            }
-        }
+        self.release_ended();
         (self.columns, self.chunks) = (0, 0);
         self.forget();
     }
@@ -258,10 +255,10 @@ impl Store {
     pub(crate) fn counted(&self) -> (usize, usize) {
         let series = || self.series.iter().flatten();
         let fixed: usize = series().map(|series| series.cost()).sum();
-        let tracks = || series().flat_map(|series| series.tracks.iter().enumerate());
-        let columns: usize = tracks().map(|(tier, track)| track.bytes(tier)).sum();
+        let tracks = || series().flat_map(|series| &series.tracks);
+        let columns: usize = tracks().map(|track| track.bytes()).sum();
         let bytes = self.bytes() - self.fixed - self.columns + fixed + columns;
-        (bytes, tracks().map(|(_, track)| track.chunks.len()).sum())
+        (bytes, tracks().map(|track| track.chunks.len()).sum())
     }
 }
 

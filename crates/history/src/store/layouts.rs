@@ -2,31 +2,100 @@
 
 use crate::column::Origin;
 use crate::store::admission::Eviction;
-use crate::store::series::{Current, Key, Series};
+use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::inside::{Identity, Layout, SeriesLayout};
+use tachometer_engine::inside::{Changes, Identity, Layout, SeriesLayout};
 use tachometer_engine::{Definition, Kind};
 
-/// The series of a layout, with their shared definitions.
-fn entries(layout: &Layout) -> impl Iterator<Item = (&Arc<Definition>, &SeriesLayout)> {
+/// A series of a layout, with its shared definition.
+type Entry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
+
+fn entries(layout: &Layout) -> impl Iterator<Item = Entry<'_>> {
     let families = layout.families.iter();
     families.flat_map(|family| family.series.iter().map(move |one| (&family.definition, one)))
 }
 
-fn key(definition: &Arc<Definition>, series: &SeriesLayout) -> Key {
+fn entry(layout: &Layout, family: usize, at: usize) -> Entry<'_> {
+    let family = &layout.families[family];
+    (&family.definition, &family.series[at])
+}
+
+fn key((definition, series): Entry<'_>) -> Key {
     Key { definition: definition.clone(), labels: series.labels.clone() }
 }
 
+/// The ID of each series of a layout, by its index in a snapshot. Refused series and unused indices have [`REFUSED`].
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ids {
+    pub(super) scalars: Vec<u32>,
+    pub(super) histograms: Vec<u32>,
+}
+
+impl Ids {
+    fn of(&self, (definition, series): Entry<'_>) -> u32 {
+        let ids = if definition.kind == Kind::Histogram { &self.histograms } else { &self.scalars };
+        ids[series.value]
+    }
+
+    fn set(&mut self, (definition, series): Entry<'_>, id: u32) {
+        let is_histogram = definition.kind == Kind::Histogram;
+        let ids = if is_histogram { &mut self.histograms } else { &mut self.scalars };
+        ids[series.value] = id;
+    }
+
+    fn resize(&mut self, layout: &Layout) {
+        self.scalars.resize(layout.scalars, REFUSED);
+        self.histograms.resize(layout.histograms, REFUSED);
+    }
+}
+
+/// How a new layout differs from the store's. If the engine does not say, all series count as removed and added.
+#[derive(Debug)]
+pub(super) struct Relayout<'a> {
+    /// The IDs of the series that the store already has.
+    pub(super) ids: Ids,
+    /// Each added series with its ID: `None` if it is unknown, and [`REFUSED`] if it was refused before.
+    added: Vec<(Entry<'a>, Option<u32>)>,
+    removed: Vec<u32>,
+}
+
 impl Store {
-    /// Returns the ID of each series of a layout: `None` if it is unknown, and [`REFUSED`] if it was refused before.
-    pub(crate) fn find(&self, layout: &Layout) -> Vec<Option<u32>> {
+    /// Finds the series of a layout. If it `readmits`, refused series are tried again.
+    pub(super) fn find<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
+        // The series that were removed may make room for refused ones.
+        let is_complete = !readmits && self.admission.refused == 0;
+        let changes = layout.changes.as_ref().filter(|changes| changes.since == self.layout.id);
+        let mut relayout = match changes.filter(|_| is_complete) {
+            Some(changes) => self.find_changed(layout, changes),
+            None => self.find_all(layout),
+        };
+        relayout.ids.resize(layout);
+        for &(entry, id) in &relayout.added {
+            relayout.ids.set(entry, id.unwrap_or(REFUSED));
+        }
+        relayout
+    }
+
+    fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> Relayout<'a> {
+        let mut ids = self.ids.clone();
+        let removed = changes.removed.iter().map(|one| entry(&self.layout, one.family, one.at));
+        removed.clone().for_each(|entry| ids.set(entry, REFUSED));
+        let added = changes.added.iter().map(|one| entry(layout, one.family, one.at));
+        Relayout {
+            ids,
+            added: added.map(|entry| (entry, self.by_key.get(&key(entry)).copied())).collect(),
+            removed: removed.map(|entry| self.ids.of(entry)).collect(),
+        }
+    }
+
+    fn find_all<'a>(&self, layout: &'a Layout) -> Relayout<'a> {
         // Both layouts are sorted and mostly equal, so walking them together avoids most hashing.
-        let mut previous = entries(&self.layout).zip(&self.ids).peekable();
-        let find = |(definition, series): (&Arc<Definition>, &SeriesLayout)| {
-            while let Some(&((had, old), &id)) = previous.peek() {
+        let mut previous = entries(&self.layout).peekable();
+        let mut find = |(definition, series): Entry<'_>| {
+            while let Some(&(had, old)) = previous.peek() {
                 let is_shared = Arc::ptr_eq(had, definition);
                 let names =
                     if is_shared { Ordering::Equal } else { had.name.cmp(&definition.name) };
@@ -36,6 +105,7 @@ impl Store {
                 }
                 previous.next();
                 if order.is_eq() {
+                    let id = self.ids.of((had, old));
                     let is_same = match id {
                         REFUSED => old.identity() == series.identity(),
                         _ => is_shared,
@@ -46,49 +116,42 @@ impl Store {
                     break;
                 }
             }
-            self.by_key.get(&key(definition, series)).copied()
+            self.by_key.get(&key((definition, series))).copied()
         };
-        entries(layout).map(find).collect()
+        let removed = entries(&self.layout).map(|entry| self.ids.of(entry));
+        Relayout {
+            ids: Ids::default(),
+            added: entries(layout).map(|entry| (entry, find(entry))).collect(),
+            removed: removed.filter(|id| *id != REFUSED).collect(),
+        }
     }
 
     /// Whether a series of a new layout begins anew although a coarser tier has not shown it to the end.
-    pub(crate) fn begins_anew(&self, layout: &Layout, found: &[Option<u32>]) -> bool {
+    pub(super) fn begins_anew(&self, relayout: &Relayout<'_>) -> bool {
         let coarser = self.tiers.get(1..).unwrap_or_default();
         let shown = coarser.iter().map(|tier| tier.shown).min().unwrap_or(u64::MAX);
-        layout.series().zip(found).any(|((_, series), found)| {
+        relayout.added.iter().any(|((_, series), found)| {
             found.and_then(|id| self.get(id)).is_some_and(|known| {
-                (!known.live || known.identity != series.identity()) && known.seen > shown
+                let seen = if known.in_layout { self.counts.generations } else { known.seen };
+                (!known.live || known.identity != series.identity()) && seen > shown
             })
         })
     }
 
-    /// Tells all series what they showed in the last generation.
-    pub(crate) fn tell(&mut self) {
-        let Store { scalars, histograms, values, distributions, series, counts, .. } = self;
-        let values = values.iter().map(|&value| Current::Scalar(value));
-        let all = scalars.iter().zip(values);
-        for (&id, current) in all.chain(histograms.iter().zip(distributions.iter().cloned())) {
-            if let Some(series) = series.get_mut(id as usize).and_then(Option::as_mut) {
-                (series.current, series.seen) = (current, counts.generations);
-            }
-        }
-    }
-
     /// Takes over a new layout. The one before is still here, and keeps its identities apart from the new ones.
-    pub(crate) fn adopt(&mut self, layout: &Arc<Layout>, found: Vec<Option<u32>>, origin: Origin) {
-        self.hand_out_all();
-        let mut before = std::mem::take(&mut self.ids);
-        before.retain(|id| *id != REFUSED);
-        for &id in &before {
+    pub(super) fn adopt(&mut self, layout: &Arc<Layout>, relayout: Relayout<'_>, origin: Origin) {
+        let Relayout { ids, added, mut removed } = relayout;
+        for &id in &removed {
             if let Some(series) = &mut self.series[id as usize] {
-                (series.live, series.column) = (false, None);
+                (series.live, series.in_layout) = (false, false);
+                series.seen = self.counts.generations - 1;
             }
         }
-        let in_whole_units = self.histograms_in_whole_units();
-        self.ids = found.iter().map(|id| id.unwrap_or(REFUSED)).collect();
-        for ((definition, one), id) in entries(layout).zip(&found) {
+        let in_whole_units = self.histograms_in_whole_units(&removed);
+        (self.ids, self.layout) = (ids, layout.clone());
+        for &(entry, id) in &added {
             if let Some(id) = id.filter(|id| *id != REFUSED) {
-                self.resume(id, definition, one);
+                self.resume(id, entry);
             }
         }
         // What has come back no longer leaves: before this, all tiers have shown what it was.
@@ -96,138 +159,126 @@ impl Store {
             series[id as usize].as_ref().is_some_and(|series| !series.live)
         };
         self.leaving.retain(|&id| has_ended(&self.series, id));
-        before.retain(|&id| has_ended(&self.series, id));
-        before.iter().for_each(|&id| self.set_owns_labels(id, true));
-        self.leaving.extend(before);
-        self.admission.has_ended = true;
+        removed.retain(|&id| has_ended(&self.series, id));
+        removed.iter().for_each(|&id| self.set_owns_labels(id, true));
+        self.admission.has_ended |= !removed.is_empty();
+        self.leaving.extend(removed);
 
         let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
-        let origin_of = |at: usize, one: &SeriesLayout| {
+        let origin_of = |one: &SeriesLayout, found: Option<u32>| {
             // A histogram's first duration changes its unit, and so its key. What it had before is under the old key.
             let had_values = in_whole_units.get(&one.identity()).copied();
-            let was_refused = found[at].is_some() || had_refused && one.created < since;
+            let was_refused = found.is_some() || had_refused && one.created < since;
             if had_values.unwrap_or(was_refused) || !one.starts_at_zero() {
                 Origin::Unknown
             } else {
                 origin
             }
         };
-        self.admit_all(layout, origin_of);
-        let is_newly_refused = |(id, had): &(&u32, &Option<u32>)| **id == REFUSED && had.is_none();
-        self.counts.refused += self.ids.iter().zip(&found).filter(is_newly_refused).count() as u64;
+        let refused_before = self.counts.refused;
+        self.admit_all(&added, origin_of);
+        let refused = added.iter().filter(|(entry, _)| self.ids.of(*entry) == REFUSED);
+        self.counts.refused += refused.filter(|(_, found)| found.is_none()).count() as u64;
+        if had_refused || self.counts.refused > refused_before {
+            self.count_refused();
+        }
         #[cfg(feature = "promql")]
         if self.has_scrapes {
-            Store::link_scrapes(&mut self.series, layout, &self.ids);
+            let ids: Vec<u32> = entries(layout).map(|entry| self.ids.of(entry)).collect();
+            Store::link_scrapes(&mut self.series, layout, &ids);
         }
-        self.layout = layout.clone();
-        self.assign_columns();
     }
 
     /// Makes a known series that of the layout again.
-    fn resume(&mut self, id: u32, definition: &Arc<Definition>, one: &SeriesLayout) {
+    fn resume(&mut self, id: u32, (definition, one): Entry<'_>) {
         let Some(series) = &mut self.series[id as usize] else { return };
-        // What a scraped counter counted while it was absent is unknown.
-        let is_unknown = !one.starts_at_zero() && definition.kind != Kind::Histogram;
-        let origin = |origin| if is_unknown { Origin::Unknown } else { origin };
-        if series.identity == Identity::NOBODY {
+        let restart = if series.identity == Identity::NOBODY {
             // A log knows it, and the program may say more of it by now.
             series.key.definition = definition.clone();
-            series.restart(origin(self.anew));
-        } else if series.seen + 1 != self.counts.generations || series.identity != one.identity() {
-            series.restart(origin(Origin::New));
-        }
+            Some(self.anew)
+        } else {
+            let was_absent = series.seen + 1 != self.counts.generations;
+            (was_absent || series.identity != one.identity()).then_some(Origin::New)
+        };
         if series.key.definition.buckets != definition.buckets {
             series.key.definition = definition.clone();
         }
-        (series.identity, series.live) = (one.identity(), true);
-        series.starts_at_zero = one.starts_at_zero();
+        series.identity = one.identity();
         if series.key.labels.address() != one.labels.address() {
             self.by_key.remove(&series.key);
             series.key.labels = one.labels.clone();
             self.by_key.insert(series.key.clone(), id);
         }
+        if let Some(origin) = restart {
+            // What a scraped counter counted while it was absent is unknown.
+            let is_unknown = !one.starts_at_zero() && definition.kind != Kind::Histogram;
+            self.restart(id, if is_unknown { Origin::Unknown } else { origin });
+        }
         self.set_owns_labels(id, false);
+        self.enter(id, one);
     }
 
-    /// Admits as many of the layout's other series as fit, beginning with those that rules read.
-    fn admit_all(&mut self, layout: &Layout, origin_of: impl Fn(usize, &SeriesLayout) -> Origin) {
+    /// Marks a series as one of the layout.
+    fn enter(&mut self, id: u32, one: &SeriesLayout) {
+        if let Some(series) = &mut self.series[id as usize] {
+            (series.live, series.in_layout) = (true, true);
+            series.starts_at_zero = one.starts_at_zero();
+            self.include(id);
+        }
+    }
+
+    /// Admits as many of the added series without an ID as fit, beginning with those that rules read.
+    fn admit_all(
+        &mut self,
+        added: &[(Entry<'_>, Option<u32>)],
+        origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
+    ) {
         let cost = Series::shared_cost(self.tiers.len());
         for is_read in [true, false] {
-            let absent = entries(layout).enumerate().filter(|(at, _)| self.ids[*at] == REFUSED);
-            let has_turn = |(_, (definition, one)): &(usize, (&Arc<Definition>, &SeriesLayout))| {
-                (self.reach(definition, &one.labels) > 0) == is_read
+            let has_turn = |&&(entry @ (definition, one), _): &&(Entry<'_>, _)| {
+                self.ids.of(entry) == REFUSED
+                    && (self.reach(definition, &one.labels) > 0) == is_read
             };
             let limit = self.series_limit(is_read);
-            let waiting: Vec<_> = absent.filter(has_turn).take(limit / cost).collect();
+            let waiting: Vec<_> = added.iter().filter(has_turn).take(limit / cost).collect();
             let eviction = if is_read { Eviction::Unread } else { Eviction::Ended };
             if !waiting.is_empty() {
                 self.evict(limit.saturating_sub(waiting.len() * cost), eviction);
             }
-            for (at, (definition, one)) in waiting {
+            for &(entry @ (_, one), found) in waiting {
                 if self.fixed + cost > limit {
                     break;
                 }
-                let key = key(definition, one);
-                self.ids[at] = match self.by_key.get(&key) {
+                let key = key(entry);
+                let id = match self.by_key.get(&key) {
                     // A rule has recorded a series with the same key.
                     Some(&id) => id,
-                    None => self.insert(key, one.identity(), origin_of(at, one), false),
+                    None => self.insert(key, one.identity(), origin_of(one, found), false),
                 };
-                if let Some(series) = &mut self.series[self.ids[at] as usize] {
-                    (series.live, series.starts_at_zero) = (true, one.starts_at_zero());
-                }
+                self.ids.set(entry, id);
+                self.enter(id, one);
             }
         }
     }
 
-    /// Gives each admitted series of the layout its column. No rows may be staged, and each series must have its current value.
-    pub(crate) fn assign_columns(&mut self) {
-        let layout = self.layout.clone();
-        let mut scalars = vec![REFUSED; layout.scalars];
-        self.histograms = vec![REFUSED; layout.histograms];
-        self.distributions = vec![Current::Scalar(0); layout.histograms];
-        for ((definition, one), &id) in layout.series().zip(&self.ids) {
-            if definition.kind != Kind::Histogram {
-                scalars[one.value] = id;
-            } else if let Some(Some(series)) = self.series.get_mut(id as usize) {
-                series.column = Some(one.value as u32);
-                self.histograms[one.value] = id;
-                std::mem::swap(&mut self.distributions[one.value], &mut series.current);
-            }
-        }
-        // Refused series have no column, so staged rows do not grow with them.
-        for list in [&mut self.scalars, &mut self.sources, &mut self.counters] {
-            list.clear();
-        }
-        self.values.clear();
-        self.floats.clear();
-        for (source, id) in scalars.into_iter().enumerate() {
-            let Some(Some(series)) = self.series.get_mut(id as usize) else { continue };
-            let column = self.scalars.len() as u32;
-            series.column = Some(column);
-            if series.key.definition.kind == Kind::Counter {
-                self.counters.push(column);
-            }
-            self.scalars.push(id);
-            self.sources.push(source as u32);
-            self.floats.push(series.key.is_float());
-            self.values.push(if let Current::Scalar(value) = series.current { value } else { 0 });
-        }
-        self.admission.refused = self.ids.iter().filter(|id| **id == REFUSED).count();
-        let mut refused = layout.series().zip(&self.ids).filter(|(_, id)| **id == REFUSED);
-        self.admission.refuses_rule_inputs = self.longest_reach().is_some()
-            && refused.any(|((definition, one), _)| self.reach(definition, &one.labels) > 0);
+    /// Counts the series of the layout that are refused, and checks whether rules read one of them.
+    pub(super) fn count_refused(&mut self) {
+        let refused = || entries(&self.layout).filter(|entry| self.ids.of(*entry) == REFUSED);
+        let refuses_rule_inputs = self.longest_reach().is_some()
+            && refused().any(|(definition, one)| self.reach(definition, &one.labels) > 0);
+        self.admission.refused = refused().count();
+        self.admission.refuses_rule_inputs = refuses_rule_inputs;
     }
 
-    /// The histograms of the last generation whose unit could become a finer one, and whether each has values.
-    fn histograms_in_whole_units(&self) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
-        let all = self.histograms.iter().filter_map(|&id| self.get(id));
-        let whole = |series: &Series| match &series.current {
-            Current::Histogram(last) if last.unit().divisor() == 1 => {
-                Some((series.identity, !last.is_empty()))
-            }
-            _ => None,
+    /// The histograms among `ids` whose unit could become a finer one, and whether each has values.
+    fn histograms_in_whole_units(
+        &self,
+        ids: &[u32],
+    ) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
+        let whole = |series: &Series| {
+            let last = series.histogram.as_ref().filter(|last| last.unit().divisor() == 1)?;
+            Some((series.identity, !last.is_empty()))
         };
-        all.filter_map(whole).collect()
+        ids.iter().filter_map(|&id| whole(self.get(id)?)).collect()
     }
 }

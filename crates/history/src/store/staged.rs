@@ -1,220 +1,245 @@
-//! Rows that wait to be given to their series' columns.
+//! The rows of a tier that the series' columns do not have yet.
 //!
-//! Giving a number to its series costs three cache misses, whether it is one number or 32; for 10,000 series that takes
-//! longer than everything else. So up to [`HISTORY_STAGED_ROWS`] rows wait here as they came, side by side, and each
-//! generation gives a part of the series all that waits for them: as many numbers as a piece has.
+//! Visiting a series costs three cache misses, whether it receives one value or 32, and most series do not change in a row. A
+//! series therefore *follows* its tier: it is in every new row until it is stopped, and its column is brought up to date later.
 //!
-//! Only rows in which every series goes on from the row before wait; in others something begins anew and each series is
-//! looked at anyway. A coarser tier's histograms, which are compared with those of many generations ago, wait alike, one row
-//! at a time. Readers and the byte count include what waits.
+//! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows repeat its last value.
+//! - A number that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are kept side by side, and with each
+//!   row a part of the slots is flushed to the columns. A slot whose value did not change since its last flush is released.
+//! - The histograms of a coarser tier's last row are *held*, and compared with their previous rows over several snapshots.
+//!
+//! Readers and the memory accounting include all of these rows.
 
 use crate::column::{ALLOCATION, weight};
-#[cfg(feature = "promql")]
-use crate::column::{Origin, Run};
 use crate::limits::HISTORY_STAGED_ROWS;
-use crate::store::series::Current;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RowPlace {
-    /// How many rows of its tier came before it.
-    pub(crate) number: u64,
-    pub(crate) block: u32,
-    pub(crate) index: u16,
-    /// The number of rows in the previous block.
-    pub(crate) previous_rows: u16,
+/// The number of adjacent slots that are flushed together: one cache line of each row.
+const SLOTS_PER_LINE: usize = 8;
+/// The slots are renumbered once more than this many, and more than half of all, are free.
+const MAX_FREE_SLOTS: usize = 64;
+
+const STOPPED: u32 = u32::MAX;
+const IDLE: u32 = u32::MAX - 1;
+/// The owner of a free slot.
+const FREE: u32 = u32::MAX;
+
+/// Where the rows are that a series' column lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    /// The series does not follow the tier, so it lacks none.
+    Stopped,
+    /// They repeat its last value.
+    Idle,
+    /// They are in this slot. For a histogram, it is the index among the held ones.
+    Slot(usize),
 }
 
-#[derive(Debug)]
-struct Row {
-    place: RowPlace,
-    /// By column: the place among the generation's numbers.
-    values: Box<[u64]>,
-    /// When so many columns were passed, all have it.
-    due: u64,
-}
-
-/// Numbers of one series in neighbouring rows that wait.
-#[cfg(feature = "promql")]
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Waiting<'a> {
-    staged: &'a Staged,
-    column: usize,
-    first: usize,
-    pub(crate) many: usize,
-}
-
-#[cfg(feature = "promql")]
-impl Waiting<'_> {
-    /// The rows; `None` if there is none.
-    pub(crate) fn run(self) -> Option<Run> {
-        let first = self.staged.rows.get(self.first).filter(|_| self.many > 0)?;
-        let (start, len) = (first.place.index, self.many as u16);
-        Some(Run { start, len, origin: Origin::Continues })
-    }
-
-    pub(crate) fn value(self, index: usize) -> u64 {
-        let row = self.staged.rows.get(self.first + index);
-        row.and_then(|row| row.values.get(self.column)).copied().unwrap_or_default()
-    }
-}
-
-/// A row of histograms that waits.
-#[derive(Debug)]
-struct Held {
-    place: RowPlace,
-    /// By column: the place among the generation's histograms.
-    shown: Box<[Current]>,
-    /// Columns that were given theirs.
-    given: usize,
-    /// Bytes of what is still to be given, counted as if the history alone held it.
-    bytes: usize,
-}
-
-/// The rows of one tier that wait.
 #[derive(Debug, Default)]
 pub(crate) struct Staged {
-    rows: VecDeque<Row>,
-    /// The memory of a row that waits no more.
-    spare: Option<Box<[u64]>>,
-    /// How many columns were passed.
-    passed: u64,
-    held: Option<Held>,
+    /// The encoded [`State`] of each series, by ID.
+    states: Vec<u32>,
+    /// The ID of each slot's series.
+    owners: Vec<u32>,
+    free: Vec<u32>,
+    /// The value of each slot in the next row.
+    next: Vec<u64>,
+    /// The last rows, by slot. Earlier rows may have fewer slots.
+    rows: VecDeque<Vec<u64>>,
+    /// The number of complete rows that the tier ever had.
+    pub(crate) end: u64,
+    /// The number of rows after which each slot is flushed.
+    pub(crate) period: usize,
+    /// The histograms that changed in the last row, with their IDs.
+    held: Vec<Option<(u32, Arc<HistogramSnapshot>)>>,
+    /// Their size, counted as if only the history had them.
+    held_bytes: usize,
 }
 
 impl Staged {
-    /// Adds a row. All rows have as many columns.
-    pub(crate) fn push(&mut self, place: RowPlace, values: &[u64]) {
-        let due = self.passed + values.len() as u64;
-        let values = match self.spare.take().filter(|spare| spare.len() == values.len()) {
-            Some(mut spare) => {
-                spare.copy_from_slice(values);
-                spare
-            }
-            None => values.into(),
-        };
-        if self.rows.capacity() == 0 {
-            self.rows.reserve_exact(HISTORY_STAGED_ROWS);
-        }
-        self.rows.push_back(Row { place, values, due });
+    /// Makes room for IDs below `series`.
+    pub(crate) fn grow(&mut self, series: usize) {
+        self.states.reserve_exact(series - self.states.len());
+        self.states.resize(series, STOPPED);
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.rows.is_empty()
-    }
-
-    /// Calls `each` with what waits for a column whose series has so many rows: neighbours in one block, and where they begin.
-    pub(crate) fn runs(&self, column: usize, rows: u64, mut each: impl FnMut(RowPlace, &[u64])) {
-        let (mut run, mut many) = ([0; HISTORY_STAGED_ROWS], 0);
-        let mut first: Option<RowPlace> = None;
-        for row in self.rows.iter().filter(|row| row.place.number >= rows) {
-            let Some(&value) = row.values.get(column) else { continue };
-            match first {
-                Some(place) if place.block == row.place.block => {}
-                before => {
-                    if let Some(place) = before {
-                        each(place, &run[..many]);
-                    }
-                    (first, many) = (Some(row.place), 0);
-                }
-            }
-            run[many] = value;
-            many += 1;
-        }
-        if let Some(place) = first {
-            each(place, &run[..many]);
+    #[inline]
+    pub(crate) fn state(&self, id: u32) -> State {
+        match self.states[id as usize] {
+            STOPPED => State::Stopped,
+            IDLE => State::Idle,
+            slot => State::Slot(slot as usize),
         }
     }
 
-    /// What waits for a column whose series has so many rows, in one block.
-    #[cfg(feature = "promql")]
-    pub(crate) fn waiting(&self, column: usize, rows: u64, block: u32) -> Waiting<'_> {
-        // Rows are consecutive, have the same columns, and span two blocks at most.
-        let (first, many) = match self.rows.front().zip(self.rows.back()) {
-            Some((front, back)) if column < front.values.len() => {
-                let all = self.rows.len();
-                let in_last = all.min(usize::from(back.place.index) + 1);
-                let of_block = match block {
-                    _ if block == back.place.block => all - in_last..all,
-                    _ if block == front.place.block => 0..all - in_last,
-                    _ => 0..0,
-                };
-                let given = rows.saturating_sub(front.place.number) as usize;
-                let first = given.max(of_block.start);
-                (first, of_block.end.saturating_sub(first))
-            }
-            _ => (0, 0),
-        };
-        Waiting { staged: self, column, first, many }
+    /// Makes a series without a slot follow the tier, or stops it.
+    pub(crate) fn set_follows(&mut self, id: u32, follows: bool) {
+        debug_assert!(!matches!(self.state(id), State::Slot(_)));
+        self.states[id as usize] = if follows { IDLE } else { STOPPED };
     }
 
-    /// How many columns are to be passed so that there is room for another row, if at most `most` rows may wait.
-    pub(crate) fn excess(&self, most: usize) -> usize {
-        let oldest = self.rows.len().checked_sub(most).and_then(|at| self.rows.get(at));
-        oldest.map_or(0, |row| (row.due - self.passed) as usize)
+    /// Gives a slot to an idle number whose column is up to date.
+    pub(crate) fn activate(&mut self, id: u32) -> usize {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.owners.push(FREE);
+            self.next.push(0);
+            self.owners.len() as u32 - 1
+        });
+        (self.states[id as usize], self.owners[slot as usize]) = (slot, id);
+        slot as usize
     }
 
-    /// The next columns whose turn it is, at most `most`.
-    pub(crate) fn turns(&self, most: usize) -> impl Iterator<Item = usize> + use<> {
-        let columns = self.rows.front().map_or(0, |row| row.values.len());
-        let first = self.passed;
-        (0..most.min(columns) as u64).map(move |at| ((first + at) % columns as u64) as usize)
-    }
-
-    /// The columns of so many turns have been given what waited for them.
-    pub(crate) fn pass(&mut self, turns: usize) {
-        self.passed += turns as u64;
-        while self.rows.front().is_some_and(|row| row.due <= self.passed) {
-            self.spare = self.rows.pop_front().map(|row| row.values);
+    /// Makes a series idle, and drops its slot or held histogram.
+    pub(crate) fn release(&mut self, id: u32) {
+        let State::Slot(slot) = self.state(id) else { return };
+        if self.take_held(id).is_none() {
+            (self.states[id as usize], self.owners[slot]) = (IDLE, FREE);
+            self.free.push(slot as u32);
         }
     }
 
-    /// Holds a row of histograms. There is no other.
-    pub(crate) fn hold(&mut self, place: RowPlace, shown: &[Current]) {
-        debug_assert!(self.held.is_none());
-        let bytes = shown.iter().map(held_weight).sum();
-        self.held = Some(Held { place, shown: shown.into(), given: 0, bytes });
+    /// Sets the value of a slot from the next row on.
+    #[inline]
+    pub(crate) fn set(&mut self, slot: usize, value: u64) {
+        self.next[slot] = value;
     }
 
-    /// The next histogram that is held for its column: the column, the row, and what it showed.
-    pub(crate) fn give(&mut self) -> Option<(usize, RowPlace, Current)> {
-        let held = self.held.as_mut()?;
-        let (at, place) = (held.given, held.place);
-        let Some(shown) = held.shown.get(at).cloned() else {
-            self.held = None;
-            return None;
-        };
-        held.given += 1;
-        held.bytes -= held_weight(&shown);
-        Some((at, place, shown))
-    }
-
-    /// What is held for a column.
-    pub(crate) fn held(&self, column: usize) -> Option<(RowPlace, &Arc<HistogramSnapshot>)> {
-        let held = self.held.as_ref().filter(|held| held.given <= column)?;
-        match held.shown.get(column)? {
-            Current::Histogram(shown) => Some((held.place, shown)),
-            Current::Scalar(_) => None,
+    /// Completes a row. The slots that were [due](Staged::due) after the previous one must have been flushed.
+    pub(crate) fn push(&mut self) {
+        let mut row = Vec::new();
+        while self.rows.len() >= self.period.max(1) {
+            row = self.rows.pop_front().unwrap_or_default();
         }
+        row.clear();
+        row.reserve_exact(self.next.len());
+        row.extend_from_slice(&self.next);
+        self.rows.push_back(row);
+        self.end += 1;
     }
 
+    /// The number of slots, including free ones.
+    pub(crate) fn slots(&self) -> usize {
+        self.owners.len()
+    }
+
+    /// The series in a slot.
+    pub(crate) fn owner(&self, slot: usize) -> Option<u32> {
+        Some(self.owners[slot]).filter(|id| *id != FREE)
+    }
+
+    /// The slots to flush after the last row.
+    pub(crate) fn due(&self) -> impl Iterator<Item = usize> + use<> {
+        let (slots, period) = (self.slots(), self.period.max(1));
+        let first = (self.end % period as u64) as usize * SLOTS_PER_LINE;
+        let lines = (first..slots).step_by(period * SLOTS_PER_LINE);
+        lines.flat_map(move |line| line..slots.min(line + SLOTS_PER_LINE))
+    }
+
+    /// Whether most slots are free, so that it pays to release all and start again.
+    pub(crate) fn is_sparse(&self) -> bool {
+        self.free.len() > MAX_FREE_SLOTS.max(self.slots() / 2)
+    }
+
+    /// Frees the memory of the slots, all of which must be free.
+    pub(crate) fn drop_slots(&mut self) {
+        (self.owners, self.free, self.next, self.rows) = Default::default();
+    }
+
+    /// The value of a slot in the row with this number.
+    #[inline]
+    pub(crate) fn value(&self, slot: usize, row: u64) -> u64 {
+        self.rows[self.rows.len() - (self.end - row) as usize][slot]
+    }
+
+    /// Copies the values of a slot in these rows to `buffer`.
+    pub(crate) fn values<'a>(
+        &self,
+        slot: usize,
+        rows: std::ops::Range<u64>,
+        buffer: &'a mut [u64; HISTORY_STAGED_ROWS],
+    ) -> &'a [u64] {
+        let values = &mut buffer[..(rows.end - rows.start) as usize];
+        let rows = self.rows.range(self.rows.len() - (self.end - rows.start) as usize..);
+        values.iter_mut().zip(rows).for_each(|(value, row)| *value = row[slot]);
+        values
+    }
+
+    /// Holds the value that an idle histogram has in the next row.
+    pub(crate) fn hold(&mut self, id: u32, histogram: Arc<HistogramSnapshot>) {
+        self.states[id as usize] = self.held.len() as u32;
+        self.held_bytes += weight(&histogram);
+        self.held.push(Some((id, histogram)));
+    }
+
+    /// The value of a histogram in the last row, if it is held.
+    pub(crate) fn held(&self, id: u32) -> Option<&Arc<HistogramSnapshot>> {
+        let State::Slot(at) = self.state(id) else { return None };
+        self.held.get(at)?.as_ref().filter(|held| held.0 == id).map(|held| &held.1)
+    }
+
+    /// Like [`Staged::held`], but makes the series idle.
+    pub(crate) fn take_held(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
+        let State::Slot(at) = self.state(id) else { return None };
+        let (_, histogram) = self.held.get_mut(at)?.take_if(|held| held.0 == id)?;
+        self.states[id as usize] = IDLE;
+        self.held_bytes -= weight(&histogram);
+        Some(histogram)
+    }
+
+    /// Returns the ID of any held histogram.
+    pub(crate) fn next_held(&mut self) -> Option<u32> {
+        while self.held.pop_if(|held| held.is_none()).is_some() {}
+        self.held.last()?.as_ref().map(|held| held.0)
+    }
+
+    /// Stops all series and drops their rows.
     pub(crate) fn clear(&mut self) {
-        *self = Staged::default();
+        let mut states = std::mem::take(&mut self.states);
+        states.fill(STOPPED);
+        *self = Staged { states, end: self.end, ..Staged::default() };
     }
 
+    /// Its memory, apart from the state of each series.
     pub(crate) fn heap(&self) -> usize {
-        let values = self.rows.iter().map(|row| &row.values).chain(&self.spare);
-        let values: usize = values.map(|values| size_of_val(&**values) + ALLOCATION).sum();
-        let held = |held: &Held| held.bytes + size_of_val(&*held.shown) + ALLOCATION;
-        values + self.rows.capacity() * size_of::<Row>() + self.held.as_ref().map_or(0, held)
+        let row = |row: &Vec<u64>| if row.is_empty() { 0 } else { 8 * row.capacity() + ALLOCATION };
+        let rows: usize = self.rows.iter().chain([&self.next]).map(row).sum();
+        rows + self.rows.capacity() * size_of::<Vec<u64>>()
+            + 4 * (self.owners.capacity() + self.free.capacity())
+            + self.held.capacity() * size_of::<(u32, Arc<HistogramSnapshot>)>()
+            + self.held_bytes
     }
 }
 
-fn held_weight(shown: &Current) -> usize {
-    match shown {
-        Current::Histogram(shown) => weight(shown),
-        Current::Scalar(_) => 0,
+/// A set of series IDs.
+#[derive(Debug, Default)]
+pub(crate) struct IdSet(Vec<u64>);
+
+impl IdSet {
+    /// Makes room for IDs below `series`.
+    pub(crate) fn grow(&mut self, series: usize) {
+        self.0.resize(series.div_ceil(64), 0);
+    }
+
+    #[inline]
+    pub(crate) fn insert(&mut self, id: u32) {
+        self.0[id as usize / 64] |= 1 << (id % 64);
+    }
+
+    pub(crate) fn remove(&mut self, id: u32) {
+        self.0[id as usize / 64] &= !(1 << (id % 64));
+    }
+
+    /// Removes all IDs, and returns them in ascending order.
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = u32> {
+        self.0.iter_mut().zip((0..).step_by(64)).flat_map(|(word, first)| {
+            let mut bits = std::mem::take(word);
+            std::iter::from_fn(move || {
+                let bit = (bits != 0).then(|| bits.trailing_zeros())?;
+                bits &= bits - 1;
+                Some(first + bit)
+            })
+        })
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::column::ALLOCATION;
 use crate::packing::numbers;
-use crate::store::staged::{RowPlace, Staged};
+use crate::store::staged::{IdSet, Staged};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
@@ -33,8 +33,6 @@ pub(crate) struct Tier {
     open: Vec<i64>,
     /// About how many bytes the columns of the open block take.
     pub(crate) open_bytes: isize,
-    /// The number of rows in the block that closed last.
-    previous_rows: u16,
     /// Rows there ever were.
     pub(crate) rows: u64,
     /// The generation that the last row shows.
@@ -45,8 +43,8 @@ pub(crate) struct Tier {
     pub(crate) pace: u64,
     /// Rows that their series' columns do not have yet.
     pub(crate) staged: Staged,
-    /// Whether in the next row each series of the last generation goes on from the last.
-    pub(crate) regular: bool,
+    /// The series that changed or started since the last row.
+    pub(crate) changed: IdSet,
     /// Which series is the next to let go what has aged, and how many are still to do so.
     pub(crate) aging: (usize, usize),
 }
@@ -56,20 +54,47 @@ pub(crate) struct Tier {
 struct Closed {
     first: i64,
     last: i64,
+    /// The number of its first row in the tier.
+    start: u64,
     rows: usize,
     times: Box<[u8]>,
 }
 
 impl Closed {
-    fn new(times: &[i64]) -> Self {
+    fn new(start: u64, times: &[i64]) -> Self {
         let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let ends = times.first().copied().zip(times.last().copied());
         let (first, last) = ends.unwrap_or_default();
-        Closed { first, last, rows: times.len(), times: numbers::pack(&bits, false, true).into() }
+        Closed { first, last, start, rows: times.len(), times: numbers::pack(&bits, false).into() }
     }
 
     fn times(&self) -> Arc<[i64]> {
         numbers::unpack(&self.times, self.rows).into_iter().map(|time| time as i64).collect()
+    }
+}
+
+/// The position of a row.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RowPlace {
+    /// How many rows of its tier came before it.
+    pub(crate) number: u64,
+    pub(crate) block: u32,
+    pub(crate) index: u16,
+}
+
+/// One or more consecutive rows of a block.
+#[derive(Clone, Debug)]
+pub(crate) struct Span {
+    pub(crate) block: u32,
+    /// The index of the first one in the block.
+    pub(crate) index: u16,
+    /// Their numbers in the tier.
+    pub(crate) rows: Range<u64>,
+}
+
+impl Span {
+    pub(crate) fn len(&self) -> u16 {
+        (self.rows.end - self.rows.start) as u16
     }
 }
 
@@ -104,10 +129,37 @@ impl Tier {
 
     /// Adds a row to the open block; where it stands.
     pub(crate) fn push(&mut self, time: i64) -> RowPlace {
-        let (number, index) = (self.rows, self.open.len() as u16);
         self.open.push(time);
         self.rows += 1;
-        RowPlace { number, block: self.open_block(), index, previous_rows: self.previous_rows }
+        self.last_row()
+    }
+
+    /// The position of the last row, which must be in the open block.
+    pub(crate) fn last_row(&self) -> RowPlace {
+        let index = self.open.len() as u16 - 1;
+        RowPlace { number: self.rows - 1, block: self.open_block(), index }
+    }
+
+    /// The part of `rows` that is in `block`.
+    #[inline]
+    pub(crate) fn span_in(&self, block: u32, rows: Range<u64>) -> Option<Span> {
+        let all = match self.blocks.get(block.checked_sub(self.first_block)? as usize) {
+            Some(closed) => closed.start..closed.start + closed.rows as u64,
+            None if block == self.open_block() => self.rows - self.open.len() as u64..self.rows,
+            None => return None,
+        };
+        let rows = rows.start.max(all.start)..rows.end.min(all.end);
+        (!rows.is_empty()).then(|| Span { block, index: (rows.start - all.start) as u16, rows })
+    }
+
+    /// The part of `rows` that is in the first block that still has any of them.
+    #[inline]
+    pub(crate) fn first_span(&self, rows: Range<u64>) -> Option<Span> {
+        if rows.is_empty() {
+            return None;
+        }
+        let at = self.blocks.partition_point(|one| one.start + one.rows as u64 <= rows.start);
+        self.span_in(self.first_block + at as u32, rows)
     }
 
     /// Whether the open block is to be closed, in a store with this memory limit.
@@ -133,9 +185,10 @@ impl Tier {
     /// Closes the open block; the number of it.
     pub(crate) fn close(&mut self) -> u32 {
         let number = self.open_block();
-        (self.open_bytes, self.previous_rows) = (0, self.open.len() as u16);
+        let start = self.rows - self.open.len() as u64;
+        self.open_bytes = 0;
         self.packed += size_of::<Closed>() + ALLOCATION;
-        self.blocks.push_back(Closed::new(&std::mem::take(&mut self.open)));
+        self.blocks.push_back(Closed::new(start, &std::mem::take(&mut self.open)));
         self.packed += self.blocks.back().map_or(0, |closed| closed.times.len());
         number
     }
@@ -158,7 +211,7 @@ impl Tier {
         (self.packed, self.open_bytes) = (0, 0);
         self.open = Vec::new();
         self.staged.clear();
-        (self.regular, self.aging) = (false, (0, 0));
+        self.aging = (0, 0);
     }
 
     /// Bytes of the times, and of rows that wait.

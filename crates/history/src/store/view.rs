@@ -1,16 +1,72 @@
-//! A series' column where it lies: whoever needs few of its numbers reads them there.
+//! A column of numbers that is read in place.
 
-use crate::column::Run;
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
+use crate::column::{Origin, Run};
 use crate::reading::Column;
-use crate::store::staged::Waiting;
+use crate::store::series::Series;
+use crate::store::staged::{Staged, State};
+use crate::store::tier::Tier;
+use crate::store::track::lacking_end;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum View<'a> {
     Closed(&'a Chunk),
-    /// Of an open block: what the series has been given of it, and the rows that wait.
+    /// A column that still grows, and the rows that it lacks.
     Open(Option<&'a Head>, Waiting<'a>),
+}
+
+/// The rows of one block that a series' column lacks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Waiting<'a> {
+    values: Values<'a>,
+    /// The index of the first row in the block.
+    start: u16,
+    pub(crate) many: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Values<'a> {
+    Same(u64),
+    Staged { staged: &'a Staged, slot: usize, first_row: u64 },
+}
+
+impl Waiting<'_> {
+    /// The rows, if there are any.
+    pub(crate) fn run(self) -> Option<Run> {
+        let (start, len) = (self.start, self.many as u16);
+        (len > 0).then_some(Run { start, len, origin: Origin::Continues })
+    }
+
+    pub(crate) fn value(self, index: usize) -> u64 {
+        match self.values {
+            Values::Same(value) => value,
+            Values::Staged { staged, slot, first_row } => {
+                staged.value(slot, first_row + index as u64)
+            }
+        }
+    }
+}
+
+impl Series {
+    /// The column of a block in `tier`, whose index is `at`. The series must not be a histogram.
+    pub(crate) fn view<'a>(&'a self, at: usize, block: u32, tier: &'a Tier) -> Option<View<'a>> {
+        let track = &self.tracks[at];
+        if let Some(chunk) = track.closed(block) {
+            return Some(View::Closed(chunk));
+        }
+        let (staged, state) = (&tier.staged, tier.staged.state(self.place));
+        let span = tier.span_in(block, track.end..lacking_end(tier, self.class, state));
+        let values = match (state, &span) {
+            (State::Slot(slot), Some(span)) => {
+                Values::Staged { staged, slot, first_row: span.rows.start }
+            }
+            _ => Values::Same(track.value),
+        };
+        let (start, many) = span.map_or((0, 0), |span| (span.index, span.len().into()));
+        let head = track.open(block);
+        (head.is_some() || many > 0).then_some(View::Open(head, Waiting { values, start, many }))
+    }
 }
 
 impl Column for View<'_> {

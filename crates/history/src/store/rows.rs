@@ -1,0 +1,301 @@
+//! Adds rows to a tier. The work is proportional to the number of series that changed; see [`staged`](super::staged).
+
+use crate::column::Origin;
+use crate::column::chunk::scalars_work;
+use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
+use crate::log::Value;
+use crate::store::Store;
+use crate::store::bound::Packing;
+use crate::store::series::Series;
+use crate::store::staged::State;
+use crate::store::tier::RowPlace;
+use crate::store::track::{Class, Grown, touch};
+use std::hint::black_box;
+use tachometer_engine::inside::Gains;
+
+/// The histograms of a coarser row are held if its rows are at least this many generations apart. If they cannot be held,
+/// nothing is packed in a generation with such a row.
+pub(super) const PACE_OF_REST: u64 = 8;
+
+/// Held histograms are added to their columns before the next row.
+const _: () = assert!(PACE_OF_REST >= HISTORY_HELD_GENERATIONS.0 as u64);
+
+/// The number of series whose memory is loaded together, so that their cache misses overlap.
+const BATCH: usize = 8;
+
+/// Staged rows take at most the memory limit divided by this number, unless there are only [`MIN_STAGED_ROWS`].
+const STAGED_DIVISOR: usize = 16;
+const MIN_STAGED_ROWS: usize = 2;
+
+impl Store {
+    /// Adds a row with the current values of all series that the tier has not shown to their end. `told` is what the engine
+    /// computed of the histograms' gains. Returns `true` if the histograms are held.
+    pub(crate) fn push_row(&mut self, tier: usize, time: i64, told: &Gains) -> bool {
+        let shown = self.tiers[tier].shown;
+        for at in 0..self.leaving.len() {
+            let id = self.leaving[at];
+            if self.get(id).is_some_and(|series| !series.live && series.seen <= shown) {
+                self.end_in(tier, id);
+            }
+        }
+        let row = self.begin_row(tier, time);
+        let pace = self.counts.generations.saturating_sub(shown).max(1);
+        // The log needs whole rows, and so does a block that closes.
+        let closes = self.tiers[tier].is_full(self.max_bytes);
+        let holds = pace >= PACE_OF_REST && self.log.is_none() && !closes;
+        let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
+
+        let mut changed = std::mem::take(&mut self.tiers[tier].changed);
+        let mut others = Vec::new();
+        for id in changed.drain() {
+            let (class, value) = (self.classes[id as usize], self.values[id as usize]);
+            if class == Class::Histogram || !self.stage(tier, id, value) {
+                others.push(id);
+            } else if let Some(log) = &mut self.log {
+                let key = || Some(&self.series[id as usize].as_ref()?.key);
+                let value = Value::Scalar(value, class == Class::Float);
+                log.encoders[tier].show(id, key, value, Some(Origin::Continues));
+            }
+        }
+        self.tiers[tier].changed = changed;
+        if holds {
+            others.retain(|&id| !self.hold(tier, id));
+        }
+        for ids in others.chunks(BATCH) {
+            let is_told = !told.is_empty();
+            let touched = ids.iter().filter_map(|&id| self.get(id)).map(|series| {
+                let now = series.histogram.as_ref().map_or(0, |now| touch(now, is_told));
+                series.tracks[tier].touch(is_told) ^ now
+            });
+            black_box(touched.fold(0, |bits, some| bits ^ some));
+            ids.iter().for_each(|&id| self.push_series(tier, row, id, told));
+        }
+        if begins_segment {
+            self.log_unchanged(tier);
+        }
+        if let Some(log) = &mut self.log {
+            log.end(tier, self.axis.recorded(time));
+        }
+        self.end_row(tier);
+        (self.tiers[tier].pace, self.tiers[tier].shown) = (pace, self.counts.generations);
+        if closes {
+            self.close(tier);
+        }
+        holds
+    }
+
+    /// Starts a row, which has all series that follow the tier.
+    pub(crate) fn begin_row(&mut self, tier: usize, time: i64) -> RowPlace {
+        self.add_held(tier, usize::MAX);
+        self.tiers[tier].push(time)
+    }
+
+    /// Sets the value of a number in the row that was started. Returns `false` if the series does not follow the tier.
+    #[inline]
+    pub(crate) fn stage(&mut self, tier: usize, id: u32, value: u64) -> bool {
+        let slot = match self.tiers[tier].staged.state(id) {
+            State::Slot(slot) => slot,
+            State::Stopped => return false,
+            State::Idle => {
+                self.catch_up(tier, id);
+                self.tiers[tier].staged.activate(id)
+            }
+        };
+        self.tiers[tier].staged.set(slot, value);
+        true
+    }
+
+    /// Holds the current value of a histogram. Returns `false` if the series is not a histogram that follows the tier.
+    fn hold(&mut self, tier: usize, id: u32) -> bool {
+        let staged = &mut self.tiers[tier].staged;
+        let now = self.series[id as usize].as_ref().and_then(|series| series.histogram.as_ref());
+        let now = now.filter(|_| staged.state(id) == State::Idle);
+        now.map(|now| staged.hold(id, now.clone())).is_some()
+    }
+
+    /// Adds the current value of a series directly to its column and to the log. It follows the tier from then on.
+    fn push_series(&mut self, at: usize, row: RowPlace, id: u32, told: &Gains) {
+        self.catch_up(at, id);
+        let Store { series, tiers, gain, log, .. } = self;
+        let Some(series) = &mut series[id as usize] else { return };
+        let (track, place) = (&mut series.tracks[at], (&tiers[at], row));
+        let (mut origin, is_logged) = track.take_origin(row);
+        let (grown, value) = match &series.histogram {
+            Some(now) => {
+                origin = track.gained(origin, now, gain, Some((told, series.source as usize)));
+                let grown = track.push_histogram(place, origin, (now.clone(), gain), id as usize);
+                (grown, Value::Histogram(now, gain))
+            }
+            None => {
+                let value = self.values[id as usize];
+                let grown = track.push_scalar(place, origin, value, series.class);
+                (grown, Value::Scalar(value, series.class == Class::Float))
+            }
+        };
+        if let Some(log) = log {
+            log.encoders[at].show(id, || Some(&series.key), value, is_logged.then_some(origin));
+        }
+        tiers[at].staged.set_follows(id, true);
+        self.appended(at, grown);
+    }
+
+    /// Adds the series that did not change to the first row of a segment.
+    fn log_unchanged(&mut self, tier: usize) {
+        let Some(log) = &mut self.log else { return };
+        self.gain.clear();
+        for series in self.series.iter().flatten() {
+            let (id, encoder) = (series.place, &mut log.encoders[tier]);
+            if self.tiers[tier].staged.state(id) != State::Stopped && !encoder.has(id) {
+                let value = match &series.histogram {
+                    Some(now) => Value::Histogram(now, &self.gain),
+                    None => Value::Scalar(self.values[id as usize], series.class == Class::Float),
+                };
+                encoder.show(id, || Some(&series.key), value, Some(Origin::Continues));
+            }
+        }
+    }
+
+    /// Completes the row that was started, and flushes the slots that are due.
+    pub(crate) fn end_row(&mut self, tier: usize) {
+        let staged = &self.tiers[tier].staged;
+        let row_bytes = size_of::<u64>() * staged.slots() * self.tiers.len();
+        let rows = self.max_bytes / STAGED_DIVISOR / row_bytes.max(1);
+        let period = 1 << rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS).ilog2();
+        let staged = &mut self.tiers[tier].staged;
+        staged.push();
+        if staged.is_sparse() {
+            self.release_slots(tier);
+        } else if std::mem::replace(&mut staged.period, period) != period {
+            (0..staged.slots()).for_each(|slot| self.flush(tier, slot));
+        } else {
+            staged.due().for_each(|slot| self.flush(tier, slot));
+        }
+    }
+
+    /// Adds the rows of a slot to its series' column, and releases the slot if the series has not changed in them.
+    fn flush(&mut self, tier: usize, slot: usize) {
+        let staged = &self.tiers[tier].staged;
+        let Some(series) = staged.owner(slot).and_then(|id| self.get(id)) else { return };
+        let (id, track) = (series.place, &series.tracks[tier]);
+        let is_idle = track.end < staged.end
+            && (track.end..staged.end).all(|row| staged.value(slot, row) == track.value);
+        if is_idle {
+            self.tiers[tier].staged.release(id);
+        } else {
+            self.catch_up(tier, id);
+        }
+    }
+
+    /// Flushes and frees all slots of a tier. Series that keep changing get new ones.
+    pub(crate) fn release_slots(&mut self, tier: usize) {
+        for slot in 0..self.tiers[tier].staged.slots() {
+            if let Some(id) = self.tiers[tier].staged.owner(slot) {
+                self.catch_up(tier, id);
+                self.tiers[tier].staged.release(id);
+            }
+        }
+        self.tiers[tier].staged.drop_slots();
+    }
+
+    /// Adds up to `most` held histograms to their columns.
+    pub(super) fn add_held(&mut self, tier: usize, most: usize) {
+        for _ in 0..most {
+            let Some(id) = self.tiers[tier].staged.next_held() else { break };
+            self.catch_up(tier, id);
+        }
+    }
+
+    /// Adds all complete rows that a series lacks to its columns.
+    #[inline]
+    pub(crate) fn catch_up(&mut self, at: usize, id: u32) {
+        let Store { series, tiers, gain, .. } = self;
+        let Some(series) = &mut series[id as usize] else { return };
+        let (tier, track) = (&mut tiers[at], &mut series.tracks[at]);
+        if track.end >= tier.staged.end {
+            return;
+        }
+        let mut grown = track.catch_up(tier, series.class, tier.staged.state(id));
+        if let Some(now) = tier.staged.take_held(id) {
+            let origin = track.gained(Origin::Continues, &now, gain, None);
+            grown.add(track.push_histogram(
+                (tier, tier.last_row()),
+                origin,
+                (now, gain),
+                id as usize,
+            ));
+        }
+        self.appended(at, grown);
+    }
+
+    /// Brings the columns of a series up to date, and stops it from following the tier.
+    pub(crate) fn stop(&mut self, tier: usize, id: u32) {
+        if self.tiers[tier].staged.state(id) != State::Stopped {
+            self.catch_up(tier, id);
+            self.tiers[tier].staged.release(id);
+            self.tiers[tier].staged.set_follows(id, false);
+        }
+    }
+
+    /// Leaves a series out of the next rows of a tier.
+    pub(super) fn end_in(&mut self, tier: usize, id: u32) {
+        self.stop(tier, id);
+        self.tiers[tier].changed.remove(id);
+        if let Some(log) = &mut self.log {
+            log.encoders[tier].remove(id);
+        }
+    }
+
+    /// Makes a series start again in the next row of each tier, after `origin`.
+    pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
+        for tier in 0..self.tiers.len() {
+            self.stop(tier, id);
+            self.tiers[tier].changed.insert(id);
+            self.series[id as usize].iter_mut().for_each(|one| one.tracks[tier].breaks(origin));
+        }
+    }
+
+    /// Makes sure that a series is in the next row of each tier.
+    pub(super) fn include(&mut self, id: u32) {
+        for tier in self.tiers.iter_mut().filter(|tier| tier.staged.state(id) == State::Stopped) {
+            tier.changed.insert(id);
+        }
+    }
+
+    /// Sets the current value of a series.
+    #[inline]
+    pub(crate) fn set_value(&mut self, id: u32, value: u64) {
+        if std::mem::replace(&mut self.values[id as usize], value) != value {
+            self.tiers.iter_mut().for_each(|tier| tier.changed.insert(id));
+        }
+    }
+
+    /// Accounts for new rows in the columns of a tier.
+    pub(crate) fn appended(&mut self, tier: usize, grown: Grown) {
+        self.tiers[tier].open_bytes += grown.bytes;
+        self.grew(grown);
+    }
+
+    /// Accounts for a change in the size of columns.
+    pub(crate) fn grew(&mut self, grown: Grown) {
+        self.columns = self.columns.saturating_add_signed(grown.bytes);
+        self.chunks = self.chunks.saturating_add_signed(grown.chunks);
+    }
+
+    /// Closes the open block of a tier. Its columns are closed when they get their next row, or when they are packed.
+    pub(crate) fn close(&mut self, at: usize) {
+        let tier = &mut self.tiers[at];
+        let block = tier.close();
+        let histograms = self.classes.iter().zip(&self.series);
+        let histograms = histograms.filter(|(class, _)| **class == Class::Histogram);
+        let work = |series: &Series| series.tracks[at].head.work(tier.dense);
+        let (count, work) = histograms
+            .filter_map(|(_, series)| series.as_ref())
+            .fold((0, 0), |(count, sum), series| (count + 1, sum + work(series)));
+        let scalars = scalars_work(tier.rows_of(block), tier.dense) * (self.by_key.len() - count);
+        let work = work + scalars + Packing::VISIT * self.series.len();
+        let generations = self.counts.generations - tier.closed_at;
+        tier.closed_at = self.counts.generations;
+        self.packing.iter_mut().filter(|packing| packing.tier == at).for_each(Packing::hurry);
+        self.packing.push_back(Packing::new((at, block), work, generations));
+    }
+}

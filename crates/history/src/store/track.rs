@@ -1,0 +1,342 @@
+//! The columns of one series in one tier.
+
+use crate::column::chunk::Chunk;
+use crate::column::head::Head;
+use crate::column::{Base, Origin, weight};
+use crate::limits::{HISTORY_SETTLING_ROWS, HISTORY_STAGED_ROWS};
+use crate::store::staged::State;
+use crate::store::tier::{RowPlace, Span, Tier};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use tachometer_engine::inside::{Gain, Gains};
+use tachometer_engine::{HistogramSnapshot, Kind};
+
+/// A change in the memory that columns take.
+#[derive(Clone, Copy, Debug, Default)]
+#[must_use]
+pub(crate) struct Grown {
+    pub(crate) bytes: isize,
+    pub(crate) chunks: isize,
+}
+
+impl Grown {
+    pub(crate) fn add(&mut self, more: Grown) {
+        self.bytes += more.bytes;
+        self.chunks += more.chunks;
+    }
+}
+
+/// What the columns of a series contain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Class {
+    Counter,
+    Integer,
+    /// The bits of floats.
+    Float,
+    Histogram,
+}
+
+impl Class {
+    pub(crate) fn of(kind: Kind) -> Class {
+        match kind {
+            Kind::Counter => Class::Counter,
+            Kind::Histogram => Class::Histogram,
+            kind if kind.is_gauge() => Class::Float,
+            _ => Class::Integer,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Track {
+    /// The columns of closed blocks, by time.
+    pub(crate) chunks: VecDeque<Chunk>,
+    pub(crate) head: Head,
+    /// The number of the row after the last one in its columns.
+    pub(super) end: u64,
+    /// The number in that last row.
+    pub(super) value: u64,
+    /// The histogram in that last row.
+    pub(super) mark: Option<Arc<HistogramSnapshot>>,
+    /// The origin of its next row, if that does not continue the last one.
+    broken: Option<Origin>,
+    /// Whether that is only because all rows were dropped. A log still has them.
+    cleared: bool,
+    /// Whether its tier is not the finest, whose marks the engine keeps alive.
+    is_coarse: bool,
+}
+
+impl Track {
+    pub(super) fn new(origin: Origin, is_coarse: bool) -> Track {
+        Track {
+            chunks: VecDeque::new(),
+            head: Head::EMPTY,
+            end: 0,
+            value: 0,
+            mark: None,
+            broken: Some(origin),
+            cleared: false,
+            is_coarse,
+        }
+    }
+
+    /// The column of a closed block.
+    pub(super) fn closed(&self, block: u32) -> Option<&Chunk> {
+        let chunk = self.chunks.get(self.chunks.partition_point(|chunk| chunk.last < block));
+        chunk.filter(|chunk| chunk.first <= block)
+    }
+
+    /// The column of a block, if it still grows.
+    pub(super) fn open(&self, block: u32) -> Option<&Head> {
+        Some(&self.head).filter(|head| !head.is_empty() && head.block == block)
+    }
+
+    /// Whether its columns end with the last of `rows` rows.
+    pub(crate) fn has_row(&self, rows: u64) -> bool {
+        rows > 0 && self.end == rows
+    }
+
+    /// Makes its next row start again, after `origin`.
+    pub(crate) fn breaks(&mut self, origin: Origin) {
+        (self.broken, self.cleared) = (Some(origin), false);
+    }
+
+    /// Returns what comes before `row`, which is its next one, and whether a log is to record that.
+    pub(super) fn take_origin(&mut self, row: RowPlace) -> (Origin, bool) {
+        let unbroken = if self.has_row(row.number) { Origin::Continues } else { Origin::New };
+        (self.broken.take().unwrap_or(unbroken), !std::mem::take(&mut self.cleared))
+    }
+
+    /// Like [`Track::take_origin`], for a row to which a log gives this origin.
+    pub(crate) fn take_logged_origin(&mut self, origin: Origin) -> Origin {
+        self.cleared = false;
+        self.broken.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
+    }
+
+    /// Turns to `block`, and calls `add` to add rows to its column up to the row number `end`.
+    fn append(&mut self, tier: &Tier, block: u32, end: u64, add: impl FnOnce(&mut Self)) -> Grown {
+        let mut grown = self.turn(block, tier);
+        let before = self.heap();
+        add(self);
+        self.end = end;
+        grown.bytes += self.heap() as isize - before as isize;
+        grown
+    }
+
+    /// Adds the rows that a series with this `state` lacks, apart from a held histogram.
+    pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> Grown {
+        let (mut grown, end) = (Grown::default(), lacking_end(tier, class, state));
+        while let Some(span) = tier.first_span(self.end..end) {
+            grown.add(self.append(tier, span.block, span.rows.end, |track| {
+                let mut head = std::mem::replace(&mut track.head, Head::EMPTY);
+                track.value = track.extend(&mut head, tier, &span, (class, state), false);
+                head.settle();
+                track.head = head;
+            }));
+        }
+        if self.end < end {
+            // The tier has dropped all of these rows.
+            self.end = end;
+            if let State::Slot(slot) = state
+                && class != Class::Histogram
+            {
+                self.value = tier.staged.value(slot, end - 1);
+            }
+        }
+        grown
+    }
+
+    /// Adds the lacking rows of `span` to `head`, and returns the last number. If `reads`, the column is only read afterwards.
+    pub(super) fn extend(
+        &self,
+        head: &mut Head,
+        tier: &Tier,
+        span: &Span,
+        (class, state): (Class, State),
+        reads: bool,
+    ) -> u64 {
+        let (start, floats) = ((span.block, span.index), class == Class::Float);
+        match (class, state) {
+            (Class::Histogram, _) => {
+                head.repeat_histogram(start, span.len(), || Base::of(self.mark.clone()));
+            }
+            (_, State::Slot(slot)) => {
+                let buffer = &mut [0; HISTORY_STAGED_ROWS];
+                let values = tier.staged.values(slot, span.rows.clone(), buffer);
+                head.extend_scalars(start, values, floats, reads);
+                return values[values.len() - 1];
+            }
+            _ => head.repeat_scalar(start, span.len(), self.value, floats),
+        }
+        self.value
+    }
+
+    /// Adds a row with a number.
+    pub(crate) fn push_scalar(
+        &mut self,
+        (tier, row): (&Tier, RowPlace),
+        origin: Origin,
+        value: u64,
+        class: Class,
+    ) -> Grown {
+        self.append(tier, row.block, row.number + 1, |track| {
+            track.head.push_scalar((row.block, row.index), value, origin, class == Class::Float);
+            track.value = value;
+        })
+    }
+
+    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` spreads the work of many series.
+    pub(super) fn push_histogram(
+        &mut self,
+        (tier, row): (&Tier, RowPlace),
+        origin: Origin,
+        (now, gain): (Arc<HistogramSnapshot>, &Gain),
+        stagger: usize,
+    ) -> Grown {
+        self.append(tier, row.block, row.number + 1, |track| {
+            let before = track.mark.replace(now);
+            let base =
+                || Base::of(if origin == Origin::Continues { before } else { track.mark.clone() });
+            track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
+            // In the finest tier all blocks begin with one snapshot, so each histogram packs its base at another row.
+            if track.is_coarse || usize::from(row.index) > stagger % HISTORY_SETTLING_ROWS {
+                track.head.settle();
+            }
+        })
+    }
+
+    /// Like [`Track::push_histogram`], for a row from a log. `base` is called if the row begins a column.
+    pub(crate) fn push_logged_histogram(
+        &mut self,
+        (tier, row): (&Tier, RowPlace),
+        origin: Origin,
+        (gain, stagger): (&Gain, usize),
+        base: impl FnOnce() -> Base,
+    ) -> Grown {
+        self.append(tier, row.block, row.number + 1, |track| {
+            track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
+        })
+    }
+
+    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the origin, which is new if counts fell.
+    ///
+    /// `told` is what the engine computed, with the histogram's index there.
+    pub(super) fn gained(
+        &self,
+        origin: Origin,
+        now: &Arc<HistogramSnapshot>,
+        gain: &mut Gain,
+        told: Option<(&Gains, usize)>,
+    ) -> Origin {
+        match (origin, &self.mark) {
+            (Origin::Continues, Some(mark)) if Arc::ptr_eq(mark, now) => gain.clear(),
+            (Origin::Continues, Some(mark)) => {
+                let is_told = told.is_some_and(|(told, at)| told.tell(at, mark, gain));
+                if !is_told && !gain.set(now, mark) {
+                    return Origin::New;
+                }
+            }
+            (Origin::Unknown, _) => gain.clear(),
+            _ => *gain = Gain::whole(now),
+        }
+        origin
+    }
+
+    /// Loads what a histogram's next row is appended to and, unless its gain is `told`, compared with. The result means nothing.
+    pub(super) fn touch(&self, told: bool) -> u64 {
+        let mark = self.mark.as_ref().map_or(0, |mark| touch(mark, told));
+        self.head.touch() ^ mark
+    }
+
+    /// Replaces the histogram of its last row, and returns the change in bytes.
+    pub(crate) fn set_mark(&mut self, mark: Option<Arc<HistogramSnapshot>>) -> isize {
+        let before = self.heap();
+        self.mark = mark;
+        self.heap() as isize - before as isize
+    }
+
+    /// The memory of the growing column and of the mark.
+    fn heap(&self) -> usize {
+        self.head.heap() + self.mark.as_deref().filter(|_| self.is_coarse).map_or(0, weight)
+    }
+
+    /// The memory of all its columns.
+    pub(crate) fn bytes(&self) -> usize {
+        let chunks: usize = self.chunks.iter().map(Chunk::heap).sum();
+        self.heap() + chunks + self.places()
+    }
+
+    /// The memory of the list of chunks.
+    fn places(&self) -> usize {
+        self.chunks.capacity() * size_of::<Chunk>()
+    }
+
+    /// Closes the growing column if it belongs to a block before `block`.
+    #[inline]
+    pub(crate) fn turn(&mut self, block: u32, tier: &Tier) -> Grown {
+        if self.head.is_empty() || self.head.block >= block {
+            return Grown::default();
+        }
+        self.close(tier.rows_of(self.head.block))
+    }
+
+    fn close(&mut self, rows: usize) -> Grown {
+        let before = self.head.heap() + self.places();
+        let (mut chunks, mut closed) = (0, 0);
+        if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
+            && !self.chunks.back_mut().is_some_and(|last| last.extend(&chunk, rows))
+        {
+            if self.chunks.len() == self.chunks.capacity() {
+                self.chunks.reserve_exact(1 + self.chunks.len() / 16);
+            }
+            (chunks, closed) = (1, chunk.heap());
+            self.chunks.push_back(chunk);
+        }
+        Grown { bytes: (self.places() + closed) as isize - before as isize, chunks }
+    }
+
+    /// Drops the columns before `block`.
+    ///
+    /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is given.
+    pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> Grown {
+        let (mut dropped, mut bytes, places) = (0, 0, self.places());
+        while self.chunks.front().is_some_and(|chunk| chunk.last < block) {
+            bytes += self.chunks.pop_front().map_or(0, |chunk| chunk.heap());
+            dropped += 1;
+        }
+        if let Some((chunk, rows)) = self.chunks.front_mut().zip(rows) {
+            bytes += chunk.heap();
+            chunk.advance(block, rows);
+            bytes -= chunk.heap();
+        }
+        if self.chunks.capacity() > 2 * self.chunks.len() + 4 {
+            self.chunks.shrink_to(self.chunks.len() + 1);
+        }
+        Grown { bytes: self.places() as isize - (places + bytes) as isize, chunks: -dropped }
+    }
+
+    /// Drops all rows, and returns the number of chunks. The next row has an unknown origin.
+    pub(crate) fn clear(&mut self) -> usize {
+        let dropped = self.chunks.len();
+        self.chunks = VecDeque::new();
+        self.head = Head::EMPTY;
+        self.cleared |= self.broken.is_none();
+        self.broken = Some(self.broken.unwrap_or(Origin::Unknown));
+        self.mark = None;
+        dropped
+    }
+}
+
+/// The number of the row after those that [`Track::extend`] can add to a series in this state.
+pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
+    match (class, state) {
+        (_, State::Stopped) => 0,
+        (Class::Histogram, State::Slot(_)) => tier.staged.end - 1,
+        _ => tier.staged.end,
+    }
+}
+
+/// Loads a histogram's buckets, or only its reference count if its gain is `told`. The result means nothing.
+pub(super) fn touch(histogram: &Arc<HistogramSnapshot>, told: bool) -> u64 {
+    if told { Arc::strong_count(histogram) as u64 } else { histogram.cells().touch() }
+}
