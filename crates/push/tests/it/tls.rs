@@ -198,7 +198,7 @@ fn what_is_wrong_with_a_certificate_is_told() {
     for (identity, ca, words) in [
         (&good, &other, ["UnknownIssuer", "ca_file"]),
         (&named, &authority, ["store.example.com", "name"]),
-        (&old, &authority, ["expired", "new one"]),
+        (&old, &authority, ["expired", "new certificate"]),
         (&authoritative, &authority, ["certificate", "name"]),
     ] {
         let error = tried(identity, here, ca, "tls");
