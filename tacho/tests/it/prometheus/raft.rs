@@ -50,7 +50,7 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     // Who leads goes on to append what nobody else gets.
     let leader = common::leader(&cluster).await;
     cluster.set_isolated(leader, true);
-    fire(server, &["RaftCommitsStalled"]).await;
+    fire(server, &["RaftCommitsStalled", "RaftLeaderIsolated"]).await;
     cluster.set_isolated(leader, false);
     let timeline = Timeline::begin();
     for _ in 0..4 {
