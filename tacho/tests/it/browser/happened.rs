@@ -54,7 +54,13 @@ impl Service {
 
     fn go_on(&self, queue: f64, seconds: u64) {
         self.queue.set(queue);
-        (0..seconds / STEP).for_each(|_| self.step(STEP));
+        for step in 0..seconds / STEP {
+            self.step(STEP);
+            // A manual clock can add rows faster than they are written, and a full queue drops them.
+            if step % 100 == 0 {
+                self.history.flush(Duration::from_secs(60)).expect("a disk");
+            }
+        }
     }
 }
 
