@@ -81,7 +81,7 @@ function spells({ name, values }, { times, step }) {
     else found.push({ from: at, to: at });
   });
   return found.map(({ from, to }) => {
-    let text = `${name} fires`;
+    let text = `${name} started firing`;
     if (to < times.length - 1) {
       // One that fired already when the chart begins lasted longer than is seen.
       const span = from === 0 ? "" : `, ${lasting(times[to] - times[from])}`;
