@@ -58,7 +58,7 @@ impl Registry {
         let len = if definition.kind == Kind::StateSet { 1 } else { labels.len() * width };
         let range = slots.allot(class, len)?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
-        let registered = state.family(definition)?.definition.clone();
+        let registered = state.checked_family(definition).definition.clone();
         let contents = state.scopes.enter(self);
         let held = HeldSlot::owning(registered, range, &contents.scope, &labels);
         contents.add(held.life());

@@ -206,7 +206,7 @@ impl Inner {
         let mut slots = [0; CHUNK];
         loop {
             let mut len = 0;
-            let progress = cursor.advance(self, |_, series| {
+            let progress = cursor.advance(self, |series| {
                 if let ValueSource::Head(slot) = series.source() {
                     slots[len] = slot;
                     len += 1;

@@ -153,7 +153,7 @@ impl Inner {
                         .series
                         .get(&Key::of(labels))
                         .filter(|it| !Arc::ptr_eq(&it.life, life));
-                    merges.extend(shown.map(|it| (life.source(index * width), it.source(), width)));
+                    merges.extend(shown.map(|it| (life.source(index), it.source(), width)));
                 }
             }
             drop(tables);

@@ -7,7 +7,6 @@
 
 use super::held::Flag;
 use super::interner::Key;
-use super::scan::CHUNK;
 use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -41,7 +40,7 @@ pub struct Idle {
     /// What the series had counted at the last generation.
     value: u64,
     /// When it was last in use; zero before its first generation.
-    active: Duration,
+    active_ns: u64,
     leaving: bool,
 }
 
@@ -76,7 +75,7 @@ impl Idle {
 
     /// Its idle time begins anew with the next generation.
     pub fn renew(&mut self) {
-        self.active = Duration::ZERO;
+        self.active_ns = 0;
     }
 
     pub fn is_leaving(&self) -> bool {
@@ -90,17 +89,17 @@ impl Idle {
         used: bool,
         is_due: impl FnOnce(Duration) -> bool,
     ) -> Step {
-        let now = generation.now.max(Duration::from_nanos(1));
+        let now = u64::try_from(generation.now.as_nanos()).unwrap_or(u64::MAX).max(1);
         // The clock of an engine that took the registry over begins anew, and idle times with it.
-        self.active = self.active.min(now);
-        if used || self.active.is_zero() {
-            self.active = now;
+        self.active_ns = self.active_ns.min(now);
+        if used || self.active_ns == 0 {
+            self.active_ns = now;
             return if std::mem::take(&mut self.leaving) { Step::Returns } else { Step::Stays };
         }
         if self.leaving {
             return if generation.settled { Step::Goes } else { Step::Stays };
         }
-        self.leaving = is_due(now - self.active);
+        self.leaving = is_due(Duration::from_nanos(now - self.active_ns));
         if self.leaving { Step::Leaves } else { Step::Stays }
     }
 }
@@ -115,7 +114,7 @@ impl Inner {
             |sweeper| sweeper.sweep(generation),
         );
         // Continue while it pays: the work is then proportional to the number of label sets that are freed.
-        while self.lock().labels.prune(CHUNK) >= CHUNK / 8 {}
+        while self.lock().labels.prune() {}
     }
 }
 

@@ -109,12 +109,16 @@ impl Life {
         self.labels.iter().chain(more)
     }
 
-    /// The source of the series that is `offset` slots, or states, after the first.
-    pub(super) fn source(&self, offset: usize) -> ValueSource {
+    /// The source of the series at `index`.
+    pub(super) fn source(&self, index: usize) -> ValueSource {
         if let Some(Extra::Source(source)) = self.extra.as_deref() {
             return source.clone();
         }
-        ValueSource::nth(self.definition.kind, self.slot as usize, offset)
+        ValueSource::nth(
+            self.definition.kind,
+            self.slot as usize,
+            index * DurationScale::of(&self.definition).width(),
+        )
     }
 
     fn range(&self) -> Option<Range> {

@@ -2,44 +2,25 @@
 
 use super::layout::Labels;
 use foldhash::fast::RandomState;
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::hash::{BuildHasher, Hash, Hasher};
 
-/// After this many new sets, twice as many are checked for being unused.
-const PRUNE_EVERY: usize = 8;
+/// The most sets in a [`Bucket`]: the capacity of a hash table with 512 entries.
+const MOST_SETS: usize = 448;
+/// A bucket is not pruned on insertion before it has this many sets.
+const LEAST_SETS: usize = 14;
 
-/// An interned label set as the key of a map. Equal sets have the same address, so comparing keys reads no strings.
-#[derive(Clone, Debug)]
-pub(crate) struct Key(pub(super) Labels);
+/// The address of an interned label set, as the key of a map whose value holds the set. Equal sets have the same address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Key(usize);
 
 impl Key {
     /// `labels` is a result of [`Interner::intern`].
     pub(super) fn of(labels: &Labels) -> Key {
-        Key(labels.clone())
+        Key(labels.address())
     }
 }
-
-impl Ord for Key {
-    fn cmp(&self, other: &Key) -> Ordering {
-        self.0.address().cmp(&other.0.address())
-    }
-}
-
-impl PartialOrd for Key {
-    fn partial_cmp(&self, other: &Key) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Key {
-    fn eq(&self, other: &Key) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl Eq for Key {}
 
 /// The distinct label sets of a registry.
 #[derive(Debug, Default)]
@@ -68,9 +49,9 @@ impl Interner {
         self.intern(all)
     }
 
-    /// Checks the next `limit` sets, drops those that nothing else refers to, and returns how many it dropped.
-    pub(super) fn prune(&mut self, limit: usize) -> usize {
-        self.sets.prune(limit).max(self.parts.prune(limit))
+    /// Checks a few hundred sets, and drops those that nothing else refers to. Returns `true` if that was at least an eighth of them.
+    pub(super) fn prune(&mut self) -> bool {
+        self.sets.prune_next() | self.parts.prune_next()
     }
 }
 
@@ -82,17 +63,46 @@ pub(super) fn borrowed((name, value): &(String, String)) -> (&str, &str) {
 /// Distinct label sets.
 ///
 /// Snapshots keep a set after its series is removed, so unused sets are found incrementally: as new ones arrive, and after
-/// each snapshot. A tree, unlike a hash table, never has to be rebuilt under the registry's lock.
+/// each snapshot. The sets are spread over small hash tables, so that no large one is rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 struct Sets {
-    /// By hash, so that a search compares no strings on its way.
-    by_hash: BTreeMap<u64, Labels>,
+    /// In ascending order. The first one starts at zero.
+    buckets: Vec<Bucket>,
     /// The sets whose hash was taken by another.
     collisions: Vec<Labels>,
     hasher: RandomState,
-    /// The hash from which [`Sets::prune`] continues.
-    cursor: u64,
-    added: usize,
+    /// The bucket that was pruned last after a snapshot.
+    cursor: usize,
+}
+
+/// The sets whose hashes are between `start` and the start of the next bucket.
+#[derive(Debug, Default)]
+struct Bucket {
+    start: u64,
+    by_hash: HashMap<u64, Labels, RandomState>,
+    /// The number of sets when it was last pruned.
+    kept: usize,
+}
+
+impl Bucket {
+    fn prune(&mut self) {
+        self.by_hash.retain(|_, set| set.is_shared());
+        self.kept = self.by_hash.len();
+        if self.kept < self.by_hash.capacity() / 4 {
+            self.by_hash.shrink_to_fit();
+        }
+    }
+
+    /// Moves the upper half of the sets to a new bucket.
+    fn split(&mut self) -> Bucket {
+        let mut all: Vec<_> = self.by_hash.drain().collect();
+        self.kept = all.len() / 2;
+        let start = all.select_nth_unstable_by_key(self.kept, |(hash, _)| *hash).1.0;
+        let mut by_hash = HashMap::with_capacity_and_hasher(MOST_SETS, RandomState::default());
+        by_hash.extend(all.drain(self.kept..));
+        self.by_hash.extend(all);
+        Bucket { start, kept: by_hash.len(), by_hash }
+    }
 }
 
 impl Sets {
@@ -113,7 +123,9 @@ impl Sets {
         if let Some(shared) = self.collisions.iter().find(|set| is_it(set)) {
             return shared.clone();
         }
-        let added = match self.by_hash.entry(self.hash(labels.clone())) {
+        let hash = self.hash(labels.clone());
+        let at = self.bucket_of(hash);
+        let added = match self.buckets[at].by_hash.entry(hash) {
             Entry::Occupied(shared) if is_it(shared.get()) => return shared.get().clone(),
             Entry::Occupied(_) => {
                 let added = make();
@@ -122,21 +134,37 @@ impl Sets {
             }
             Entry::Vacant(free) => free.insert(make()).clone(),
         };
-        self.added = (self.added + 1) % PRUNE_EVERY;
-        if self.added == 0 {
-            self.prune(2 * PRUNE_EVERY);
+        let bucket = &mut self.buckets[at];
+        if bucket.by_hash.len() >= (2 * bucket.kept).clamp(LEAST_SETS, MOST_SETS) {
+            bucket.prune();
+            if bucket.kept > MOST_SETS * 3 / 4 {
+                let upper = bucket.split();
+                self.buckets.insert(at + 1, upper);
+            }
         }
         added
     }
 
-    fn prune(&mut self, limit: usize) -> usize {
+    fn bucket_of(&mut self, hash: u64) -> usize {
+        if self.buckets.is_empty() {
+            self.buckets = vec![Bucket::default()];
+        }
+        self.buckets.partition_point(|bucket| bucket.start <= hash) - 1
+    }
+
+    /// See [`Interner::prune`].
+    fn prune_next(&mut self) -> bool {
         self.collisions.retain(Labels::is_shared);
-        let mut rest = self.by_hash.range(self.cursor..);
-        let unused = rest.by_ref().take(limit).filter(|(_, set)| !set.is_shared());
-        let unused: Vec<u64> = unused.map(|(hash, _)| *hash).collect();
-        self.cursor = rest.next().map_or(0, |(hash, _)| *hash);
-        unused.iter().for_each(|hash| drop(self.by_hash.remove(hash)));
-        unused.len()
+        self.cursor = self.cursor.min(self.buckets.len());
+        self.cursor = self.cursor.checked_sub(1).unwrap_or(self.buckets.len().saturating_sub(1));
+        let Some(bucket) = self.buckets.get_mut(self.cursor) else { return false };
+        let before = bucket.by_hash.len();
+        bucket.prune();
+        let dropped = before - bucket.kept;
+        if bucket.kept == 0 && self.cursor > 0 {
+            self.buckets.remove(self.cursor);
+        }
+        dropped > before / 8
     }
 }
 
@@ -144,13 +172,38 @@ impl Sets {
 mod tests {
     use super::*;
 
+    fn len(sets: &Sets) -> usize {
+        sets.buckets.iter().map(|bucket| bucket.by_hash.len()).sum()
+    }
+
+    #[test]
+    fn sets_stay_shared_while_buckets_split_and_go() {
+        let (mut interner, none) = (Interner::default(), Labels::default());
+        let intern = |interner: &mut Interner, id: usize| {
+            interner.intern_in(&none, &[("id", &id.to_string())])
+        };
+        let mut all: Vec<_> = (0..10 * MOST_SETS).map(|id| intern(&mut interner, id)).collect();
+        assert!(interner.sets.buckets.iter().all(|it| it.by_hash.len() <= MOST_SETS));
+        for kept in [all.len(), 3] {
+            all.truncate(kept);
+            while interner.prune() {}
+            assert_eq!(len(&interner.sets), kept);
+            for (id, set) in all.iter().enumerate() {
+                assert_eq!(intern(&mut interner, id).address(), set.address());
+            }
+        }
+        assert!(interner.sets.buckets.len() <= 4);
+    }
+
     #[test]
     fn sets_with_the_same_hash_stay_apart() {
         let labels = |id: &str| Labels::from([("id".to_owned(), id.to_owned())]);
         let mut interner = Interner::default();
-        interner.sets.by_hash.insert(interner.sets.hash([("id", "b")].into_iter()), labels("a"));
+        let hash = interner.sets.hash([("id", "b")].into_iter());
+        let at = interner.sets.bucket_of(hash);
+        interner.sets.buckets[at].by_hash.insert(hash, labels("a"));
         let kept = interner.intern(labels("b"));
-        assert_eq!((&kept, interner.prune(9)), (&labels("b"), 1));
+        assert_eq!((&kept, interner.prune()), (&labels("b"), true));
         assert_eq!(kept.address(), interner.intern(labels("b")).address());
     }
 
@@ -161,7 +214,7 @@ mod tests {
         let kept = interner.intern_in(&scope, &[("id", "0")]);
         for id in 1..10_000 {
             interner.intern_in(&scope, &[("id", &id.to_string())]);
-            assert!(interner.sets.by_hash.len() < 100 && interner.parts.by_hash.len() < 200);
+            assert!(len(&interner.sets) < 100 && len(&interner.parts) < 100);
         }
         let unscoped = interner.intern_in(&Labels::default(), &[("group", "7"), ("id", "0")]);
         assert_eq!(kept.address(), unscoped.address());

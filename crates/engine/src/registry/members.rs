@@ -303,9 +303,10 @@ impl Members {
             is_touched: AtomicBool::new(!had_handle),
         });
         self.table.insert(member.clone());
-        if tenants.all.len() < 4 {
-            // Most families of a bundle have one member for each peer.
-            tenants.all.reserve_exact(1);
+        let len = tenants.all.len();
+        if len == tenants.all.capacity() {
+            // Less than doubling, because each scope has its own list.
+            tenants.all.reserve_exact((len / 2).max(2));
         }
         let (idle, forgotten) = (Idle::default(), false);
         tenants.all.push(Tenant {

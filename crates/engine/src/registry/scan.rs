@@ -3,7 +3,6 @@
 //! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which keeps `fork` out while the registry is locked.
 
 use super::interner::Key;
-use super::layout::Labels;
 use super::{Definition, Inner, Series, Tables};
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -46,7 +45,7 @@ impl Cursor {
     pub(super) fn advance(
         &mut self,
         registry: &Inner,
-        mut visit: impl FnMut(&Labels, &mut Series),
+        mut visit: impl FnMut(&mut Series),
     ) -> Progress {
         let mut tables = registry.lock();
         let family = tables.families.get_mut(&self.definition.name);
@@ -56,9 +55,9 @@ impl Cursor {
         };
         let start = self.last.take().map_or(Unbounded, Excluded);
         for (index, (key, series)) in family.series.range_mut((start, Unbounded)).enumerate() {
-            visit(&key.0, series);
+            visit(series);
             if index + 1 == CHUNK {
-                self.last = Some(key.clone());
+                self.last = Some(*key);
                 return Progress::More;
             }
         }

@@ -54,9 +54,9 @@ impl Tables {
             return;
         }
         let is_widened = is_scraped_counter(&known);
-        let scraped = family.series.iter().filter_map(|entry| match entry.1.source() {
+        let scraped = family.series.values().filter_map(|series| match series.source() {
             ValueSource::Outside(foreign) if is_widened || Page::of(&foreign).is_scraped() => {
-                Some((entry, foreign.number()?))
+                Some((series, foreign.number()?))
             }
             _ => None,
         });
@@ -67,7 +67,7 @@ impl Tables {
         }
         if !is_widened {
             let misfits = scraped.iter().filter(|(_, value)| !counter_holds(known.unit, *value));
-            let labels: Vec<_> = misfits.map(|((key, _), _)| key.0.clone()).collect();
+            let labels: Vec<_> = misfits.map(|(series, _)| series.labels().clone()).collect();
             labels.iter().for_each(|labels| self.evict(name, labels));
             return;
         }

@@ -93,8 +93,8 @@ pub(crate) struct Family {
 pub(crate) struct Series {
     /// Keeps the slots until the series goes; handles hold it too.
     pub(super) life: Arc<Life>,
-    /// The distance from the first slot of `life`, in slots; in a state set, the index of the state.
-    offset: u32,
+    /// Its index among the series of `life`.
+    index: u32,
     /// Equal to [`Tables::epoch`] if the series was registered after the latest layout was started.
     pub(super) epoch: u32,
 }
@@ -110,7 +110,11 @@ impl Family {
 
 impl Series {
     pub(super) fn source(&self) -> ValueSource {
-        self.life.source(self.offset as usize)
+        self.life.source(self.index as usize)
+    }
+
+    pub(super) fn labels(&self) -> &Labels {
+        self.life.labels().nth(self.index as usize).expect("each series has labels")
     }
 
     /// Whether it came from [`outside`](super::outside).
@@ -193,24 +197,30 @@ impl Tables {
 
     /// The family of `definition`, made now if its name is free.
     pub(crate) fn family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
-        let known = self.families.get(&definition.name);
-        if known.is_none_or(|family| *family.definition != *definition) {
-            self.check(definition)?;
+        self.check(definition)?;
+        Ok(self.checked_family(definition))
+    }
+
+    /// The family of a `definition` that has passed [`Tables::check`].
+    pub(super) fn checked_family(&mut self, definition: &Definition) -> &mut Family {
+        let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
             for claim in definition.claims() {
                 self.claims.insert(claim, definition.name.clone());
             }
             if DurationScale::of(definition).is_paired() {
                 self.paired.insert(definition.name.clone(), None);
             }
-            let definition = Arc::new(definition.clone());
-            let name = definition.name.clone();
             let (series, waiting, dynamic) = Default::default();
-            let family = Family { definition, series, waiting, dynamic, outside: false };
-            self.families.insert(name, family);
-        }
-        let family = self.families.get_mut(&definition.name).expect("inserted above");
+            Family {
+                definition: Arc::new(definition.clone()),
+                series,
+                waiting,
+                dynamic,
+                outside: false,
+            }
+        });
         family.outside = false;
-        Ok(family)
+        family
     }
 
     /// The series of the interned `labels`, if they are registered, in neighbouring slots.
@@ -252,10 +262,8 @@ impl Tables {
         let definition = &life.definition;
         let family = self.families.get_mut(&definition.name).expect("made by `family`");
         let shown = self.paired.get(&definition.name).and_then(Option::as_ref);
-        let width = DurationScale::of(definition).width();
         for (index, labels) in life.labels().enumerate() {
-            let offset = (index * width) as u32;
-            let series = Series { life: life.clone(), offset, epoch: self.epoch };
+            let series = Series { life: life.clone(), index: index as u32, epoch: self.epoch };
             match family.series.entry(Key::of(labels)) {
                 Entry::Vacant(free) => {
                     self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));

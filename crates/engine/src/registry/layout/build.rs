@@ -75,14 +75,14 @@ impl<'a> Reader<'a> {
         else {
             return self.start_family();
         };
-        let progress = cursor.advance(self.registry, |labels, series| {
+        let progress = cursor.advance(self.registry, |series| {
             if series.epoch == self.epoch {
                 return;
             }
             // An old series must not look new when the epoch wraps around.
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.shown_source(*has_durations);
-            let (labels, life) = (labels.clone(), series.life.id);
+            let (labels, life) = (series.labels().clone(), series.life.id);
             family.push(SeriesLayout { labels, source, life, created: self.since, value: 0 });
         });
         if progress == Progress::Gone {

@@ -98,7 +98,7 @@ impl Members {
         let range = slots.allot(class_of(definition), DurationScale::of(definition).width())?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
         let labels = state.labels.intern_in(&scope, &[("overflow", "true")]);
-        let registered = state.family(definition)?.definition.clone();
+        let registered = state.checked_family(definition).definition.clone();
         let Tables { families, scopes, .. } = &mut *state;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = scopes.enter(home);
@@ -110,7 +110,7 @@ impl Members {
         contents.scope.request_sweep();
         let members =
             Arc::new(Members::new(contents.scope.clone(), scope.clone(), keys, options, overflow));
-        family.dynamic.insert(Key(scope), members.clone());
+        family.dynamic.insert(Key::of(&scope), members.clone());
         contents.families.push(members.clone());
         Ok(members)
     }
