@@ -63,7 +63,7 @@ pub use tachometer_kernel::sync::barrier::Mode;
 /// What the crates around the engine take of its inside. No part of the public interface.
 #[doc(hidden)]
 pub mod inside {
-    pub use crate::aggregate::engine::is_tick;
+    pub use crate::aggregate::core::is_tick;
     pub use crate::aggregate::handle::EngineHandle;
     pub use crate::aggregate::own::declarations as own_declarations;
     pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};

@@ -5,7 +5,7 @@
 //! behind and a new one continues with the next callback. The blocked callback is skipped until it returns. An engine with a manual
 //! clock has no threads and calls them directly.
 
-use super::engine::{IS_AGGREGATOR, is_tick};
+use super::core::{IS_AGGREGATOR, is_tick};
 use super::losses::listed;
 use super::pulse::Pulse;
 use crate::Definition;

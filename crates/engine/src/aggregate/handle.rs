@@ -1,6 +1,6 @@
 //! An engine as the crates around it see it: health, history, the listener, the pusher, rules and sources.
 
-use super::engine::Core;
+use super::core::Core;
 use super::pulse::Vital;
 use super::subscribe::Subscriber;
 use super::time::{Clock, EngineClock, Moment};

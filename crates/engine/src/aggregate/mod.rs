@@ -2,6 +2,7 @@
 
 mod alarm;
 mod callbacks;
+pub(crate) mod core;
 pub(crate) mod engine;
 #[doc(hidden)]
 pub mod generation;
