@@ -9,6 +9,7 @@ mod gauges;
 mod groups;
 mod never_waits;
 mod process;
+mod scopes;
 mod support;
 
 #[global_allocator]

@@ -134,3 +134,29 @@ fn a_registry_knows_what_was_registered() {
     let prefixes: Vec<_> = known.iter().map(|bundle| (bundle.name(), bundle.prefix())).collect();
     assert_eq!(prefixes, [("StoreMetrics", "store_"), ("StoreMetrics", "orders_")]);
 }
+
+bundle! {
+    /// Settings on both sides of the arrow.
+    struct MixedMetrics("mixed_") {
+        /// Calls by peer.
+        calls: Family<Counter, 1> = "calls_total", headline(), keys(["peer"]) => limit(1), label("kind", "rpc");
+        /// A name in the style of a recording rule.
+        level: Gauge = "mixed:level";
+    }
+}
+
+#[test]
+fn a_bundle_is_registered_with_all_settings_and_names_of_its_declaration() {
+    let registry = Registry::new();
+    for group in ["a", "b"] {
+        let scope = registry.scope([("group", group)]).unwrap();
+        let mixed = MixedMetrics::register_as(&scope, "other_", |metric| metric).unwrap();
+        ["1", "2"].into_iter().for_each(|peer| mixed.calls.at([peer]).inc());
+        mixed.level.set(1.5);
+    }
+    assert_eq!(registry.bundles(), [MixedMetrics::declaration_as("other_").into()]);
+    let now = test_support::by_hand(&registry).refresh();
+    let overflow = [("kind", "rpc"), ("overflow", "true")];
+    assert_eq!(now.counter_with("other_calls_total", &overflow).unwrap(), 2);
+    assert_eq!(now.gauge("other:level").unwrap(), 3.0);
+}

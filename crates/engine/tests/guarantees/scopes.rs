@@ -1,0 +1,63 @@
+//! Scopes that register the same bundle share what they have in common.
+
+use crate::support::allocator::heap_bytes;
+use std::time::Duration;
+use tachometer::catalogue::raft::{PeerMetrics, RaftMetrics};
+use tachometer::{
+    Encoder, Engine, InfluxEncoder, ManualClock, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder,
+    Registry, TextEncoder,
+};
+use test_support::own_process;
+
+const GROUPS: usize = 200;
+
+fn group(registry: &Registry, id: usize) -> (RaftMetrics, [PeerMetrics; 2]) {
+    let raft =
+        RaftMetrics::register(&registry.scope([("group", id.to_string())]).unwrap()).unwrap();
+    let peers = ["2", "3"].map(|peer| raft.peer(peer));
+    (raft, peers)
+}
+
+fn start(registry: &Registry) -> Engine {
+    let builder =
+        Engine::builder().registry(registry).label("node", "1").label("service", "broker");
+    builder.manual(&ManualClock::at(Duration::ZERO)).start().unwrap()
+}
+
+#[test]
+fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
+    own_process(|| {
+        let (registry, before) = (Registry::new(), heap_bytes());
+        let engine = start(&registry);
+        let _groups: Vec<_> = (0..GROUPS).map(|id| group(&registry, id)).collect();
+        (0..3).for_each(|_| drop(engine.refresh()));
+        let now = engine.refresh();
+        TextEncoder::new().encode(&now, &mut Vec::new());
+        OpenMetricsEncoder::new().encode(&now, &mut Vec::new());
+        ProtobufEncoder::new().encode(&now, &mut Vec::new());
+        InfluxEncoder::new().encode(&now, &mut Vec::new());
+        OtlpEncoder::new().encode(&now, &mut Vec::new());
+        assert_eq!(now.filtered(|_, labels| labels.len() > 2).len(), now.len());
+        assert_eq!(now.counter("raft_rpc_errors_total").unwrap(), 0);
+        let per_group = (heap_bytes() - before) / GROUPS;
+        assert!(per_group < 50_000, "{per_group} bytes");
+    });
+}
+
+#[test]
+fn snapshots_share_the_series_of_the_groups_that_have_not_changed() {
+    let registry = Registry::new();
+    let engine = start(&registry);
+    let _groups: Vec<_> = (0..GROUPS).map(|id| group(&registry, id)).collect();
+    let before = engine.refresh();
+    group(&registry, GROUPS);
+    let after = engine.refresh();
+    let addresses = |snapshot: &tachometer::Snapshot| -> std::collections::HashSet<usize> {
+        let families = &snapshot.columns().layout.families;
+        let errors = families.iter().find(|it| it.definition.name == "raft_rpc_errors_total");
+        errors.unwrap().series.iter().map(|one| std::ptr::from_ref(one).addr()).collect()
+    };
+    // The new series fall into four runs, one for each error, and a chunk has at most 128 series.
+    let copied = addresses(&before).difference(&addresses(&after)).count();
+    assert!((1..=4 * 128).contains(&copied), "{copied} of {}", addresses(&before).len());
+}
