@@ -6,8 +6,8 @@ use std::fmt::Display;
 use std::io::{self, Write as _};
 
 use anyhow::Context as _;
-use tachometer_engine::inside::escape_lines;
-pub(crate) use tachometer_engine::inside::{escape, needs_escape};
+use tachometer_engine::diagnostics::escape_lines;
+pub(crate) use tachometer_engine::diagnostics::{escape, needs_escape};
 
 /// Writes a result to standard output. JSON keeps its value, because the escapes are those of JSON.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {

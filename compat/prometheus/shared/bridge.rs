@@ -4,7 +4,8 @@ use crate::Registry;
 use crate::proto::{Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Once;
-use tachometer_engine::inside::{CollectedFamily, CollectedValue, Publisher};
+use tachometer_engine::adapter::{add_collector_of, attached};
+use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 
 struct Bridge {
     source: Registry,
@@ -18,12 +19,12 @@ impl Registry {
     /// `target` keeps this registry alive. Calling this again with the same target does nothing. The original crate does not have
     /// this method.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
-        let bridge = target.attached(&self.address().to_string(), || Bridge {
+        let bridge = attached(target, &self.address().to_string(), || Bridge {
             source: self.clone(),
             publisher: Publisher::new(target),
             hooked: Once::new(),
         });
-        bridge.hooked.call_once(|| target.before_snapshots_of(&bridge, Bridge::publish));
+        bridge.hooked.call_once(|| _ = add_collector_of(target, &bridge, Bridge::publish));
     }
 }
 

@@ -8,7 +8,7 @@ use crate::proto::{self, MetricType};
 use crate::{Opts, Result};
 use std::any::{Any, TypeId};
 use std::sync::{Arc, OnceLock};
-use tachometer_engine::inside::{FloatSum, IntSum};
+use tachometer_engine::adapter::{FloatSum, IntSum};
 
 /// A value that only increases. Clones share it.
 #[derive(Debug)]

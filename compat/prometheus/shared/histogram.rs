@@ -6,7 +6,7 @@ use crate::proto::{self, MetricType};
 use crate::{Error, HistogramOpts, Result};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
-use tachometer_engine::inside::{Bounds, BucketSums};
+use tachometer_engine::adapter::{Bounds, BucketSums};
 
 /// The default bounds, which suit the response times of a network service in seconds.
 pub const DEFAULT_BUCKETS: &[f64; 11] =

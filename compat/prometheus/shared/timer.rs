@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Once};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 

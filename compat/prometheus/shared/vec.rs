@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::hash::BuildHasher;
 use std::sync::Arc;
-use tachometer_engine::inside::LabelMap;
+use tachometer_engine::adapter::LabelMap;
 
 /// Creates the series of a [`MetricVec`].
 pub trait MetricVecBuilder: Send + Sync + Clone {

@@ -6,9 +6,9 @@ use super::tables::settings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_engine::Kind;
-use tachometer_engine::inside::{check_label_name, check_label_value};
 use tachometer_engine::limits::{ARENA_BYTES, MAX_SHARDS};
 use tachometer_engine::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
+use tachometer_engine::naming::{check_label_name, check_label_value};
 use tachometer_engine::{Engine, EngineBuilder, Error, Mode, ProcessSettings};
 
 settings! {

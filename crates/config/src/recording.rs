@@ -6,8 +6,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use tachometer_engine::inside::check_pattern;
 use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, MAX_SAMPLE_EVERY};
+use tachometer_engine::naming::check_pattern;
 use tachometer_engine::{Error, Precision, Registry, RegistrySettings, Sampler};
 use tachometer_limits::DEFAULT_SAMPLE_EVERY;
 

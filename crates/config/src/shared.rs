@@ -5,7 +5,7 @@ use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, Scr
 use std::collections::BTreeMap;
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 
 /// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -5,7 +5,7 @@ use super::tables::Table as _;
 use super::{Config, ConfigError, Loaded, SharedConfig};
 use std::path::Path;
 use tachometer_engine::Kind;
-use tachometer_engine::inside::checked_labels;
+use tachometer_engine::naming::checked_labels;
 
 impl Config {
     /// Loads and fully checks the configuration file at `path`, including overrides from the

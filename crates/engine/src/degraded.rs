@@ -1,7 +1,7 @@
 //! Degraded monitoring: data that is being dropped, or rules that cannot be evaluated.
 //!
 //! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line is logged when the problem
-//! starts and one when it ends. In between, [`EngineHandle::degradations`](crate::inside::EngineHandle::degradations) lists it
+//! starts and one when it ends. In between, [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists it
 //! for health reports, and `tachometer_degradations` counts it.
 //!
 //! A problem that returns soon after it ended is flapping. It then ends only after it has been absent for a while, and that time
@@ -9,6 +9,7 @@
 
 use crate::LabelEnum as _;
 use crate::Registry;
+use crate::adapter::attached;
 use crate::aggregate::time::{Clock as _, EngineClock, Moment};
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::tell::{Level, tell};
@@ -212,17 +213,20 @@ impl Conditions {
 }
 
 impl Registry {
-    /// Returns a new condition for code that has no engine. It uses the system's clock, and any engine of this registry lists it.
-    #[doc(hidden)]
-    pub fn condition(&self, part: Part, recovery: impl Into<String>) -> Condition {
-        self.conditions().add(part, recovery.into())
-    }
-
     fn conditions(&self) -> Arc<Conditions> {
         let new = || Conditions::new(Arc::new(EngineClock::new(None)), DEFAULT_INTERVAL, None);
         // A forked child has its own.
-        self.without_scope().attached(&locks::forks().to_string(), new)
+        attached(&self.without_scope(), &locks::forks().to_string(), new)
     }
+}
+
+/// Returns a new condition for code that has no engine. It uses the system's clock, and any engine of this registry lists it.
+pub fn registry_condition(
+    registry: &Registry,
+    part: Part,
+    recovery: impl Into<String>,
+) -> Condition {
+    registry.conditions().add(part, recovery.into())
 }
 
 impl Condition {

@@ -1,26 +1,42 @@
-//! tachometer's engine: the handles that a program records through, registries of series, the aggregator that makes
-//! consistent snapshots of them, and what bundles declare. Programs use the crate `tachometer`, which has all of this.
+//! tachometer's engine: metric handles, registries, the aggregator that takes consistent snapshots, and bundle declarations.
 //!
-//! The way of a record: [`record`] finds the series' slot and writes the thread's own cells (in `tachometer-kernel`);
-//! [`aggregate`] cuts all cells each interval and merges them; [`snapshot`] is what readers get. [`registry`] knows which
-//! series there are, [`declare`] what people want to know of them.
+//! Applications use the crate `tachometer`, which re-exports the items at the root of this crate, [`declare`] and [`limits`].
+//!
+//! The other modules are the interface to tachometer's other crates, and can change in any release:
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | [`adapter`] | Records on behalf of another metrics API. |
+//! | [`columns`] | Reads snapshots in bulk, for encoders and the history. |
+//! | [`diagnostics`] | Logs messages and reports degraded monitoring. |
+//! | [`external`] | Publishes values that were counted elsewhere. |
+//! | [`naming`] | Represents label sets, and validates names and labels. |
+//! | [`resources`] | Keeps components within the memory and CPU budgets. |
+//! | [`runtime`] | Attaches components to a running engine. |
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
 
+pub mod adapter;
 mod aggregate;
 mod budget;
 mod collected;
+pub mod columns;
 pub mod declare;
 mod degraded;
+pub mod diagnostics;
 mod error;
+pub mod external;
 mod labels;
 pub mod limits;
 mod moment;
+pub mod naming;
 mod page;
 mod process;
 mod record;
 mod registry;
+pub mod resources;
+pub mod runtime;
 mod setters;
 mod snapshot;
 mod summary;
@@ -59,53 +75,3 @@ pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Stragg
 pub use crate::summary::{Summary, SummarySettings};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
-
-/// What the crates around the engine take of its inside. No part of the public interface.
-#[doc(hidden)]
-pub mod inside {
-    pub use crate::aggregate::core::is_tick;
-    pub use crate::aggregate::handle::EngineHandle;
-    pub use crate::aggregate::own::declarations as own_declarations;
-    pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
-    pub use crate::aggregate::subscribe::Subscriber;
-    pub use crate::aggregate::time::{SystemClock, unix_now};
-    pub use crate::budget::allowance::Allowance;
-    pub use crate::budget::cgroup::within_cgroup;
-    pub use crate::budget::memory::{Cache, Claim, Kept, Memory, Room, register_cache};
-    pub use crate::budget::processor::{Pace, Processor, Work, Working, query_wait};
-    pub use crate::collected::{Collected, CollectedFamily, CollectedValue, is_summary};
-    pub use crate::degraded::{Condition, Degradation, Part};
-    pub use crate::page::{Page, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned};
-    pub use crate::process::ShardUse;
-    pub use crate::record::float::bounds::Bounds;
-    pub use crate::record::float::map::LabelMap;
-    pub use crate::record::float::publish::Publisher;
-    pub use crate::record::float::sums::{BucketSums, FloatSum, IntSum};
-    pub use crate::record::lease::Lease;
-    pub use crate::registry::definition::{
-        canonical_bound, check_label_name, check_label_value, check_metric_name,
-    };
-    pub use crate::registry::expiry::{Generation, Idle, Step, Sweep};
-    pub use crate::registry::layout::{
-        Changes, FamilyLayout, Identity, Labels, Layout, SeriesLayout, SeriesList,
-    };
-    pub use crate::registry::outside::{Newcomer, Place, Placed};
-    pub use crate::registry::scraped::{
-        SCRAPED_COUNTER, counter_holds, is_scraped_counter, reported_kind,
-    };
-    pub use crate::registry::settings::check_pattern;
-    pub use crate::registry::{HeldSlot, REJECTED_RECORDS, checked_labels, layout};
-    pub use crate::snapshot::gain::{Gain, Gains};
-    #[cfg(feature = "hdr-v2")]
-    pub use crate::snapshot::hdr_v2;
-    pub use crate::snapshot::histogram::parts::{Parts, Sums, ends};
-    pub use crate::snapshot::histogram::{bucket_bounds, recorded_bounds};
-    pub use crate::snapshot::outgoing::{Gone, Outgoing};
-    pub use crate::snapshot::series::has_labels;
-    pub use crate::snapshot::sums::{LabelSums, SumOver};
-    pub use crate::summary::family::{Distributions, Exported};
-    pub use crate::tell::escape::{escape, escape_lines, needs_escape};
-    pub use crate::tell::{Level, tell};
-    pub use crate::thread::OwnThread;
-    pub use tachometer_kernel::histogram::{Cells, Extremes, Shape};
-}

@@ -25,10 +25,9 @@ pub struct Page {
 /// What a page has now. Never shorter than before.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    #[doc(hidden)]
     /// In the exported unit.
     pub scalars: Vec<f64>,
-    #[doc(hidden)]
+    /// The histograms, each with its version.
     pub histograms: Vec<Versioned>,
 }
 
@@ -71,16 +70,14 @@ impl Page {
 
     /// The page that has the value of a series.
     pub(crate) fn of(foreign: &Foreign) -> &Page {
-        foreign.page.downcast_ref().expect("registered by `Registry::exchange`")
+        foreign.page.downcast_ref().expect("registered by `exchange`")
     }
 
-    #[doc(hidden)]
     /// What it has now.
     pub fn values(&self) -> Arc<Values> {
         self.values.load_full()
     }
 
-    #[doc(hidden)]
     /// Exchanges all values.
     pub fn set(&self, values: Values) {
         self.values.store(Arc::new(values));
@@ -118,36 +115,32 @@ impl PageReader {
     }
 }
 
-impl Registry {
-    #[doc(hidden)]
-    /// Takes the series of `gone` away, and then brings those of `come`, in the same order, whose values are on `page`
-    /// already. No snapshot sees a part of it.
-    ///
-    /// A family that is there already keeps its help and its bounds, if type, unit and precision are those of the newcomer.
-    /// One that has only come from outside is of gauges as soon as one of its numbers is: a counter here has no fractions.
-    ///
-    /// Waits for a snapshot that is being made, so a [`Sweep`](crate::inside::Sweep) must not call it.
-    pub fn exchange(
-        &self,
-        page: &Arc<Page>,
-        gone: Vec<Placed>,
-        come: Vec<Newcomer>,
-    ) -> Vec<Result<Placed, Error>> {
-        self.replace_foreign(&(page.clone() as _), page.is_local, (gone, come), || (), &[])
-    }
+/// Removes the series of `gone` and adds those of `come`, whose values are on `page` already. No snapshot shows only a part of
+/// the change. Returns one result for each newcomer.
+///
+/// An existing family keeps its help and its bounds, if the newcomer has the same type, unit and precision. A family of counters that
+/// came only from pages becomes one of gauges when it gets a gauge.
+///
+/// This waits for a snapshot that is in progress, so a [`Sweep`](crate::adapter::Sweep) must not call it.
+pub fn exchange(
+    registry: &Registry,
+    page: &Arc<Page>,
+    gone: Vec<Placed>,
+    come: Vec<Newcomer>,
+) -> Vec<Result<Placed, Error>> {
+    registry.replace_foreign(&(page.clone() as _), page.is_local, (gone, come), || (), &[])
+}
 
-    /// Like [`Registry::exchange`], but also replaces the page's `values`, so that no snapshot has the new values with the old
-    /// series. `counters` names the metrics with a value that their current form may not hold.
-    ///
-    /// A histogram family from outside gains the bounds of its newcomers.
-    #[doc(hidden)]
-    pub fn exchange_scraped(
-        &self,
-        page: &Arc<Page>,
-        values: Values,
-        series: (Vec<Placed>, Vec<Newcomer>),
-        counters: &[String],
-    ) -> Vec<Result<Placed, Error>> {
-        self.replace_foreign(&(page.clone() as _), false, series, || page.set(values), counters)
-    }
+/// Like [`exchange`], but also replaces the page's `values`, so that no snapshot has the new values with the old
+/// series. `counters` names the metrics with a value that their current form may not hold.
+///
+/// A histogram family from outside gains the bounds of its newcomers.
+pub fn exchange_scraped(
+    registry: &Registry,
+    page: &Arc<Page>,
+    values: Values,
+    series: (Vec<Placed>, Vec<Newcomer>),
+    counters: &[String],
+) -> Vec<Result<Placed, Error>> {
+    registry.replace_foreign(&(page.clone() as _), false, series, || page.set(values), counters)
 }

@@ -1,7 +1,7 @@
 //! Computes the difference of two histograms, cell by cell.
 
 use std::ops::Range;
-use tachometer_engine::inside::Cells;
+use tachometer_engine::columns::Cells;
 use tachometer_engine::{HistogramSnapshot, Precision};
 
 /// The counts that were recorded between two states of a histogram. Keep one: its memory is used again.

@@ -50,7 +50,7 @@ pub struct CsvEncoder {
     /// The snapshot's time, as rows begin with it.
     time: Vec<u8>,
     #[cfg(feature = "json")]
-    hdr: Option<tachometer_engine::inside::hdr_v2::HdrV2>,
+    hdr: Option<tachometer_engine::columns::hdr_v2::HdrV2>,
 }
 
 impl CsvEncoder {

@@ -8,7 +8,7 @@
 
 use super::cells::first_ordinal;
 use once_cell::race::OnceBox;
-use tachometer_engine::inside::Cells;
+use tachometer_engine::columns::Cells;
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The schema for a precision: 8, 64 or 256 buckets an octave, where HDR has 16, 128 or 1024.

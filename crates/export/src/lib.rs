@@ -3,7 +3,7 @@
 //!
 //! Applications use the encoders through the `tachometer` crate. An encoder does no I/O: it turns a
 //! snapshot into bytes. The parts that stay the same between snapshots (names, escaped labels and
-//! bucket bounds) are rendered once per [layout](tachometer_engine::inside::layout). Implement
+//! bucket bounds) are rendered once per [layout](tachometer_engine::columns). Implement
 //! [`Encoder`] to add a custom format.
 //!
 //! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
@@ -56,7 +56,7 @@ pub use text::TextEncoder;
 
 use std::fmt;
 use std::io;
-use tachometer_engine::inside::REJECTED_RECORDS as REJECTED;
+use tachometer_engine::diagnostics::REJECTED_RECORDS as REJECTED;
 use tachometer_engine::{Kind, Snapshot};
 
 /// The names of types in CSV and JSON.

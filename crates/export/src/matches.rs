@@ -1,7 +1,7 @@
 //! Finds the series of one layout in an earlier one, for encoders that send what was recorded since.
 
 use std::collections::HashMap;
-use tachometer_engine::inside::{Identity, Layout};
+use tachometer_engine::columns::{Identity, Layout};
 use tachometer_engine::{Kind, Unit};
 
 /// For each series of the present layout, its place among the values of the past one.

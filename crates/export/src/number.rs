@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::time::Duration;
 use tachometer_engine::{Kind, Unit};
 
-pub(crate) use tachometer_engine::inside::canonical_bound as canonical;
+pub(crate) use tachometer_engine::naming::canonical_bound as canonical;
 
 /// Prometheus' normal NaN. Another NaN marks the end of a series, so a gauge must never be sent with its own bits.
 const NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);

@@ -13,7 +13,7 @@ use super::{Encoder, REJECTED_FAMILY, REJECTED_HELP, Sink};
 use names::{Shown, shown};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tachometer_engine::inside::{FamilyLayout, Layout, SeriesLayout};
+use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout};
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the OpenMetrics 1.0 text format.

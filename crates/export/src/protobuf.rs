@@ -14,8 +14,7 @@ use super::{Encoder, REJECTED, REJECTED_HELP, Sink, number};
 use histogram::Writer;
 use std::io;
 use std::time::Duration;
-use tachometer_engine::inside::reported_kind;
-use tachometer_engine::inside::{FamilyLayout, SeriesLayout};
+use tachometer_engine::columns::{FamilyLayout, SeriesLayout, reported_kind};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the Prometheus protobuf format, with both native and classic histograms.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::inside::Identity;
+use tachometer_engine::columns::Identity;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot};
 
 use crate::limits::MAX_QUANTILES;

@@ -7,7 +7,8 @@
 use super::template::Template;
 use std::collections::HashSet;
 use std::hash::BuildHasher as _;
-use tachometer_engine::inside::{Labels, Layout, is_scraped_counter};
+use tachometer_engine::columns::{Layout, is_scraped_counter};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Unit};
 
 /// The label that tells apart series that a format would write alike.

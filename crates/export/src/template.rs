@@ -1,4 +1,4 @@
-//! A page without its numbers, rendered once for each [layout](tachometer_engine::inside::layout) and kept.
+//! A page without its numbers, rendered once for each [layout](tachometer_engine::columns) and kept.
 //!
 //! Names, escaped labels and bounds stay the same from one snapshot to the next. Encoders keep them as one buffer of fixed
 //! bytes with a mark wherever a value belongs, so that writing a page is copying bytes and formatting numbers.
@@ -7,7 +7,7 @@ use super::escape::prometheus as escape;
 use super::number;
 use super::{REJECTED, Sink};
 use std::io::{self, Write as _};
-use tachometer_engine::inside::{Layout, SeriesLayout};
+use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// Fixed bytes, and a mark of the type `M` at each place that a value belongs to.

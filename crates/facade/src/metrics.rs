@@ -84,7 +84,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
 use std::time::Duration;
 use table::Remembered;
-use tachometer_engine::inside::{Generation, Sweep};
+use tachometer_engine::adapter::{Generation, Sweep, add_sweeper};
 use tachometer_engine::{Counter, Error, Gauge, Histogram, Kind, Registry};
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
@@ -205,7 +205,7 @@ impl Recorder {
         let registry = self.series.names.registry.upgrade();
         if let Some(registry) = registry.filter(|_| self.series.idle.set(idle).is_ok()) {
             let series: Arc<dyn Sweep> = self.series.clone();
-            registry.sweep_by(Arc::downgrade(&series));
+            add_sweeper(&registry, Arc::downgrade(&series));
         }
         self
     }

@@ -10,7 +10,10 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tachometer_engine::inside::{HeldSlot, Level, tell};
+use tachometer_engine::adapter::{
+    HeldSlot, attached, configured_family_limit, register_slot, unbind,
+};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
 };
@@ -157,7 +160,7 @@ impl Names {
             limit: refused("limit")?,
             value: refused("value")?,
         };
-        let table = registry.attached(facade, Mutex::default);
+        let table = attached(registry, facade, Mutex::default);
         let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET));
         let any_case = facade == "opentelemetry";
         Ok(Names {
@@ -177,7 +180,10 @@ impl Names {
 
     pub(crate) fn limit(&self) -> usize {
         match self.limit.load(Ordering::Relaxed) {
-            UNSET => self.registry.upgrade().map_or(DEFAULT_FAMILY_LIMIT, |it| it.family_limit()),
+            UNSET => self
+                .registry
+                .upgrade()
+                .map_or(DEFAULT_FAMILY_LIMIT, |it| configured_family_limit(&it)),
             limit => limit,
         }
     }
@@ -265,7 +271,7 @@ impl Names {
             true => builder.label("overflow", "true"),
             false => labels.iter().fold(builder, |b, (key, value)| b.label(key, value)),
         };
-        let metric = builder.bound(kind).ok()?;
+        let metric = register_slot(builder, kind).ok()?;
         let measure = new.measure;
         // Also a metric whose only series is the overflow keeps its name.
         table.taken.insert(new.exported.clone());
@@ -300,7 +306,7 @@ impl Names {
         let Table { names, taken, series, .. } = &mut *table;
         let Some((known, own)) = names.get(&key).zip(series.get_mut(&key)) else { return false };
         let labels = clean_labels(known.kind, labels);
-        let gone = registry.unbind(&known.exported, known.kind, labels.clone(), bound);
+        let gone = unbind(&registry, &known.exported, known.kind, labels.clone(), bound);
         if gone && own.remove(&labels) && own.is_empty() {
             // Frees the name, so that names that come and go do not pile up.
             taken.remove(&known.exported);

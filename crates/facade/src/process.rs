@@ -40,7 +40,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::ProcessMetrics;
-use tachometer_engine::inside::is_tick;
+use tachometer_engine::adapter::{attached, declare_bundle};
+use tachometer_engine::runtime::is_tick;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
 
 const OWN: &str = "/proc/self";
@@ -75,7 +76,7 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 /// # Errors
 /// See [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
-    let registered = registry.attached("", Registered::default);
+    let registered = attached(registry, "", Registered::default);
     let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);
     let process = Procfs::new(directory).identity();
     let is_same = |known: &PathBuf| {
@@ -112,7 +113,7 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
             _ => Shown::Gauge(builder.gauge()?),
         });
     }
-    registry.declare(&declared);
+    declare_bundle(registry, &declared);
     let state = Mutex::new(ProcessSeries { source, process: std::process::id(), shown });
     registry.before_snapshots(move || {
         state.lock().unwrap_or_else(PoisonError::into_inner).show();

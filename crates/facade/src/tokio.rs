@@ -23,6 +23,7 @@
 //! process has several runtimes, register each in its own [scope](Registry::scope).
 
 use std::sync::{Mutex, PoisonError};
+use tachometer_engine::adapter::attached;
 use tachometer_engine::{Counter, Error, Registry, Unit};
 use tokio::runtime::{Handle, Id};
 
@@ -32,7 +33,7 @@ use tokio::runtime::{Handle, Id};
 /// Returns an error if one of the metrics is already registered with a different definition, or if
 /// there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
-    let registered = registry.attached("", Registered::default);
+    let registered = attached(registry, "", Registered::default);
     let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);
     if !registered.contains(&handle.id()) {
         add_collector(registry, handle)?;

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tachometer_engine::adapter::add_collector_of;
 use tachometer_engine::{Engine, Error};
 use tachometer_limits::{
     MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,
@@ -134,7 +135,7 @@ impl HealthBuilder {
             callers.push(Caller::start("tachometer-check", attempt, run)?);
         }
         if shared.own.is_on() {
-            engine.registry().before_snapshots_of(&shared, Shared::show);
+            add_collector_of(engine.registry(), &shared, Shared::show);
         }
         Ok(Health { shared, _callers: Arc::new(callers) })
     }

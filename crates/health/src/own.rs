@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
+use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit};
 use tachometer_limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 
@@ -58,7 +59,7 @@ impl OwnMetrics {
         registry: &Registry,
         checks: impl Iterator<Item = &'a CheckSpec>,
     ) -> Result<OwnMetrics, Error> {
-        let own = registry.own_metrics(|own| {
+        let own = register_own_metrics(registry, |own| {
             let check = |spec: &CheckSpec| {
                 let scope = [("component", &spec.component), ("check", &spec.name)];
                 Check::register(&own.scope(scope)?)

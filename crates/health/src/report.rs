@@ -5,7 +5,7 @@ use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
-use tachometer_engine::inside::Degradation;
+use tachometer_engine::diagnostics::Degradation;
 use tachometer_limits::MAX_HEALTH_TEXT_BYTES;
 
 /// The health state of a component. States are ordered by severity, so the worst compares greatest.

@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_engine::inside::Degradation;
+use tachometer_engine::diagnostics::Degradation;
 use tachometer_limits::MAX_HEALTH_ISSUES;
 
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use super::vitals::Vitals;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::runtime::EngineHandle;
 
 pub(super) struct Shared {
     /// Tells a child of the process: a thread that the child does not have may hold the locks.

@@ -3,7 +3,9 @@
 use super::check::millis;
 use std::time::Duration;
 use tachometer_engine::Moment;
-use tachometer_engine::inside::{Degradation, EngineHandle, LATE_INTERVALS, Processor, Vital};
+use tachometer_engine::diagnostics::Degradation;
+use tachometer_engine::resources::Processor;
+use tachometer_engine::runtime::{EngineHandle, LATE_INTERVALS, Vital};
 
 #[derive(Clone, Debug)]
 pub(super) struct Vitals {

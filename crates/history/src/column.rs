@@ -9,7 +9,7 @@ pub(crate) mod head;
 use crate::packing::plain;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// What an allocation costs beside its bytes.
 pub(crate) const ALLOCATION: usize = 16;

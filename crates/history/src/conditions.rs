@@ -3,7 +3,8 @@
 use crate::log;
 use crate::store::Store;
 use std::sync::{Mutex, PoisonError};
-use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use crate::log::Opened;
 use crate::store::{Store, Zero};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{Moment, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 

@@ -10,7 +10,7 @@ use std::sync::mpsc;
 use std::sync::{Arc, Mutex, Once, PoisonError, TryLockError, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::runtime::EngineHandle;
 
 /// How long a thread that panics waits.
 const PATIENCE: Duration = Duration::from_millis(250);

@@ -191,7 +191,9 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
 use store::axis::{millis, since_1970};
-use tachometer_engine::inside::{Claim, Pace, Subscriber, Work, has_labels};
+use tachometer_engine::naming::has_labels;
+use tachometer_engine::resources::{Claim, Pace, Work};
+use tachometer_engine::runtime::Subscriber;
 use tachometer_engine::{Definition, Error, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 
@@ -303,7 +305,7 @@ impl History {
 
     #[doc(hidden)]
     /// Whether it keeps this engine's generations.
-    pub fn is_of(&self, engine: &tachometer_engine::inside::EngineHandle) -> bool {
+    pub fn is_of(&self, engine: &tachometer_engine::runtime::EngineHandle) -> bool {
         engine.shows(Arc::as_ptr(&self.shared).cast())
     }
 

@@ -5,8 +5,9 @@ use crate::packing::{numbers, plain};
 use crate::{History, Store, log};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use tachometer_engine::inside::{Claim, Gain, Kept};
-use tachometer_engine::{HistogramSnapshot, Precision};
+use tachometer_engine::Precision;
+use tachometer_engine::columns::{Gain, most_ordinals};
+use tachometer_engine::resources::{Claim, Kept};
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// Buckets by ordinal, ascending, with counts above zero; and the sum.
@@ -18,7 +19,7 @@ fn precision(figures: u8) -> Precision {
 
 /// How many buckets there are.
 pub fn buckets(figures: u8) -> u32 {
-    HistogramSnapshot::most_ordinals(precision(figures)) as u32
+    most_ordinals(precision(figures)) as u32
 }
 
 /// Packs what a histogram had, and what rows gained; `None` if that is more than the dense way tells. The other way packs

@@ -5,6 +5,7 @@ use super::store::{Counts, Store};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
+use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Histogram, Registry, Unit};
 
 tachometer_engine::labels! {
@@ -80,7 +81,7 @@ pub(super) struct OwnMetrics(Option<(InMemory, Option<OfLog>)>);
 
 impl OwnMetrics {
     pub(super) fn register(registry: &Registry, on_disk: bool) -> Result<OwnMetrics, Error> {
-        let own = registry.own_metrics(|own| {
+        let own = register_own_metrics(registry, |own| {
             let log = on_disk.then(|| Ok::<_, Error>((OnDisk::register(own)?, Mutex::default())));
             Ok((InMemory::register(own)?, log.transpose()?))
         });

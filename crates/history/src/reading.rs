@@ -11,7 +11,7 @@ pub(crate) use crate::total::distribution;
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// Rows of one reading, shared by all of its series.
 #[derive(Clone, Debug)]

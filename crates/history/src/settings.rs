@@ -10,7 +10,9 @@ use crate::{History, SharedStore, last};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use tachometer_engine::inside::{Claim, Kept, Pace, Subscriber, Work, within_cgroup};
+use tachometer_engine::external::request_scrape_times;
+use tachometer_engine::resources::{Claim, Kept, Pace, Work, within_cgroup};
+use tachometer_engine::runtime::{Subscriber, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
 use tachometer_limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HISTORY_SPAN,
@@ -96,8 +98,8 @@ impl HistoryBuilder {
         let claim = Claim::new(Kept::History, self.max_bytes);
         let store = Store::new(&tiers, claim.limit());
         #[cfg(feature = "promql")]
-        engine.registry().request_scrape_times();
-        let (handle, run) = (engine.handle(), engine.registry().run());
+        request_scrape_times(engine.registry());
+        let (handle, run) = (engine.handle(), registry_id(engine.registry()));
         let directory = self.directory.as_deref().map(Directory::open).transpose()?;
         let found = directory.as_ref().and_then(|directory| directory.as_ref().ok());
         let same_run = found.is_some_and(|found| found.run() == Some(run));
@@ -108,7 +110,9 @@ impl HistoryBuilder {
         // A manual clock does not tell how long the registry existed before the engine.
         let zero = match handle.is_by_hand() {
             true => Zero::EngineStart,
-            false => Zero::At(millis(handle.now().unix.saturating_sub(engine.registry().age()))),
+            false => {
+                Zero::At(millis(handle.now().unix.saturating_sub(registry_age(engine.registry()))))
+            }
         };
         let shared = Arc::new(SharedStore {
             conditions: Some(conditions),

@@ -34,7 +34,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::{Gain, Gains, Layout};
+use tachometer_engine::columns::{Gain, Gains, Layout};
 
 /// Stands for a series that was refused.
 pub(crate) const REFUSED: u32 = u32::MAX;

@@ -1,6 +1,6 @@
 //! Sums of histogram gains, and their conversion to the histograms that readers see.
 
-use tachometer_engine::inside::{Gain, Parts, Sums, ends};
+use tachometer_engine::columns::{Gain, Parts, Sums, ends, most_ordinals};
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 #[cfg(feature = "promql")]
 use tachometer_query::{Bucket, Distribution};
@@ -44,7 +44,7 @@ impl Total {
     }
 
     fn combine(&mut self, gain: &Gain, with: impl Fn(u64, u64) -> u64) {
-        let most = HistogramSnapshot::most_ordinals(Precision::Three);
+        let most = most_ordinals(Precision::Three);
         let needed = gain.buckets.last().map_or(0, |bucket| (bucket.0 as usize + 1).min(most));
         if self.counts.len() < needed {
             self.counts.resize(needed, 0);
@@ -84,7 +84,7 @@ impl Total {
         let (whole, rest) = (self.sum / u128::from(had), self.sum % u128::from(had));
         let rest = rest * u128::from(has) / u128::from(had);
         let sum = whole.saturating_mul(has.into()).saturating_add(rest);
-        let counts = vec![0u64; HistogramSnapshot::most_ordinals(to.precision)];
+        let counts = vec![0u64; most_ordinals(to.precision)];
         let mut total = Total { counts, sum };
         for (ordinal, count) in self.counted() {
             let (low, high) = ends(from.precision, ordinal);
@@ -114,5 +114,5 @@ pub(crate) fn histogram(all: &Gain, of: &Definition) -> HistogramSnapshot {
 
 fn from_buckets(buckets: &[(usize, u64)], sum: u128, of: &Definition) -> HistogramSnapshot {
     let (precision, unit, sums) = (of.precision, of.unit, Sums::Total(sum));
-    HistogramSnapshot::from_parts(Parts { precision, unit, buckets, sums, extremes: None })
+    Parts { precision, unit, buckets, sums, extremes: None }.assemble()
 }

@@ -5,7 +5,8 @@ use crate::{Locked, open_or_create};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
-use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::EngineHandle;
 
 /// The right to write a file: a lock on `PATH.lock`, which has the owner's process number. It ends with this, which takes the lock's
 /// file away, or with the process. A copy of the file has none, and is open to everybody.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_config::{Config, SharedConfig};
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Error, ManualClock, Registry};
 use tachometer_facade::process;
 use tachometer_health::HealthBuilder;

@@ -5,7 +5,7 @@ use crate::alerting::Alerting;
 use crate::error::{StartError, of};
 use std::sync::{Arc, OnceLock};
 use tachometer_config::Config;
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_health::Health;
 use tachometer_history::History;

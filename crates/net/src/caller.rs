@@ -6,7 +6,7 @@
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::OwnThread;
 
 /// Longer than anybody waits, and a time that the clock still has.
 const LONGEST: Duration = Duration::from_secs(1 << 31);

@@ -13,7 +13,8 @@ use super::worker::{self, Deliver};
 use super::{Notifier, Route, Way};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tachometer_engine::inside::{EngineHandle, OwnThread, checked_labels};
+use tachometer_engine::naming::checked_labels;
+use tachometer_engine::runtime::{EngineHandle, OwnThread, register_own_metrics};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_net::client::{Client, Options};
@@ -210,7 +211,8 @@ fn prepare(
     pace.check()?;
     let endpoint = |at: &str, deliver: Box<dyn Deliver>| {
         let scope = [("handler", name), ("endpoint", at)];
-        let own = registry.own_metrics(|own| own::Endpoint::register(&own.scope(scope)?))?;
+        let own =
+            register_own_metrics(registry, |own| own::Endpoint::register(&own.scope(scope)?))?;
         let queue = Arc::new(Queue::new(name, at, pace.queue, own, engine));
         Ok::<_, Error>(Endpoint { queue, deliver, pace: pace.clone() })
     };

@@ -4,7 +4,7 @@ use super::own::Failure;
 use super::worker::Outcome;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::inside::unix_now;
+use tachometer_engine::runtime::unix_now;
 use tachometer_net::client::{Client, Method, Why};
 use tachometer_net::retry::retry_after;
 use tachometer_net::url::Url;

@@ -34,7 +34,7 @@ use queue::{Notification, Queue};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Engine;
-use tachometer_engine::inside::{EngineHandle, OwnThread};
+use tachometer_engine::runtime::{EngineHandle, OwnThread};
 use tachometer_rules::{AlertState, Evaluation, RuleObserver, Rules};
 use tracker::{Due, Tracker};
 

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::inside::{escape, needs_escape};
+use tachometer_engine::diagnostics::{escape, needs_escape};
 use tachometer_limits::MAX_NOTIFY_LINE_BYTES;
 use tachometer_query::inside::calendar::rfc3339_millis;
 use tachometer_query::inside::number_text;

@@ -11,7 +11,8 @@ use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{Condition, EngineHandle, Level, Part, unix_now};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_query::Labels;
 
 /// What an endpoint is told.

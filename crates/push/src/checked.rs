@@ -5,7 +5,7 @@ use super::sender::Transport;
 use super::target::{Method, Settings, Target};
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_engine::inside::Labels;
+use tachometer_engine::naming::Labels;
 use tachometer_net::client::Lookup;
 use tachometer_net::identity::add_instance;
 use tachometer_net::settings;

@@ -19,7 +19,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::{EngineHandle, Gone, Outgoing, unix_now};
+use tachometer_engine::columns::{Gone, Outgoing};
+use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 use tachometer_net::retry::{Backoff, retry_after};
 

@@ -48,7 +48,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{EngineHandle, Outgoing, OwnThread, Subscriber};
+use tachometer_engine::columns::Outgoing;
+use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_net::client::Lookup;
@@ -297,9 +298,9 @@ impl PusherBuilder {
                     })?
                 }
             };
-            let own = self
-                .registry
-                .own_metrics(|own| own::Target::register(&own.scope([("target", &*name)])?))?;
+            let own = register_own_metrics(&self.registry, |own| {
+                own::Target::register(&own.scope([("target", &*name)])?)
+            })?;
             let outgoing = Outgoing::new(plan.labels(&labels));
             let order = match &plan.destination.way {
                 checked::Way::Http(_, url) => {

@@ -2,7 +2,7 @@
 //! (<https://github.com/prometheus/pushgateway#url>).
 
 use tachometer_engine::Kind;
-use tachometer_engine::inside::check_label_name;
+use tachometer_engine::naming::check_label_name;
 use tachometer_net::url::{Url, base64, percent_encode};
 
 /// A job, and further labels.

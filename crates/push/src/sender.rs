@@ -14,7 +14,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::inside::{OwnThread, Work, Working};
+use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::runtime::OwnThread;
 use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
 
 /// A target's client.

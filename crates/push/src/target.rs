@@ -9,7 +9,7 @@ use super::pushgateway::Group;
 use super::spool::Bounds;
 use std::path::PathBuf;
 use std::time::Duration;
-use tachometer_engine::inside::checked_labels;
+use tachometer_engine::naming::checked_labels;
 use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, TextEncoder};
 use tachometer_limits::{

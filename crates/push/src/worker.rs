@@ -8,7 +8,8 @@ use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::{Gone, Work, Working};
+use tachometer_engine::columns::Gone;
+use tachometer_engine::resources::{Work, Working};
 use tachometer_limits::MAX_PUSH_GONE_SERIES;
 
 /// What the thread and its handle share.

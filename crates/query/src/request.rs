@@ -11,7 +11,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
 use std::sync::Weak as Asker;
 use std::time::Duration;
-use tachometer_engine::inside::{Room, query_wait};
+use tachometer_engine::resources::{Room, query_wait};
 
 thread_local! {
     /// What this thread evaluates.

@@ -4,7 +4,7 @@ use super::language::Language;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Clock;
-use tachometer_engine::inside::SystemClock;
+use tachometer_engine::runtime::SystemClock;
 use tachometer_limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_POINTS, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };

@@ -8,7 +8,8 @@ use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_engine::{Registry, WeakRegistry};
+use tachometer_engine::WeakRegistry;
+use tachometer_engine::naming::registered_names;
 use tachometer_limits::RULE_METRICS_PERIOD;
 use tachometer_query::inside::{Node, Op, nearest};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
@@ -124,7 +125,7 @@ impl Rules {
         let (there, made): (Vec<_>, Vec<_>) = made.partition(|(_, state)| state.status.series > 0);
         let made: HashSet<String> = made.iter().map(|(rule, _)| rule.name.clone()).collect();
         let registry = registry.as_ref().and_then(WeakRegistry::upgrade);
-        let mut names: BTreeSet<String> = registry.iter().flat_map(Registry::names).collect();
+        let mut names: BTreeSet<String> = registry.iter().flat_map(registered_names).collect();
         names.extend(there.iter().map(|(rule, _)| rule.name.clone()));
         names.extend([ALERTS, ALERTS_FOR_STATE].map(str::to_owned));
         let time = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);

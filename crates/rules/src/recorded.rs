@@ -7,7 +7,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Deref;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tachometer_engine::inside::Allowance;
+use tachometer_engine::resources::Allowance;
 use tachometer_limits::MAX_RECORDED_SERIES;
 use tachometer_query::{
     Answer, Distribution, Ends, InstantSample, Labels, Matcher, Query, QueryError, Sample, Series,

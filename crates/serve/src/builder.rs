@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::Kind;
-use tachometer_engine::inside::{check_label_name, check_pattern};
+use tachometer_engine::naming::{check_label_name, check_pattern};
 use tachometer_export::{Encoder, OpenMetricsEncoder};
 use tachometer_net::secret::{Credential, Secret, basic_pair};
 

@@ -78,7 +78,7 @@ use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::OwnThread;
 use tachometer_engine::{Engine, Error};
 
 /// The address that a [`Listener`] is bound to.

@@ -4,7 +4,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::inside::{Condition, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 
 tachometer_engine::labels! {
@@ -107,7 +108,7 @@ pub fn own_declarations() -> Vec<Bundle> {
 
 impl OwnMetrics {
     pub(super) fn register(engine: &Engine) -> Result<OwnMetrics, Error> {
-        let handles = engine.registry().own_metrics(Handles::register)?;
+        let handles = register_own_metrics(engine.registry(), Handles::register)?;
         let scrapes = engine.handle().condition(Part::Http, "scrapes no longer fail");
         Ok(OwnMetrics { handles, tally: Tally::default(), scrapes: Some(scrapes) })
     }

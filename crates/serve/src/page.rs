@@ -7,7 +7,8 @@ use super::site::Site;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::{Cache, Gone, LabelSums, Outgoing, Room, register_cache};
+use tachometer_engine::columns::{Gone, LabelSums, Outgoing};
+use tachometer_engine::resources::{Cache, Room, register_cache};
 use tachometer_export::Encoder;
 
 /// A snapshot, and when its cut was made.

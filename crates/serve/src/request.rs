@@ -21,7 +21,7 @@ pub(super) struct Rules {
     /// The prefix of every path: empty, or with a slash in front and none behind.
     pub(super) prefix: String,
     pub(super) formats: Formats,
-    pub(super) sum_over: tachometer_engine::inside::SumOver,
+    pub(super) sum_over: tachometer_engine::columns::SumOver,
     pub(super) auth: Auth,
     /// Endpoints of the host's own.
     pub(super) hosts: Endpoints,

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
-use tachometer_engine::inside::Room;
+use tachometer_engine::resources::Room;
 
 /// A text of up to so many bytes goes with its head.
 const SHORT: usize = 16 << 10;

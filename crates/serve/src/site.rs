@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tachometer_engine::Engine;
-use tachometer_engine::inside::{EngineHandle, Room, Vital};
+use tachometer_engine::resources::Room;
+use tachometer_engine::runtime::{EngineHandle, Vital};
 
 #[derive(Default)]
 pub(super) struct Site {

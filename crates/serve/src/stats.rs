@@ -6,7 +6,9 @@
 use super::json::{Value, list, object};
 use super::site::Site;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tachometer_engine::inside::{Degradation, EngineHandle, Memory, Processor, ShardUse};
+use tachometer_engine::diagnostics::Degradation;
+use tachometer_engine::resources::{Memory, Processor, ShardUse};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{Kind, LabelEnum, Snapshot};
 
 pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {

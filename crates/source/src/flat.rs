@@ -5,9 +5,9 @@ use super::{
 };
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::inside::canonical_bound;
-use tachometer_engine::inside::{SCRAPED_COUNTER, counter_holds};
+use tachometer_engine::external::{SCRAPED_COUNTER, counter_holds};
 use tachometer_engine::limits::MAX_HELP_BYTES;
+use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_input::text::truncate;
 

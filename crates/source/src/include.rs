@@ -6,7 +6,8 @@ use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
 use std::sync::{Mutex, PoisonError};
 use tachometer_engine::Registry;
-use tachometer_engine::inside::{CollectedFamily, CollectedValue, Level, Publisher, tell};
+use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 
 /// Includes the metrics of another library in each snapshot of `registry`.
 ///

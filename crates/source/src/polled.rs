@@ -13,7 +13,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::Registry;
-use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::retry::Backoff;
 
 pub(super) struct PolledSource {

@@ -4,8 +4,8 @@
 use super::SourceError;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::inside::has_labels;
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES};
+use tachometer_engine::naming::has_labels;
 
 /// The metric families and series that one poll of a source returned.
 ///

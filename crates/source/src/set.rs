@@ -9,7 +9,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Registry;
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::adapter::add_collector_of;
+use tachometer_engine::external::needs_scrape_times;
+use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
 use tachometer_engine::{Engine, Error, Moment};
 use tachometer_limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use tachometer_net::caller::Caller;
@@ -94,7 +96,7 @@ impl SourcesBuilder {
             entries: Mutex::default(),
             receivers: self.receivers,
             caller_reports: self.caller_reports,
-            own: engine.registry().own_metrics(own::Sources::register)?,
+            own: register_own_metrics(engine.registry(), own::Sources::register)?,
             watch: OnceLock::new(),
         });
         let end = Arc::new(End { shared: shared.clone(), callers: Mutex::default() });
@@ -108,7 +110,7 @@ impl SourcesBuilder {
         for (source, settings) in self.sources {
             sources.add(source, settings)?;
         }
-        engine.registry().before_snapshots_of(&shared, SourceSet::show);
+        add_collector_of(engine.registry(), &shared, SourceSet::show);
         Ok(sources)
     }
 }
@@ -327,7 +329,7 @@ impl SourceSet {
         if left().is_zero() {
             if entry.is_unseen()
                 && entry.settings.interval >= self.engine.interval().min(SHORTEST_STORED)
-                && self.registry.needs_scrape_times()
+                && needs_scrape_times(&self.registry)
             {
                 // The history would otherwise miss the previous poll.
                 self.engine.refresh();

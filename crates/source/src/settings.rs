@@ -148,7 +148,7 @@ pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> 
             return invalid(setting, reason);
         }
     }
-    tachometer_engine::inside::checked_labels(
+    tachometer_engine::naming::checked_labels(
         settings.labels.clone(),
         tachometer_engine::Kind::Histogram,
     )

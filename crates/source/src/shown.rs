@@ -7,10 +7,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::inside::canonical_bound;
-use tachometer_engine::inside::{
+use tachometer_engine::external::{
     Newcomer, Page, Place, Placed, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned,
+    exchange_scraped, needs_scrape_times,
 };
+use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Registry, Unit};
 
 tachometer_engine::labels! {
@@ -160,7 +161,7 @@ impl Shown {
         self.time_ms = if is_taken && self.turn > 1 { self.time_ms + 1 } else { now };
         change.values.scalars[0] = self.time_ms as f64 / 1e3;
         let is_published = self.time.as_ref().is_some_and(|placed| !placed.is_evicted());
-        if is_published || !self.registry.needs_scrape_times() {
+        if is_published || !needs_scrape_times(&self.registry) {
             return;
         }
         let definition = Definition {
@@ -245,7 +246,8 @@ impl Shown {
                 newcomers.iter().map(|newcomer| newcomer.definition.name.clone()).collect();
             newcomers.extend(time);
             let (series, counters) = ((gone, newcomers), Vec::from_iter(counters));
-            let mut placed = self.registry.exchange_scraped(&self.page, values, series, &counters);
+            let mut placed =
+                exchange_scraped(&self.registry, &self.page, values, series, &counters);
             if let Some(time) = placed.split_off(keys.len()).pop() {
                 // Without it, the history uses the times of snapshots.
                 self.time = time.ok();

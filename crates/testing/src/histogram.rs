@@ -4,7 +4,7 @@ use super::accuracy::Workload;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::inside::bucket_bounds;
+use tachometer_engine::columns::bucket_bounds;
 
 /// The values that a histogram recorded between two snapshots. Returned by
 /// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).

@@ -5,7 +5,7 @@ use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
 use std::sync::Arc;
-use tachometer_engine::inside::has_labels;
+use tachometer_engine::naming::has_labels;
 use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 
 /// Labels that select series of a metric. All series that have these labels are summed, and `&[]`

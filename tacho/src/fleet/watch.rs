@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+use tachometer_engine::adapter::declare_bundle;
 
 use anyhow::Context;
 use tachometer::Snapshot;
@@ -207,7 +208,7 @@ impl Watcher {
         let of_targets = snapshot.series().filter(|series| series.label("instance").is_some());
         let names = of_targets.map(|series| series.definition.name.as_str()).collect();
         for bundle in self.unseen.extract_if(.., |bundle| is_recorded(bundle, &names)) {
-            self.shared.registry.declare(&bundle);
+            declare_bundle(&self.shared.registry, &bundle);
         }
     }
 

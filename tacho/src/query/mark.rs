@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use tachometer::limits::{MAX_CONFIG_BYTES, MAX_RULE_FILE_BYTES};
-use tachometer_engine::inside::escape_lines;
+use tachometer_engine::diagnostics::escape_lines;
 use tachometer_input::{read_file, text::decoded};
 
 /// Errors that are shown with their line of the file.

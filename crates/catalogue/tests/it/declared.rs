@@ -96,7 +96,7 @@ fn own_metrics_have_their_page() {
                     This page is generated from the declarations.\n"
         .to_owned();
     let all = [
-        tachometer_engine::inside::own_declarations(),
+        tachometer_engine::runtime::own_declarations(),
         tachometer::history::inside::own_declarations(),
         tachometer_serve::own_declarations(),
         tachometer_push::own_declarations(),

@@ -4,18 +4,15 @@ mod alarm;
 mod callbacks;
 pub(crate) mod core;
 pub(crate) mod engine;
-#[doc(hidden)]
-pub mod generation;
+pub(crate) mod generation;
 pub(crate) mod handle;
 mod histograms;
 mod losses;
 pub(crate) mod own;
 mod paired;
-#[doc(hidden)]
-pub mod pulse;
+pub(crate) mod pulse;
 mod sources;
 mod steady;
 mod stragglers;
-#[doc(hidden)]
-pub mod subscribe;
+pub(crate) mod subscribe;
 pub(crate) mod time;

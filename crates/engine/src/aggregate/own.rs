@@ -130,22 +130,19 @@ impl<const INDEX: usize> BundleField for Statistic<INDEX> {
     }
 }
 
-impl Registry {
-    /// Registers own metrics of a part of the program, if an engine records its own here.
-    ///
-    /// # Errors
-    /// Those of `register`.
-    #[doc(hidden)]
-    pub fn own_metrics<B>(
-        &self,
-        register: impl FnOnce(&Registry) -> Result<B, Error>,
-    ) -> Result<Option<B>, Error> {
-        let is_on = {
-            let _setup = tachometer_kernel::locks::setup();
-            self.inner.lock().families.contains_key(GENERATIONS)
-        };
-        is_on.then(|| register(self)).transpose()
-    }
+/// Calls `register` if an engine records its own metrics in `registry`, so that a component can add its own.
+///
+/// # Errors
+/// Returns the error of `register`.
+pub fn register_own_metrics<B>(
+    registry: &Registry,
+    register: impl FnOnce(&Registry) -> Result<B, Error>,
+) -> Result<Option<B>, Error> {
+    let is_on = {
+        let _setup = tachometer_kernel::locks::setup();
+        registry.inner.lock().families.contains_key(GENERATIONS)
+    };
+    is_on.then(|| register(registry)).transpose()
 }
 
 impl OwnMetrics {

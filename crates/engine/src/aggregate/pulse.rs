@@ -20,6 +20,7 @@ pub(crate) struct Pulse {
 /// How an engine does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Vital {
+    /// The aggregator takes snapshots on time.
     Running,
     /// It has no thread.
     ByHand,

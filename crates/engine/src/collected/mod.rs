@@ -93,7 +93,7 @@ impl Collected {
 
     /// Replaces all series by those of `families`, and returns an error for each series that was left out.
     ///
-    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A [`Sweep`](crate::inside::Sweep) must
+    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A [`Sweep`](crate::adapter::Sweep) must
     /// not call it.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Error> {
         let mut update = self.table.begin();

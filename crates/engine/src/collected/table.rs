@@ -1,5 +1,6 @@
 //! Keeps track of which collected series exist and where their values are on the page.
 
+use crate::external::exchange;
 use crate::page::{Page, Values, Versioned};
 use crate::registry::outside::{Newcomer, Place, Placed};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, WeakRegistry};
@@ -177,7 +178,7 @@ impl Update<'_> {
         if has_changed && let Some(registry) = table.registry.upgrade() {
             let (keys, newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();
             let ended = gone.iter_mut().filter_map(|entry| entry.placed.take()).collect();
-            let results = registry.exchange(&table.page, ended, newcomers);
+            let results = exchange(&registry, &table.page, ended, newcomers);
             for (key, result) in keys.into_iter().zip(results) {
                 match (result, table.series.get_mut(&key)) {
                     (Ok(placed), Some(entry)) => entry.placed = Some(placed),

@@ -248,14 +248,7 @@ impl MetricBuilder<'_> {
     }
 
     fn single<M: Metric>(self) -> Result<M, Error> {
-        Ok(M::handle(HandleSlot::bound(self.bound(M::KIND)?)))
-    }
-
-    #[doc(hidden)]
-    /// Registers one series of a kind, and returns its slot.
-    pub fn bound(mut self, kind: Kind) -> Result<HeldSlot, Error> {
-        let definition = self.take_definition(kind);
-        self.registry.bind(&definition, &[self.labels])
+        Ok(M::handle(HandleSlot::bound(register_slot(self, M::KIND)?)))
     }
 
     /// Registers a family whose labels are Rust enums, with one series for every combination of
@@ -313,4 +306,13 @@ impl MetricBuilder<'_> {
         let keys: Vec<&str> = self.keys.iter().map(String::as_str).collect();
         Members::register(self.registry, self.labels, &definition, &keys, self.options)
     }
+}
+
+/// Registers one series of `kind`, and returns its slot.
+///
+/// # Errors
+/// See [`MetricBuilder::counter`].
+pub fn register_slot(mut metric: MetricBuilder<'_>, kind: Kind) -> Result<HeldSlot, Error> {
+    let definition = metric.take_definition(kind);
+    metric.registry.bind(&definition, &[metric.labels])
 }

@@ -6,6 +6,7 @@ use super::builder::MetricBuilder;
 use super::family::enums::{EnumLabels, LabelEnum};
 use super::family::{Metric, dynamic::Family, enums::EnumFamily};
 use super::state_set::StateSet;
+use crate::adapter::declare_bundle;
 use crate::declare::{Bundle, Label};
 use crate::{Counter, Error, Gauge, Histogram, Kind, Registry, UpDownCounter};
 use std::any::Any;
@@ -158,7 +159,7 @@ impl Fields {
             made.push((field.register)(adjust(metric))?);
         }
         if !registry.has_bundle(name, prefix) {
-            registry.declare(&declared);
+            declare_bundle(registry, &declared);
         }
         Ok(Fields(made.into_iter()))
     }

@@ -204,7 +204,8 @@ mod tests {
     #[test]
     fn each_clone_holds_the_slot() {
         let registry = Registry::new();
-        let held = registry.metric("level", "Level.").bound(Kind::Gauge).unwrap();
+        let held =
+            crate::adapter::register_slot(registry.metric("level", "Level."), Kind::Gauge).unwrap();
         let details = Details::holding(held.clone());
         let clone = details.clone();
         drop(details);

@@ -14,6 +14,7 @@ use tachometer_kernel::slots::SINK;
 pub struct Lease(lease::Lease);
 
 impl Lease {
+    /// Creates a lease on the slot of `held`.
     pub fn new(held: &HeldSlot) -> Lease {
         Lease(lease::Lease::new(held.slot() as u32))
     }

@@ -22,8 +22,7 @@ pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod histogram;
 pub(crate) mod ignored;
-#[doc(hidden)]
-pub mod lease;
+pub(crate) mod lease;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;
 mod read;

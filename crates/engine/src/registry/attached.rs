@@ -13,26 +13,29 @@ impl Registry {
     pub(crate) fn without_scope(&self) -> Registry {
         Registry { inner: self.inner.clone(), scope: Default::default() }
     }
+}
 
-    /// Returns the value of type `T` that this scope of the registry has under `key`, and attaches `make()` if there is none.
-    ///
-    /// The value lives until everything in the scope is unregistered, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs
-    /// without a lock; if two threads race, both get the same value and the other is dropped.
-    #[doc(hidden)]
-    pub fn attached<T: Any + Send + Sync>(&self, key: &str, make: impl FnOnce() -> T) -> Arc<T> {
-        let key = (TypeId::of::<T>(), key.to_owned());
-        let find_or = |made: Option<&Arc<T>>| {
-            let _setup = locks::setup();
-            let mut tables = self.inner.lock();
-            let attached = &mut tables.scopes.enter(self).attached;
-            let at = attached.binary_search_by(|(known, _)| known.cmp(&key));
-            if let Err(free) = at {
-                attached.insert(free, (key.clone(), made?.clone()));
-            }
-            Some(attached[at.unwrap_or_else(|free| free)].1.clone())
-        };
-        let value = find_or(None).or_else(|| find_or(Some(&Arc::new(make()))));
-        let value = value.expect("attached above");
-        value.downcast().expect("the key includes the type")
-    }
+/// Returns the value of type `T` that this scope of the registry has under `key`, and attaches `make()` if there is none.
+///
+/// The value lives until everything in the scope is unregistered, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs
+/// without a lock; if two threads race, both get the same value and the other is dropped.
+pub fn attached<T: Any + Send + Sync>(
+    registry: &Registry,
+    key: &str,
+    make: impl FnOnce() -> T,
+) -> Arc<T> {
+    let key = (TypeId::of::<T>(), key.to_owned());
+    let find_or = |made: Option<&Arc<T>>| {
+        let _setup = locks::setup();
+        let mut tables = registry.inner.lock();
+        let attached = &mut tables.scopes.enter(registry).attached;
+        let at = attached.binary_search_by(|(known, _)| known.cmp(&key));
+        if let Err(free) = at {
+            attached.insert(free, (key.clone(), made?.clone()));
+        }
+        Some(attached[at.unwrap_or_else(|free| free)].1.clone())
+    };
+    let value = find_or(None).or_else(|| find_or(Some(&Arc::new(make()))));
+    let value = value.expect("attached above");
+    value.downcast().expect("the key includes the type")
 }

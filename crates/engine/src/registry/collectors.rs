@@ -72,27 +72,6 @@ impl Registry {
         self.add_hook(Arc::new(collect), None)
     }
 
-    /// As [`Registry::before_snapshots`], for as long as `owner` exists, which this does not keep alive: so it may hold the registry.
-    #[doc(hidden)]
-    pub fn before_snapshots_of<T>(&self, owner: &Arc<T>, collect: fn(&T))
-    where
-        T: Send + Sync + 'static,
-    {
-        self.add_collector_of(owner, collect);
-    }
-
-    /// Like [`Registry::before_snapshots_of`], but returns a handle.
-    #[doc(hidden)]
-    pub fn add_collector_of<T>(&self, owner: &Arc<T>, collect: fn(&T)) -> Collector
-    where
-        T: Send + Sync + 'static,
-    {
-        let weak = Arc::downgrade(owner);
-        let owner: Weak<dyn Any + Send + Sync> = weak.clone();
-        let call = Arc::new(move || weak.upgrade().iter().for_each(|owner| collect(owner)));
-        self.add_hook(call, Some(owner))
-    }
-
     fn add_hook(
         &self,
         call: Arc<dyn Fn() + Send + Sync>,
@@ -104,6 +83,19 @@ impl Registry {
         tables.scopes.enter(self).collectors.push(id);
         Collector { registry: Arc::downgrade(&self.inner), id }
     }
+}
+
+/// Like [`Registry::add_collector`], but calls `collect` only for as long as `owner` exists.
+///
+/// The registry does not keep `owner` alive, so `owner` may hold the registry.
+pub fn add_collector_of<T>(registry: &Registry, owner: &Arc<T>, collect: fn(&T)) -> Collector
+where
+    T: Send + Sync + 'static,
+{
+    let weak = Arc::downgrade(owner);
+    let owner: Weak<dyn Any + Send + Sync> = weak.clone();
+    let call = Arc::new(move || weak.upgrade().iter().for_each(|owner| collect(owner)));
+    registry.add_hook(call, Some(owner))
 }
 
 impl Inner {
@@ -140,6 +132,7 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
+    use super::add_collector_of;
     use crate::{Engine, Gauge, ManualClock, Registry};
     use std::sync::Arc;
     use std::time::Duration;
@@ -152,7 +145,7 @@ mod tests {
         let calls = registry.gauge("calls", "Calls.").unwrap();
         // It holds the registry, as one does that registers series.
         let owner = Arc::new((registry.clone(), calls));
-        registry.before_snapshots_of(&owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
+        add_collector_of(&registry, &owner, |(_, calls): &(Registry, Gauge)| calls.add(1.0));
         registry.before_snapshots(|| ());
         assert_eq!([1.0, 2.0], [(); 2].map(|()| engine.refresh().gauge("calls").unwrap()));
         assert_eq!(registry.inner.collectors().len(), 2);

@@ -15,6 +15,7 @@ use tachometer_kernel::locks;
 
 /// What expiry needs of a generation.
 pub struct Generation<'a> {
+    /// The time of the snapshot on the engine's monotonic clock.
     pub now: Duration,
     /// Whether its cut has every update that found a lease live which was revoked before the cut.
     pub settled: bool,
@@ -31,6 +32,7 @@ impl fmt::Debug for Generation<'_> {
 /// Lets idle series go. Called after each cut, under the cutter's lock: must not wait for a lock under which somebody
 /// registers, since that may wait for the cutter.
 pub trait Sweep: Send + Sync + fmt::Debug {
+    /// Takes each series that can expire through one [step](Idle::step).
     fn sweep(&self, generation: &Generation<'_>);
 }
 
@@ -78,6 +80,7 @@ impl Idle {
         self.active_ns = 0;
     }
 
+    /// Returns `true` if the series was told to leave, and has neither gone nor returned.
     pub fn is_leaving(&self) -> bool {
         self.leaving
     }
@@ -118,45 +121,41 @@ impl Inner {
     }
 }
 
-impl Registry {
-    #[doc(hidden)]
-    /// Has `sweeper` called after each cut, for as long as it lives.
-    pub fn sweep_by(&self, sweeper: Weak<dyn Sweep>) {
-        let _setup = locks::setup();
-        self.inner.lock().sweepers.push(sweeper);
-    }
+/// Has `sweeper` called after each cut, for as long as it exists.
+pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
+    let _setup = locks::setup();
+    registry.inner.lock().sweepers.push(sweeper);
+}
 
-    #[doc(hidden)]
-    /// Takes the series off the registry that `bound` is the place of, unless somebody else has it too: another handle, or
-    /// another way of writing its name. Its slot retires with the last hold on it.
-    pub fn unbind(
-        &self,
-        name: &str,
-        kind: Kind,
-        own: Vec<(String, String)>,
-        bound: &HeldSlot,
-    ) -> bool {
-        let all = [&self.scope[..], &own[..]].concat();
-        let Ok(labels) = checked_labels(all, kind) else { return false };
-        let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        let labels = state.labels.intern(labels);
-        let family = state.families.get(name);
-        if bound.life().is(Flag::Ended) {
-            return true;
-        }
-        let Some(series) = family.and_then(|it| it.series.get(&Key::of(&labels))) else {
-            return false;
-        };
-        // Under the lock, nobody can be given another hold.
-        if !Arc::ptr_eq(&series.life, bound.life()) || bound.has_other_holders() {
-            return false;
-        }
-        state.remove(bound.life(), &labels);
-        state.scopes.forget(bound.life());
-        state.give_up(name);
-        true
+/// Removes the series of `bound` at once, unless another handle or another spelling of its name has it too. Returns `true` if the
+/// series is gone. Its slot is freed when the last [`HeldSlot`] is dropped.
+pub fn unbind(
+    registry: &Registry,
+    name: &str,
+    kind: Kind,
+    own: Vec<(String, String)>,
+    bound: &HeldSlot,
+) -> bool {
+    let all = [&registry.scope[..], &own[..]].concat();
+    let Ok(labels) = checked_labels(all, kind) else { return false };
+    let _setup = locks::setup();
+    let mut state = registry.inner.lock();
+    let labels = state.labels.intern(labels);
+    let family = state.families.get(name);
+    if bound.life().is(Flag::Ended) {
+        return true;
     }
+    let Some(series) = family.and_then(|it| it.series.get(&Key::of(&labels))) else {
+        return false;
+    };
+    // Under the lock, nobody can be given another hold.
+    if !Arc::ptr_eq(&series.life, bound.life()) || bound.has_other_holders() {
+        return false;
+    }
+    state.remove(bound.life(), &labels);
+    state.scopes.forget(bound.life());
+    state.give_up(name);
+    true
 }
 
 impl Tables {

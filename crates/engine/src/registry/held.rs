@@ -226,7 +226,7 @@ impl HeldSlot {
         owners.iter().map(HeldSlot::life)
     }
 
-    #[doc(hidden)]
+    /// Returns the first slot.
     #[inline]
     pub fn slot(&self) -> usize {
         self.life.slot as usize
@@ -262,7 +262,6 @@ impl HeldSlot {
     }
 
     /// Converts this into a non-null pointer, aligned like a `usize`, that keeps holding the slot.
-    #[doc(hidden)]
     pub fn into_raw(self) -> *const () {
         Arc::as_ptr(&ManuallyDrop::new(self).life).cast()
     }
@@ -271,7 +270,6 @@ impl HeldSlot {
     ///
     /// # Safety
     /// `raw` comes from `into_raw`. At most one of the values made from it is dropped, and none is used after that.
-    #[doc(hidden)]
     #[allow(unsafe_code)]
     pub unsafe fn from_raw(raw: *const ()) -> HeldSlot {
         // SAFETY: `into_raw` leaked one strong reference, which the caller passes on.

@@ -8,7 +8,7 @@ mod edits;
 mod list;
 mod update;
 
-pub use crate::labels::{LabelIter, Labels};
+pub use crate::labels::Labels;
 pub(crate) use constants::with_constants;
 pub(super) use edits::{Edit, EditLog};
 pub use list::{SeriesIter, SeriesList};

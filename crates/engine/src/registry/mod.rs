@@ -4,22 +4,19 @@
 //! their own, and a program that does not care uses [`Registry::global`], where `static` handles register on first use.
 //! [`Registry::scope`] gives a view whose series all carry further constant labels.
 
-mod attached;
+pub(crate) mod attached;
 mod bind;
 pub(crate) mod bounds;
-mod collectors;
+pub(crate) mod collectors;
 pub(crate) mod definition;
 pub(crate) mod durations;
 mod end;
-#[doc(hidden)]
-pub mod expiry;
+pub(crate) mod expiry;
 mod held;
 mod interner;
-#[doc(hidden)]
-pub mod layout;
+pub(crate) mod layout;
 pub(crate) mod members;
-#[doc(hidden)]
-pub mod outside;
+pub(crate) mod outside;
 mod scan;
 mod scope;
 pub(crate) mod scraped;
@@ -46,8 +43,7 @@ use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::Busy;
 
-/// What refused handles recorded, as a counter on every page.
-#[doc(hidden)]
+/// The name of the counter that shows the updates of `static` handles that could not be registered.
 pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
 /// A namespace of metrics. Clones refer to the same registry.
@@ -152,57 +148,10 @@ impl Registry {
         self.inner.lock().bundles.clone()
     }
 
-    /// The time since the registry was created. None of its own series has counted for longer.
-    #[doc(hidden)]
-    pub fn age(&self) -> std::time::Duration {
-        self.inner.created.0.elapsed()
-    }
-
-    /// A number that no other registry of any process has, but by chance.
-    #[doc(hidden)]
-    pub fn run(&self) -> u64 {
-        use std::hash::{BuildHasher as _, RandomState};
-        let _setup = locks::setup();
-        *self.inner.lock().run.get_or_insert_with(|| {
-            RandomState::new().hash_one((std::process::id(), crate::inside::unix_now()))
-        })
-    }
-
-    /// Returns `true` if the bundle `name` was [declared](Registry::declare) under `prefix`.
+    /// Returns `true` if the bundle `name` was [declared](declare_bundle) under `prefix`.
     pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
         let _setup = locks::setup();
         self.inner.lock().has_bundle(name, prefix)
-    }
-
-    /// Notes that a bundle was registered under its prefix. Those of the engine itself are not among [`Registry::bundles`]:
-    /// these are what the program declares.
-    #[doc(hidden)]
-    pub fn declare(&self, bundle: &Bundle) {
-        if bundle.prefix().starts_with("tachometer_")
-            || self.has_bundle(bundle.name(), bundle.prefix())
-        {
-            return;
-        }
-        let bundle = Arc::new(bundle.clone());
-        let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        if !state.has_bundle(bundle.name(), bundle.prefix()) {
-            state.bundles.push(bundle);
-        }
-    }
-
-    /// The names of all registered metrics, with those of the parts of histograms; also of families that have no series yet.
-    #[doc(hidden)]
-    pub fn names(&self) -> Vec<String> {
-        let next = |last: Option<&Arc<Definition>>| {
-            let _setup = locks::setup();
-            let state = self.inner.lock();
-            let mut rest = scan::after(&state.families, last.map(|last| last.name.as_str()));
-            rest.next().map(|(_, family)| family.definition.clone())
-        };
-        let all: Vec<_> = std::iter::successors(next(None), |last| next(Some(last))).collect();
-        let names = all.iter().map(|definition| definition.name.clone());
-        names.chain(all.iter().flat_map(|definition| definition.claims())).collect()
     }
 
     /// Returns the `static` handles that could not be registered, with their errors. Their updates
@@ -212,4 +161,46 @@ impl Registry {
         let _setup = locks::setup();
         self.inner.lock().rejected.clone()
     }
+}
+
+/// Returns the time since `registry` was created. None of its own series has counted for longer.
+pub fn registry_age(registry: &Registry) -> std::time::Duration {
+    registry.inner.created.0.elapsed()
+}
+
+/// Returns a random number that tells this registry from those of other processes and other runs.
+pub fn registry_id(registry: &Registry) -> u64 {
+    use std::hash::{BuildHasher as _, RandomState};
+    let _setup = locks::setup();
+    *registry.inner.lock().run.get_or_insert_with(|| {
+        RandomState::new().hash_one((std::process::id(), crate::runtime::unix_now()))
+    })
+}
+
+/// Adds `bundle` to [`Registry::bundles`], unless it is there already or is one of tachometer's own.
+pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
+    if bundle.prefix().starts_with("tachometer_")
+        || registry.has_bundle(bundle.name(), bundle.prefix())
+    {
+        return;
+    }
+    let bundle = Arc::new(bundle.clone());
+    let _setup = locks::setup();
+    let mut state = registry.inner.lock();
+    if !state.has_bundle(bundle.name(), bundle.prefix()) {
+        state.bundles.push(bundle);
+    }
+}
+
+/// Returns the names of all registered metrics and of the parts of histograms, including families that have no series yet.
+pub fn registered_names(registry: &Registry) -> Vec<String> {
+    let next = |last: Option<&Arc<Definition>>| {
+        let _setup = locks::setup();
+        let state = registry.inner.lock();
+        let mut rest = scan::after(&state.families, last.map(|last| last.name.as_str()));
+        rest.next().map(|(_, family)| family.definition.clone())
+    };
+    let all: Vec<_> = std::iter::successors(next(None), |last| next(Some(last))).collect();
+    let names = all.iter().map(|definition| definition.name.clone());
+    names.chain(all.iter().flat_map(|definition| definition.claims())).collect()
 }

@@ -22,7 +22,9 @@ use tachometer_kernel::locks;
 /// A place on a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
+    /// An index in [`Values::scalars`](crate::external::Values::scalars).
     Scalar(usize),
+    /// An index in [`Values::histograms`](crate::external::Values::histograms).
     Histogram(usize),
 }
 
@@ -39,8 +41,11 @@ pub(crate) struct Foreign {
 /// A series that is to come.
 #[derive(Debug)]
 pub struct Newcomer {
+    /// Its metric.
     pub definition: Definition,
+    /// Its labels, without those of the scope, in any order.
     pub labels: Vec<(String, String)>,
+    /// Where its value is.
     pub place: Place,
 }
 
@@ -60,7 +65,7 @@ impl Placed {
 }
 
 impl Registry {
-    /// Removes the series of `gone` and adds those of `come`, between two snapshots. See [`Registry::exchange`].
+    /// Removes the series of `gone` and adds those of `come`, between two snapshots. See [`exchange`](crate::external::exchange).
     ///
     /// `set_values` is called between the same two snapshots, and the `counters` are then fitted to their values.
     pub(crate) fn replace_foreign(
@@ -109,18 +114,16 @@ impl Registry {
         let tables = self.inner.lock();
         tables.families.get(name).is_some_and(|it| it.outside && it.definition.counts_fractions())
     }
+}
 
-    /// Notes that a history stores this registry's series, so that sources publish the time of each scrape.
-    #[doc(hidden)]
-    pub fn request_scrape_times(&self) {
-        self.inner.lock().has_history = true;
-    }
+/// Notes that a history stores this registry's series, so that sources publish the time of each scrape.
+pub fn request_scrape_times(registry: &Registry) {
+    registry.inner.lock().has_history = true;
+}
 
-    /// Whether [`Registry::request_scrape_times`] was called.
-    #[doc(hidden)]
-    pub fn needs_scrape_times(&self) -> bool {
-        self.inner.lock().has_history
-    }
+/// Returns `true` if [`request_scrape_times`] was called.
+pub fn needs_scrape_times(registry: &Registry) -> bool {
+    registry.inner.lock().has_history
 }
 
 impl Definition {

@@ -178,20 +178,6 @@ impl Registry {
         Ok(())
     }
 
-    /// The configured [family limit](RegistrySettings::family_limit). Reading it does not make the settings final.
-    #[doc(hidden)]
-    pub fn family_limit(&self) -> usize {
-        let _setup = locks::setup();
-        self.inner.lock().settings.made.family_limit
-    }
-
-    /// The bounds that the settings give the histogram `name`, if any.
-    #[doc(hidden)]
-    pub fn buckets_of(&self, name: &str) -> Option<Buckets> {
-        let _setup = locks::setup();
-        narrowest(&self.inner.lock().settings.made.buckets, name)
-    }
-
     /// How finely the metric `name`, which itself says `given`, tells values apart. From now on this is final.
     pub(crate) fn precision_of(
         &self,
@@ -207,6 +193,18 @@ impl Registry {
         state.settings.settle(name);
         state.settings.made.of(name, given)
     }
+}
+
+/// The configured [family limit](RegistrySettings::family_limit). Reading it does not make the settings final.
+pub fn configured_family_limit(registry: &Registry) -> usize {
+    let _setup = locks::setup();
+    registry.inner.lock().settings.made.family_limit
+}
+
+/// The bounds that the settings give the histogram `name`, if any.
+pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
+    let _setup = locks::setup();
+    narrowest(&registry.inner.lock().settings.made.buckets, name)
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ pub(crate) struct Tables {
     pub(super) labels: Interner,
     /// Whether any series has ever come from [`outside`](super::outside).
     pub(super) had_outside: bool,
-    /// See [`Registry::request_scrape_times`](super::Registry::request_scrape_times).
+    /// See [`request_scrape_times`](super::outside::request_scrape_times).
     pub(super) has_history: bool,
     /// The number of layouts that were started, modulo 2³².
     pub(super) epoch: u32,

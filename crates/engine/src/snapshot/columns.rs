@@ -10,11 +10,13 @@ use tachometer_kernel::histogram::Extremes;
 /// The columns of a snapshot. `SeriesLayout::value` is the index among the scalars, or among the histograms.
 #[derive(Debug, Default)]
 pub struct Columns {
+    /// The series, and the index of each in the other columns.
     pub layout: Arc<Layout>,
     /// Counts, two's complement, or the bits of a float, as the kind says.
     pub scalars: Vec<u64>,
     /// The number of the cut that they are from, for the next snapshot to go on from.
     pub(crate) turn: u64,
+    /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
     /// For each histogram the number of values up to each bound that it exports. Counted while its cells are at hand; a
     /// histogram that did not change keeps its counts from the snapshot before.

@@ -13,6 +13,7 @@ pub struct Gain {
 }
 
 impl Gain {
+    /// Returns `true` if nothing was gained.
     pub fn is_empty(&self) -> bool {
         self.buckets.is_empty() && self.sum == 0
     }
@@ -22,6 +23,7 @@ impl Gain {
         self.buckets.capacity() * size_of::<(u32, u64)>()
     }
 
+    /// Empties it, and keeps its allocation.
     pub fn clear(&mut self) {
         self.buckets.clear();
         self.sum = 0;

@@ -6,6 +6,7 @@
 //! variable-length integer, with runs of zeros as one negative number, and all of that through zlib.
 
 use crate::Error;
+use crate::columns::most_ordinals;
 use crate::limits::MAX_JSON_COUNT;
 use crate::registry::{Precision, Unit};
 use crate::snapshot::HistogramSnapshot;
@@ -192,7 +193,7 @@ fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize
 pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, Refused> {
     let Decoded { precision, buckets, .. } = read(bytes)?;
     let (extremes, sums) = (extremes(precision, &buckets), Sums::Middles);
-    Ok(HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes }))
+    Ok(Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble())
 }
 
 fn word(bytes: &[u8]) -> Result<(u32, &[u8]), Refused> {
@@ -201,7 +202,7 @@ fn word(bytes: &[u8]) -> Result<(u32, &[u8]), Refused> {
 }
 
 fn inflate(packed: &[u8]) -> Result<Vec<u8>, Refused> {
-    let longest = HEADER + LONGEST * HistogramSnapshot::most_ordinals(Precision::Three);
+    let longest = HEADER + LONGEST * most_ordinals(Precision::Three);
     let mut out = Vec::with_capacity((packed.len() * 4).clamp(HEADER, longest + 1));
     let mut decompress = Decompress::new(true);
     loop {
@@ -228,7 +229,7 @@ fn inflate(packed: &[u8]) -> Result<Vec<u8>, Refused> {
 }
 
 fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, Refused> {
-    let most = HistogramSnapshot::most_ordinals(precision);
+    let most = most_ordinals(precision);
     let (mut all, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
     while !bytes.is_empty() {
         let (value, rest) = take_integer(bytes)?;

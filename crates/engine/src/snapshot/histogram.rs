@@ -1,8 +1,7 @@
 //! A histogram as a snapshot has it: sparse HDR buckets with exact count, sum, minimum and maximum.
 
 mod combine;
-#[doc(hidden)]
-pub mod parts;
+pub(crate) mod parts;
 mod scale;
 
 use crate::Error;

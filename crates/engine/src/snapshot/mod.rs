@@ -5,15 +5,13 @@
 pub(crate) mod columns;
 pub(crate) mod delta;
 mod filter;
-#[doc(hidden)]
-pub mod gain;
+pub(crate) mod gain;
 #[cfg(feature = "hdr-v2")]
 pub(crate) mod hdr_log;
 #[cfg(feature = "hdr-v2")]
 pub mod hdr_v2;
 pub(crate) mod histogram;
-#[doc(hidden)]
-pub mod outgoing;
+pub(crate) mod outgoing;
 pub(crate) mod series;
 mod straggler;
 pub(crate) mod sums;

@@ -2,8 +2,10 @@
 
 use super::sketch::{Sketch, Window};
 use super::{Summary, SummarySettings};
+use crate::adapter::{add_collector_of, add_sweeper, attached};
 use crate::collected::{Collected, CollectedFamily, CollectedValue, LabelPairs};
 use crate::degraded::{Condition, Part};
+use crate::diagnostics::registry_condition;
 use crate::registry::checked_labels;
 use crate::registry::expiry::{Generation, Sweep};
 use crate::tell::Level;
@@ -124,7 +126,7 @@ impl Distributions {
                 matches!(exported, Exported::Summary { like_exporter: true, .. });
             collected
         };
-        let family = registry.attached(name, || Distributions {
+        let family = attached(registry, name, || Distributions {
             name: name.to_owned(),
             help: help.to_owned(),
             exported: exported.clone(),
@@ -137,7 +139,11 @@ impl Distributions {
                 series: BTreeMap::new(),
                 collected: collected(),
                 is_stale: false,
-                conflict: registry.condition(Part::Engine, format!("{name} is exported again")),
+                conflict: registry_condition(
+                    registry,
+                    Part::Engine,
+                    format!("{name} is exported again"),
+                ),
             }),
         });
         if (&family.exported, family.expire_after) != (&exported, expire_after) {
@@ -145,9 +151,9 @@ impl Distributions {
             return Err(Error::Conflict { existing, refused: format!("{name:?} as {exported:?}") });
         }
         family.hooked.call_once(|| {
-            registry.before_snapshots_of(&family, Distributions::collect);
+            add_collector_of(registry, &family, Distributions::collect);
             let sweep: Arc<dyn Sweep> = family.time.clone();
-            registry.sweep_by(Arc::downgrade(&sweep));
+            add_sweeper(registry, Arc::downgrade(&sweep));
         });
         Ok(family)
     }

@@ -55,13 +55,12 @@ impl Summary {
     pub fn record_duration(&self, duration: Duration) {
         self.0.record(duration.as_secs_f64(), 1);
     }
+}
 
-    /// Whether the last snapshot left the series out because it was idle.
-    #[doc(hidden)]
-    pub fn is_expired(&self) -> bool {
-        // Relaxed: only a hint.
-        self.0.is_expired.load(Ordering::Relaxed)
-    }
+/// Returns `true` if the last snapshot left the series out because it was idle.
+pub fn has_expired(summary: &Summary) -> bool {
+    // Relaxed: only a hint.
+    summary.0.is_expired.load(Ordering::Relaxed)
 }
 
 /// The quantiles and the window of a [`Summary`].

@@ -4,8 +4,8 @@ use crate::support::allocator::heap_bytes;
 use std::time::Duration;
 use tachometer::catalogue::raft::{PeerMetrics, RaftMetrics};
 use tachometer::{
-    Encoder, Engine, InfluxEncoder, ManualClock, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder,
-    Registry, TextEncoder,
+    Encoder, Engine, InfluxEncoder, ManualClock, OpenMetricsEncoder, ProtobufEncoder, Registry,
+    TextEncoder,
 };
 use test_support::own_process;
 
@@ -36,7 +36,6 @@ fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
         OpenMetricsEncoder::new().encode(&now, &mut Vec::new());
         ProtobufEncoder::new().encode(&now, &mut Vec::new());
         InfluxEncoder::new().encode(&now, &mut Vec::new());
-        OtlpEncoder::new().encode(&now, &mut Vec::new());
         assert_eq!(now.filtered(|_, labels| labels.len() > 2).len(), now.len());
         assert_eq!(now.counter("raft_rpc_errors_total").unwrap(), 0);
         let per_group = (heap_bytes() - before) / GROUPS;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use tachometer::{Counter, Engine, Family, ManualClock, Registry};
-use tachometer_engine::inside::{Level, Part};
+use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use test_support::process::stderr_of;
 use test_support::{by_hand_with, own_process};
 
@@ -105,7 +105,8 @@ fn a_problem_ends_with_its_condition_unless_it_persists() {
 #[test]
 fn a_problem_of_a_registry_is_one_of_its_engine() {
     let registry = Registry::new();
-    let condition = registry.scope([("a", "b")]).unwrap().condition(Part::Engine, "exported again");
+    let condition =
+        registry_condition(&registry.scope([("a", "b")]).unwrap(), Part::Engine, "exported again");
     condition.raise(Level::Error, "not exported");
     assert_eq!(problems(&test_support::by_hand(&registry)), ["not exported"]);
     assert_eq!(problems(&engine().0), [""; 0]);

@@ -7,7 +7,7 @@ use tachometer::{
     Snapshot, StatsdEncoder, Temporality, Unit, group,
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
-use tachometer_engine::inside::{Gone, Outgoing};
+use tachometer_engine::columns::{Gone, Outgoing};
 use test_support::process::stderr_of;
 use test_support::{by_hand, by_hand_with, own_process, page, page_of};
 

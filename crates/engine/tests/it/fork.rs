@@ -12,7 +12,7 @@ use tachometer::{
     Budget, Counter, Engine, Family, Gauge, Histogram, ProcessSettings, Registry, Snapshot,
     UpDownCounter, group,
 };
-use tachometer_engine::inside::{Memory, Processor, Room};
+use tachometer_engine::resources::{Memory, Processor, Room};
 use test_support::by_hand;
 use test_support::forked::{End, in_child};
 use test_support::own_process;

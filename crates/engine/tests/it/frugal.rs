@@ -5,7 +5,7 @@
 
 use std::sync::Barrier;
 use tachometer::{Counter, Registry};
-use tachometer_engine::inside::ShardUse;
+use tachometer_engine::resources::ShardUse;
 use test_support::loopback::wait_until;
 use test_support::process::{own_process, virtual_bytes};
 

@@ -161,7 +161,7 @@ fn the_end_waits_for_a_slow_logger_and_a_panic_there_stays_there() {
 
 #[test]
 fn a_log_line_has_no_raw_control_characters() {
-    use tachometer_engine::inside::{Level, tell};
+    use tachometer_engine::diagnostics::{Level, tell};
     let log = || tell(Level::Warn, "a\x1b[2J\u{202e}\nb");
     if let Some(stderr) = test_support::process::stderr_of(log) {
         assert_eq!(stderr, "tachometer: a\\u001b[2J\\u202e\\nb\n");

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier, OnceLock, mpsc};
 use std::time::Duration;
 use tachometer::{Engine, Error, Histogram, ManualClock, Registry, TextEncoder, Unit};
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::OwnThread;
 use test_support::own_process;
 use test_support::process::{thread_id, wait_until_blocked};
 use test_support::{by_hand, by_hand_with};

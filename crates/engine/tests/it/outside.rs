@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::inside::{Newcomer, Page, Place, Placed, Values, Versioned};
+use tachometer_engine::external::{Newcomer, Page, Place, Placed, Values, Versioned, exchange};
 use tachometer_engine::{
     Buckets, Counter, Definition, Engine, Error, HistogramSnapshot, Kind, ManualClock, Precision,
     Registry, Unit, Value,
@@ -41,7 +41,7 @@ fn values_are_exchanged_as_a_whole_and_series_come_and_go() {
         newcomer("size", Kind::Histogram, "a", Place::Histogram(0)),
     ];
     let placed: Vec<Placed> =
-        registry.exchange(&page, Vec::new(), come).into_iter().map(Result::unwrap).collect();
+        exchange(&registry, &page, Vec::new(), come).into_iter().map(Result::unwrap).collect();
     let now = engine.refresh();
     assert_eq!(now.counter("sent_total"), Ok(5));
     assert_eq!(now.gauge("level"), Ok(2.5));
@@ -54,7 +54,7 @@ fn values_are_exchanged_as_a_whole_and_series_come_and_go() {
     values.scalars[0] = 9.0;
     page.set(values);
     assert_eq!(engine.refresh().counter("sent_total"), Ok(9));
-    registry.exchange(&page, placed, Vec::new());
+    exchange(&registry, &page, placed, Vec::new());
     assert_eq!(engine.refresh().len(), 1);
     // The names are free again, for anything.
     registry.gauge("sent_total", "Mine.").unwrap();
@@ -66,7 +66,7 @@ fn what_the_program_registers_itself_comes_first() {
     page.set(Values { scalars: vec![5.0, 6.0], histograms: Vec::new() });
     let come = |name: &str, label: &str| {
         let come = vec![newcomer(name, Kind::Counter, label, Place::Scalar(0))];
-        registry.exchange(&page, Vec::new(), come).remove(0)
+        exchange(&registry, &page, Vec::new(), come).remove(0)
     };
     // Another definition of the name.
     let placed = come("a_total", "x").unwrap();
@@ -104,13 +104,13 @@ fn another_help_is_no_conflict_and_another_type_is_one() {
     registry.metric("a_total", "Mine.").label("peer", "x").counter().unwrap().add(1);
     let come = |kind, label| {
         let come = vec![newcomer("a_total", kind, label, Place::Scalar(0))];
-        registry.exchange(&page, Vec::new(), come).remove(0)
+        exchange(&registry, &page, Vec::new(), come).remove(0)
     };
     let conflict = |result: Result<Placed, Error>| matches!(result, Err(Error::Conflict { refused, .. }) if refused.contains("source"));
     assert!(come(Kind::Counter, "y").is_ok());
     assert!(conflict(come(Kind::Counter, "x")) && conflict(come(Kind::Gauge, "z")));
     let bad = newcomer("a b", Kind::Gauge, "x", Place::Scalar(0));
-    assert!(registry.exchange(&page, Vec::new(), vec![bad]).remove(0).is_err());
+    assert!(exchange(&registry, &page, Vec::new(), vec![bad]).remove(0).is_err());
     assert_eq!(engine.refresh().counter("a_total"), Ok(6));
 }
 
@@ -121,13 +121,13 @@ fn counters_that_have_fractions_are_gauges() {
     page.set(Values { scalars: vec![5.0, 0.25], histograms: Vec::new() });
     let come = |kind, label, at| {
         let come = vec![newcomer("cost_total", kind, label, Place::Scalar(at))];
-        registry.exchange(&page, Vec::new(), come).remove(0).unwrap()
+        exchange(&registry, &page, Vec::new(), come).remove(0).unwrap()
     };
     let whole = come(Kind::Counter, "a", 0);
     assert_eq!(engine.refresh().counter("cost_total"), Ok(5));
     let fraction = come(Kind::Gauge, "b", 1);
     let later = come(Kind::Counter, "c", 0);
     assert_eq!(engine.refresh().gauge("cost_total"), Ok(10.25));
-    registry.exchange(&page, vec![whole, fraction, later], Vec::new());
+    exchange(&registry, &page, vec![whole, fraction, later], Vec::new());
     registry.counter("cost_total", "The name is free again.").unwrap();
 }

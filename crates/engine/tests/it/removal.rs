@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Gauge, ManualClock, Metric, Registry, UpDownCounter};
+use tachometer_engine::naming::registered_names;
 use test_support::{by_hand, by_hand_with, page_of};
 
 fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
@@ -66,7 +67,7 @@ fn an_unregistered_family_ends_its_overflow_series_and_discards_updates() {
     ["a", "b"].into_iter().for_each(|peer| sent.at([peer]).inc());
     sent.handle(["c"]).inc();
     assert_eq!(lines(&engine), [r#"m{k="a"} 1"#, r#"m{overflow="true"} 1"#]);
-    assert_eq!((lines(&engine).len(), registry.names().len()), (0, 0));
+    assert_eq!((lines(&engine).len(), registered_names(&registry).len()), (0, 0));
 }
 
 #[test]

@@ -227,7 +227,11 @@ fn an_index_out_of_range_records_in_no_series() {
 #[test]
 fn a_slot_makes_only_a_handle_of_its_own_kind() {
     let registry = Registry::new();
-    let slot = registry.metric("calls_total", "Calls.").bound(tachometer::Kind::Counter).unwrap();
+    let slot = tachometer_engine::adapter::register_slot(
+        registry.metric("calls_total", "Calls."),
+        tachometer::Kind::Counter,
+    )
+    .unwrap();
     assert!(slot.clone().into_handle::<Histogram>().is_none());
     slot.into_handle::<Counter>().unwrap().inc();
     assert_eq!(by_hand(&registry).refresh().counter("calls_total"), Ok(1));

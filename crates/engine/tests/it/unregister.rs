@@ -7,6 +7,7 @@ use tachometer::Unregister as _;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc};
 use tachometer::{Counter, Error, Family, Registry, Snapshot, Unit};
+use tachometer_engine::naming::registered_names;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Class;
 use test_support::{by_hand, own_process};
@@ -78,7 +79,7 @@ fn a_scope_includes_every_view_that_has_its_labels() {
     assert_eq!(left(registry.scope([("node", "2"), ("group", "b")]).unwrap()), [2.0, 1.0, 1.0]);
     assert_eq!(left(group(&registry, "a")), [0.0, 1.0, 1.0]);
     assert_eq!(left(registry.scope([("node", "1")]).unwrap()), [0.0; 3]);
-    assert_eq!(registry.names(), [""; 0]);
+    assert_eq!(registered_names(&registry), [""; 0]);
 }
 
 #[test]
@@ -276,7 +277,7 @@ fn groups_that_have_come_and_gone_leave_nothing_behind() {
         let before = next_slots();
         come_and_go(10..60);
         assert_eq!(next_slots(), before.map(|slot| slot + 9));
-        assert_eq!((engine.refresh().len(), registry.names().len()), (0, 0));
+        assert_eq!((engine.refresh().len(), registered_names(&registry).len()), (0, 0));
     });
 }
 

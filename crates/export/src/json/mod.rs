@@ -9,8 +9,8 @@ use super::escape::json as string;
 use super::template::Template;
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io::{self, Write as _};
-use tachometer_engine::inside::FamilyLayout;
-use tachometer_engine::inside::hdr_v2::HdrV2;
+use tachometer_engine::columns::FamilyLayout;
+use tachometer_engine::columns::hdr_v2::HdrV2;
 use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes snapshots as lossless JSON. Requires the `json` feature.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::inside::escape;
+use tachometer_engine::diagnostics::escape;
 use tachometer_engine::limits::MAX_JSON_COUNT;
 use tachometer_input::json::{Document, Json};
 

@@ -8,7 +8,7 @@ use super::UNITS;
 use super::node::{self, Node};
 use crate::KINDS;
 use std::time::Duration;
-use tachometer_engine::inside::{Parts, Sums, hdr_v2};
+use tachometer_engine::columns::{Parts, Sums, hdr_v2, octaves_of};
 use tachometer_engine::limits::MAX_BUCKETS;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_input::Allowance;
@@ -230,7 +230,7 @@ fn histogram(
     let octaves = match node.optional("octave_sums") {
         None => None,
         Some(sums) => {
-            let wanted = HistogramSnapshot::octaves_of(precision, &buckets);
+            let wanted = octaves_of(precision, &buckets);
             if sums.items()?.count() != wanted {
                 return Err(sums.error(format!(
                     "expected {wanted} sums, one for each power-of-two range that hdr uses"
@@ -262,8 +262,7 @@ fn histogram(
     if counted == 0 && total != 0 {
         return Err(sum.error("the sum of an empty histogram must be 0"));
     }
-    let histogram =
-        HistogramSnapshot::from_parts(Parts { precision, unit, buckets: &buckets, sums, extremes });
+    let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
     // Buckets count at full width, which merging can give them. Runs of empty buckets take no memory, but time to decompress.
     take(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
     Ok(histogram)

@@ -8,8 +8,7 @@
 
 use crate::REJECTED_FAMILY;
 use std::collections::HashSet;
-use tachometer_engine::inside::Layout;
-use tachometer_engine::inside::reported_kind;
+use tachometer_engine::columns::{Layout, reported_kind};
 use tachometer_engine::{Definition, Kind};
 
 /// The name and type of a family on the page.

@@ -8,7 +8,7 @@
 use crate::cells::first_ordinal;
 use crate::exponential;
 use once_cell::race::OnceBox;
-use tachometer_engine::inside::{Extremes, bucket_bounds};
+use tachometer_engine::columns::{Extremes, bucket_bounds};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The buckets of one point. Keep one: it is filled again and again.

@@ -8,7 +8,8 @@ use super::{Settings, Temporality};
 use crate::{REJECTED, REJECTED_HELP};
 use std::collections::HashSet;
 use std::sync::Arc;
-use tachometer_engine::inside::{Labels, Layout, SeriesLayout};
+use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 
 /// `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`

@@ -12,7 +12,8 @@ use crate::exemplars::ids;
 use crate::{escape, number};
 use std::io::Write as _;
 use std::ops::Range;
-use tachometer_engine::inside::{Labels, Layout, SeriesLayout};
+use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind};
 
 /// What stands around the parts of a request.

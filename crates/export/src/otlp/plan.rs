@@ -4,7 +4,7 @@ use super::ended::ExtraMetric;
 use super::walk::{HistogramPoint, NumberPoint};
 use super::{Settings, Sink, Temporality};
 use std::ops::Range;
-use tachometer_engine::inside::{Layout, SeriesLayout};
+use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 #[derive(Debug, Default)]

@@ -14,7 +14,7 @@ use super::{SCOPE_NAME, Settings, Temporality};
 use crate::kept::Kept;
 use crate::wire::{Wire, varint_len, varints, zigzag};
 use std::ops::Range;
-use tachometer_engine::inside::{Layout, SeriesLayout};
+use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// Rendered bytes, and kept histograms.

@@ -5,7 +5,7 @@ use crate::exemplars::{SPAN_ID, TRACE_ID, ids, of_bucket};
 use crate::native::{Native, Numbers};
 use crate::number::exported;
 use crate::wire::{Scratch, Wire, short_varint};
-use tachometer_engine::inside::FamilyLayout;
+use tachometer_engine::columns::FamilyLayout;
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
 // Fields of `Histogram`, without those that make it native.

@@ -7,7 +7,7 @@ use super::{RemoteWriteEncoder, RemoteWriteVersion, older};
 use crate::fields::{Fields, Value};
 use crate::number::canonical;
 use crate::wire::Wire as _;
-use tachometer_engine::inside::Layout;
+use tachometer_engine::columns::Layout;
 
 /// Switches `encoder` to classic histograms, and translates a compressed `body` of `version` into one
 /// of 1.0 without native histograms. Returns `None` if it has none, or is not a request.

@@ -7,7 +7,7 @@ use super::SMALL_STEP_MS;
 use crate::matches::Matches;
 use std::mem;
 use std::sync::Arc;
-use tachometer_engine::inside::Layout;
+use tachometer_engine::columns::Layout;
 use tachometer_engine::{Exemplar, Snapshot};
 
 #[derive(Debug, Default)]

@@ -24,7 +24,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
-use tachometer_engine::inside::Layout;
+use tachometer_engine::columns::Layout;
 
 use crate::limits::{
     DEFAULT_REMOTE_WRITE_BUCKETS, DEFAULT_REMOTE_WRITE_BYTES, DEFAULT_REMOTE_WRITE_SERIES,

@@ -8,8 +8,9 @@ use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::inside::is_scraped_counter;
-use tachometer_engine::inside::{FamilyLayout, Identity, Layout, SeriesLayout};
+use tachometer_engine::columns::{
+    FamilyLayout, Identity, Layout, SeriesLayout, is_scraped_counter,
+};
 use tachometer_engine::{Kind, Unit};
 
 /// The series to send for one layout, and the ends of those that are gone.

@@ -11,7 +11,7 @@ use crate::number::exported;
 use crate::wire::{Scratch, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
-use tachometer_engine::inside::Layout;
+use tachometer_engine::columns::Layout;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// The staleness marker: a special NaN that ends a series.

@@ -5,7 +5,7 @@ use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
 use std::io::Write as _;
 use tachometer_engine::Precision;
-use tachometer_engine::inside::bucket_bounds;
+use tachometer_engine::columns::bucket_bounds;
 
 /// Calls `line` with the middle of each bucket, in the recorded unit, and its count. If there are more than
 /// [`MAX_STATSD_LINES`] buckets, neighbours are joined, with the mean of their middles. No value is outside of the extremes.

@@ -3,7 +3,7 @@
 use crate::names::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tachometer_engine::inside::Exported;
+use tachometer_engine::adapter::Exported;
 use tachometer_engine::{Error, SummarySettings};
 
 /// Makes a [`Recorder`](super::Recorder) export the series of `metrics-exporter-prometheus`.

@@ -6,7 +6,7 @@ use crate::names::{Names, clean_labels};
 use metrics::{HistogramFn, Key};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tachometer_engine::inside::{Distributions, Exported};
+use tachometer_engine::adapter::{Distributions, Exported, configured_buckets, has_expired};
 use tachometer_engine::{Counter, Kind, Summary, Unit};
 
 /// How many cached keys each series may have on average. Labels in another order, or with empty values, make another key.
@@ -53,7 +53,7 @@ impl CompatHistograms {
             return Some(known);
         }
         let (registry, name) = (names.registry.upgrade()?, names.key(key.name()));
-        let exported = match registry.buckets_of(&name) {
+        let exported = match configured_buckets(&registry, &name) {
             Some(buckets) => Exported::Histogram(buckets.bounds(Unit::None).into()),
             None => self.settings.exported(&name),
         };
@@ -85,7 +85,7 @@ impl CompatHistograms {
     pub(super) fn sweep(&self) {
         // The owner of the lock may be waiting for the snapshot that calls this.
         let Ok(mut cached) = self.cached.try_lock() else { return };
-        for (key, ..) in cached.extract_if(.., |(_, handle, _)| handle.series.is_expired()) {
+        for (key, ..) in cached.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
             self.cache.remove(key.get_hash(), &key);
         }
     }

@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
-use tachometer_engine::inside::{Generation, HeldSlot, Idle, Lease, Step};
+use tachometer_engine::adapter::{Generation, HeldSlot, Idle, Lease, Step};
 use tachometer_engine::{Counter, Gauge, Histogram, Kind, Metric};
 
 /// The handle of one series of the type `M`.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
-use tachometer_engine::inside::unix_now;
+use tachometer_engine::runtime::unix_now;
 
 /// A peer that has not answered its leader for this time, and for so many heartbeats, counts as down.
 const SILENCE: Duration = Duration::from_secs(1);

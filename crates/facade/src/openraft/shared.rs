@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics, SnapshotTrigger};
+use tachometer_engine::adapter::{add_collector_of, attached};
 use tachometer_engine::{Collector, LabelEnum as _, Registry, Stamp};
 
 pub(super) struct ProbeState<C: RaftTypeConfig, K> {
@@ -53,11 +54,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
             counted_upto: AtomicU64::new(0),
-            followed_nodes: registry.attached("", FollowedNodes::default),
+            followed_nodes: attached(registry, "", FollowedNodes::default),
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
             reign: Mutex::default(),
-            collector: registry.add_collector_of(&followed, Followed::update),
+            collector: add_collector_of(registry, &followed, Followed::update),
             followed,
         }
     }

@@ -11,7 +11,9 @@ use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use tachometer_engine::Kind;
-use tachometer_engine::inside::{Level, Newcomer, Page, Place, Placed, Values, tell};
+use tachometer_engine::adapter::{add_collector_of, attached};
+use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::external::{Newcomer, Page, Place, Placed, Values, exchange};
 
 /// Above this number of callbacks, an instrument drops those whose observations were all replaced by newer callbacks.
 const KEPT_CALLBACKS: usize = 64;
@@ -69,7 +71,7 @@ impl Observed {
     ) {
         let Some(registry) = names.registry.upgrade() else { return };
         let key = format!("{} {}", kind.name(), names.key(&name));
-        let observed = registry.attached(&key, || Observed {
+        let observed = attached(&registry, &key, || Observed {
             names: names.clone(),
             kind,
             name,
@@ -84,7 +86,7 @@ impl Observed {
                 callback(&Observer { observed, position, float });
             }));
         }
-        observed.registered.call_once(|| registry.before_snapshots_of(&observed, Self::collect));
+        observed.registered.call_once(|| _ = add_collector_of(&registry, &observed, Self::collect));
     }
 
     fn add(&self, callback: AnyCallback) {
@@ -166,7 +168,8 @@ impl Observed {
         page.set(values);
         let registry = self.names.registry.upgrade();
         if let Some(registry) = registry.filter(|_| !(gone.is_empty() && come.is_empty())) {
-            for ((labels, at), placed) in keys.into_iter().zip(registry.exchange(page, gone, come))
+            for ((labels, at), placed) in
+                keys.into_iter().zip(exchange(&registry, page, gone, come))
             {
                 match placed {
                     Ok(placed) => drop(series.insert(labels, (at, placed))),

@@ -7,7 +7,7 @@ use crate::packing::{numbers, plain};
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::Precision;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// Fixed work of a histogram's column. The unit of work is packing one byte of numbers.

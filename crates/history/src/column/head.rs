@@ -7,7 +7,7 @@ use crate::column::{ALLOCATION, Base, Origin, Runs};
 use crate::packing::pieces::Pieces;
 use crate::packing::plain;
 use std::sync::Arc;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// A column that grows: of the open block, or of one that has closed without the series having come to it.
 #[derive(Clone, Debug)]

@@ -9,9 +9,10 @@ use crate::store::track::Class;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::inside::{Labels, check_metric_name};
+use tachometer_engine::columns::most_ordinals;
 use tachometer_engine::limits::{MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
-use tachometer_engine::{Buckets, Definition, HistogramSnapshot, Precision};
+use tachometer_engine::naming::{Labels, check_metric_name};
+use tachometer_engine::{Buckets, Definition, Precision};
 
 /// The state of a series in a segment.
 #[derive(Debug)]
@@ -206,7 +207,7 @@ impl Decoder {
         let number = if says & flags::NAMED != 0 {
             let key = self.key(input, names)?;
             let class = Class::of(key.definition.kind);
-            let ordinals = HistogramSnapshot::most_ordinals(key.definition.precision) as u32;
+            let ordinals = most_ordinals(key.definition.precision) as u32;
             self.series.push(Named { class, there: false, ordinals, bits: 0 });
             named.push(key);
             self.series.len() - 1

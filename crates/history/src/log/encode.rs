@@ -18,7 +18,7 @@ use crate::column::Origin;
 use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind, Unit};
 
 /// What the flags of a series that came say.

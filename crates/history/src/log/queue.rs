@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{Claim, Kept};
+use tachometer_engine::resources::{Claim, Kept};
 use tachometer_limits::{HISTORY_LOG_RETRY, MAX_HISTORY_QUEUE_BYTES, MAX_HISTORY_QUEUE_ROWS};
 
 /// A row that waits to be written.

@@ -15,7 +15,7 @@ use crate::store::staged::State;
 use crate::store::tier::RowPlace;
 use crate::store::track::Class;
 use std::sync::Arc;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// The state of a series in the last row of a tier that was read.
 #[derive(Clone, Debug, Default)]

@@ -8,7 +8,7 @@ use crate::store::Store;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::OwnThread;
 
 /// Where a log is, and whose counts it gets.
 #[derive(Debug)]

@@ -4,7 +4,7 @@
 //! encoded gains are collected and added up together.
 
 use super::codec::{Input, put_gain};
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// Gains are added up once they take this many bytes more than twice their last sum.
 const PENDING_BYTES: usize = 2 << 10;

@@ -21,8 +21,8 @@ use crate::packing::plain;
 use model::Model;
 pub(crate) use packer::{Packer, ROW_WORK, pack};
 use std::ops::Range;
-use tachometer_engine::inside::{Gain, ends};
-use tachometer_engine::{HistogramSnapshot, Precision};
+use tachometer_engine::Precision;
+use tachometer_engine::columns::{Gain, ends, most_ordinals};
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// Buckets of a stretch.
@@ -50,7 +50,7 @@ impl Stretches {
     }
 
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, before: &Stretches) {
-        let most = HistogramSnapshot::most_ordinals(precision).div_ceil(STRETCH) as u64;
+        let most = most_ordinals(precision).div_ceil(STRETCH) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
         let end = self.0.last().map_or(0, |last| u64::from(last + 1));
         let mut numbers = Numbers::NEW;
@@ -141,7 +141,7 @@ impl Sums {
 
 /// The least sum that buckets' counts allow, and how far the sum may lie above it. Buckets that there are none of add nothing.
 fn bounds(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
-    let most = HistogramSnapshot::most_ordinals(precision) as u32;
+    let most = most_ordinals(precision) as u32;
     let there = gained.iter().filter(|bucket| bucket.0 < most);
     there.fold((0, 0), |(least, room), &(ordinal, count)| {
         let (low, high) = ends(precision, ordinal as usize);

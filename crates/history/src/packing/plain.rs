@@ -4,7 +4,7 @@
 //! begins with its length, so that a reader skips rows before its window.
 
 use std::ops::Range;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// Bits of a small count: of a row, whose buckets have a few values each, and of all that a histogram had.
 const ROW: u32 = 2;

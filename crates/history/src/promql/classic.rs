@@ -3,7 +3,8 @@
 
 use super::Queried;
 use std::sync::{Arc, Mutex, PoisonError};
-use tachometer_engine::inside::{Gain, canonical_bound, ends, recorded_bounds};
+use tachometer_engine::columns::{Gain, ends, recorded_bounds};
+use tachometer_engine::naming::canonical_bound;
 use tachometer_query::inside::{is_asked, take};
 use tachometer_query::{
     Content, Distribution, Labels, METRIC_NAME, MatchOp, Matcher, QueryError, STALE, Series,

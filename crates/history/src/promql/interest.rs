@@ -4,7 +4,7 @@ use crate::History;
 use crate::store::Store;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
-use tachometer_engine::inside::Labels;
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind};
 use tachometer_query::{METRIC_NAME, Matcher};
 

@@ -9,7 +9,7 @@ use crate::store::series::{Key, Series};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_engine::Definition;
-use tachometer_engine::inside::Allowance;
+use tachometer_engine::resources::Allowance;
 use tachometer_query::inside::take;
 use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 

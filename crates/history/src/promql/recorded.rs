@@ -11,7 +11,7 @@ use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tachometer_engine::inside::{check_metric_name, checked_labels};
+use tachometer_engine::naming::{check_metric_name, checked_labels};
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_limits::HISTORY_GAP;
 use tachometer_query::{Labels, METRIC_NAME, Sample, is_stale};

@@ -9,7 +9,8 @@ use crate::store::Store;
 use crate::store::series::Series;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::inside::{Layout, SCRAPE_TIME, SCRAPE_TIME_SOURCE};
+use tachometer_engine::columns::Layout;
+use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 use tachometer_query::inside::take;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 

@@ -12,7 +12,7 @@ use crate::store::tier::Part;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 use tachometer_query::Distribution;
 
 /// See the module. Valid for one store.

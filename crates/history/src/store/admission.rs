@@ -10,9 +10,10 @@ use crate::store::series::{Key, Series};
 use crate::store::track::Class;
 use crate::store::{REFUSED, Store};
 use tachometer_engine::Definition;
+use tachometer_engine::columns::Identity;
 #[cfg(feature = "promql")]
-use tachometer_engine::inside::SCRAPE_TIME;
-use tachometer_engine::inside::{Identity, Labels};
+use tachometer_engine::external::SCRAPE_TIME;
+use tachometer_engine::naming::Labels;
 
 /// The number of generations between attempts to admit refused series.
 const RETRY_GENERATIONS: u64 = 60;

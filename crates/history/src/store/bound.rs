@@ -15,7 +15,7 @@ use crate::store::Store;
 use crate::store::admission::Eviction;
 use crate::store::tier::Tier;
 use crate::store::track::{Class, Grown};
-use tachometer_engine::inside::Gains;
+use tachometer_engine::columns::Gains;
 
 /// While there are rules, series are evicted rather than retained for less than this many milliseconds.
 const SHORTEST_RETENTION: i64 = 60_000;

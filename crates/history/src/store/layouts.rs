@@ -7,7 +7,7 @@ use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::inside::{Changes, Identity, Layout, SeriesLayout};
+use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout};
 use tachometer_engine::{Definition, Kind};
 
 /// A series of a layout, with its shared definition.

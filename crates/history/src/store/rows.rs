@@ -11,7 +11,7 @@ use crate::store::staged::State;
 use crate::store::tier::RowPlace;
 use crate::store::track::{Class, Grown, touch};
 use std::hint::black_box;
-use tachometer_engine::inside::Gains;
+use tachometer_engine::columns::Gains;
 
 /// The histograms of a coarser row are held if its rows are at least this many generations apart. If they cannot be held,
 /// nothing is packed in a generation with such a row.

@@ -8,7 +8,8 @@ use crate::store::tier::Tier;
 use crate::store::track::{Class, Track, lacking_end};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
-use tachometer_engine::inside::{Gain, Identity, Labels};
+use tachometer_engine::columns::{Gain, Identity};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
 /// What tells series apart, over time: one that expired and came back is the same.

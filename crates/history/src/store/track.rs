@@ -8,7 +8,7 @@ use crate::store::staged::State;
 use crate::store::tier::{RowPlace, Span, Tier};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tachometer_engine::inside::{Gain, Gains};
+use tachometer_engine::columns::{Gain, Gains};
 use tachometer_engine::{HistogramSnapshot, Kind};
 
 /// A change in the memory that columns take.

@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use std::io::{Read as _, Write as _};
 use std::net::IpAddr;
 use tachometer_engine::Error;
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_limits::{MAX_PUSH_RESPONSE_HEAD_BYTES, MAX_PUSH_RESPONSE_HEADERS};
 
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use crate::outcome::Response;
 use crate::own::{Failure, Loss};
 use crate::protocol::Verdict;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {

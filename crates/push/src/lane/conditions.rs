@@ -2,7 +2,8 @@
 
 use crate::own::Loss;
 use std::fmt::Display;
-use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::EngineHandle;
 
 pub(super) struct Conditions {
     /// The start of each message.

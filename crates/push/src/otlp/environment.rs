@@ -4,7 +4,7 @@
 use crate::target::{Address, Method, Place, Target};
 use percent_encoding::percent_decode_str;
 use std::time::Duration;
-use tachometer_engine::inside::{Level, tell};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_export::Temporality;
 use tachometer_limits::MIN_PUSH_INTERVAL;
 

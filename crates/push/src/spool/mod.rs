@@ -16,7 +16,9 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tachometer_engine::inside::{self, Claim, EngineHandle, Kept};
+use tachometer_engine::diagnostics;
+use tachometer_engine::resources::{Claim, Kept};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_log::Keeping;
 
 #[derive(Clone, Debug)]
@@ -79,7 +81,7 @@ impl Spool {
     /// The file is none of ours.
     pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
         let mut spool = Spool::in_memory(bounds);
-        let keeping = Keeping::new("the push spool", path, engine, inside::Part::Push);
+        let keeping = Keeping::new("the push spool", path, engine, diagnostics::Part::Push);
         spool.place = Some((path.to_owned(), keeping));
         match spool.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),

@@ -9,7 +9,7 @@ use super::super::plan::Node;
 use super::super::value::{Line, Point, Points, Sample, assemble, grouped};
 use super::label::text;
 use super::numbers;
-use tachometer_engine::inside::canonical_bound;
+use tachometer_engine::naming::canonical_bound;
 
 /// One bucket of a classic histogram: the count of values up to its bound.
 #[derive(Clone, Copy, Debug)]

@@ -12,7 +12,7 @@ use arc_swap::ArcSwap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::{OwnThread, register_own_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::Source;
@@ -156,7 +156,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let own = engine.registry().own_metrics(Manager::register)?;
+        let own = register_own_metrics(engine.registry(), Manager::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);

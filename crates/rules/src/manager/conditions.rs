@@ -4,7 +4,8 @@ use crate::Rules;
 use crate::evaluate::millis;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tachometer_engine::inside::{Condition, EngineHandle, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::EngineHandle;
 
 /// Snapshots may be skipped for two intervals, and at least this long, before rules count as late. A burst of scrapes alone
 /// skips some.

@@ -15,7 +15,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Weak;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{EngineHandle, OwnThread, Subscriber};
+use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber};
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::inside::{Interest, Priority};

@@ -3,7 +3,7 @@
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::{Pace, Work};
+use tachometer_engine::resources::{Pace, Work};
 use tachometer_limits::RULE_OVERDUE_INTERVALS;
 
 /// See the module.

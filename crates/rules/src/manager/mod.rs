@@ -18,7 +18,7 @@ pub use state_file::SavedState;
 use super::recorded::Layers;
 use super::{RuleFile, Rules, Silence};
 use std::sync::Arc;
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::OwnThread;
 use tachometer_query::{QueryError, Source};
 
 /// Evaluates rules against an engine's history after each snapshot. Requires the `rules` and

@@ -4,7 +4,7 @@ use super::{Kept, RecordedSeries};
 use crate::limits::MAX_RECORDED_BYTES;
 use std::collections::HashMap;
 use std::sync::PoisonError;
-use tachometer_engine::inside::within_cgroup;
+use tachometer_engine::resources::within_cgroup;
 use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};

@@ -23,7 +23,7 @@ use crate::site::NodeHealth;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::inside::{EngineHandle, Vital};
+use tachometer_engine::runtime::{EngineHandle, Vital};
 use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED};
 use tachometer_query::inside::Request;
 use tachometer_query::{Query, QueryError, Settings};

@@ -73,7 +73,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::inside::{EngineHandle, unix_now};
+use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_engine::{Engine, Error};
 use tachometer_query::inside::{Request, hurried, warn};
 use tachometer_query::{Answer, Bounds, Notes, QueryError, Settings, Source, noted};

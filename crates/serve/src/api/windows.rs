@@ -6,7 +6,7 @@ use crate::window::{self, Shown};
 use std::time::Duration;
 use tachometer_engine::Value;
 use tachometer_engine::declare::WINDOW;
-use tachometer_engine::inside::EngineHandle;
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_query::inside::duration;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher};
 

@@ -2,7 +2,7 @@
 
 use super::{Backend, BackendError, read};
 use std::time::{Duration, Instant};
-use tachometer_engine::inside::escape;
+use tachometer_engine::diagnostics::escape;
 use tachometer_net::client::{Client, Failure, Method, Why};
 use tachometer_net::url::form;
 

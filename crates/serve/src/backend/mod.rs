@@ -50,6 +50,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::Registry;
+use tachometer_engine::runtime::register_own_metrics;
 use tachometer_query::{Answer, Times};
 
 /// Parses a JSON response from `/api/v1/query` or `/api/v1/query_range` that was obtained without a
@@ -220,7 +221,10 @@ impl Backend {
 
     /// As this one, counting its calls beside an engine's own metrics.
     pub(crate) fn counted_by(&self, registry: &Registry) -> Result<Backend, Error> {
-        Ok(Backend { server: self.server.clone(), own: registry.own_metrics(Calls::register)? })
+        Ok(Backend {
+            server: self.server.clone(),
+            own: register_own_metrics(registry, Calls::register)?,
+        })
     }
 
     fn read<T>(&self, read: Result<T, String>) -> Result<T, BackendError> {

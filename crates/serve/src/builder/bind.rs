@@ -11,7 +11,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::net::{TcpListener, ToSocketAddrs};
 use std::path::Path;
-use tachometer_engine::inside::OwnThread;
+use tachometer_engine::runtime::OwnThread;
 use tachometer_engine::{Engine, Error};
 
 impl ListenerBuilder {

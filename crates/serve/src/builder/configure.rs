@@ -3,7 +3,7 @@
 use super::ListenerBuilder;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tachometer_engine::Error;
-use tachometer_engine::inside::SumOver;
+use tachometer_engine::columns::SumOver;
 
 /// Returns the first invalid setting of `builder`, without reading any file.
 pub fn check_settings(builder: &ListenerBuilder) -> Result<(), Error> {

@@ -13,7 +13,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
-use tachometer_engine::inside::{Work, Working};
+use tachometer_engine::resources::{Work, Working};
 use tachometer_limits::HTTP_LIVE_GAP;
 
 /// A call, and whose it is: a connection, by its token, and what is gone once it does not wait any more.

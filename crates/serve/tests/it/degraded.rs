@@ -5,7 +5,8 @@ use std::time::Duration;
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::serve::Responder;
 use tachometer::{Budget, History, Listener, ManualClock, Registry};
-use tachometer_engine::inside::{Level, Part, Room};
+use tachometer_engine::diagnostics::{Level, Part};
+use tachometer_engine::resources::Room;
 use test_support::{by_hand, by_hand_with, own_process};
 
 fn json(responder: &Responder, path: &str) -> Value {

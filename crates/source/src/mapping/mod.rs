@@ -125,7 +125,7 @@ impl MetricMapping {
             setting: "mapping",
             reason: format!("{}: {reason}", self.family.name),
         };
-        tachometer_engine::inside::check_metric_name(&self.family.name)?;
+        tachometer_engine::naming::check_metric_name(&self.family.name)?;
         if self.labels.len() + self.label_paths.len() > MAX_LABELS {
             return Err(wrong(format!("it has more than {MAX_LABELS} labels")));
         }
@@ -139,7 +139,7 @@ impl MetricMapping {
         let names: Vec<&String> =
             self.labels.iter().chain(&self.label_paths).map(|(name, _)| name).collect();
         for (at, name) in names.iter().enumerate() {
-            tachometer_engine::inside::check_label_name(name, tachometer_engine::Kind::Histogram)?;
+            tachometer_engine::naming::check_label_name(name, tachometer_engine::Kind::Histogram)?;
             if names[..at].contains(name) {
                 return Err(wrong(format!("label {name:?} occurs twice")));
             }

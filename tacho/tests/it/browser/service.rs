@@ -2,7 +2,7 @@
 
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Registry};
-use tachometer_engine::inside::{Level, Part};
+use tachometer_engine::diagnostics::{Level, Part};
 
 use crate::browser::driver::Browser;
 use crate::browser::take_picture;

@@ -44,7 +44,6 @@ pub struct SeriesAt<'a> {
 
 impl HeldSlot {
     /// A handle that records in this slot; `None` if the slot is of another kind.
-    #[doc(hidden)]
     pub fn into_handle<M: Metric>(self) -> Option<M> {
         (self.definition().kind == M::KIND).then(|| M::handle(HandleSlot::bound(self)))
     }

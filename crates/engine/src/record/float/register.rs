@@ -4,6 +4,7 @@ use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatFamily, FloatHistogram, FloatMetric, Series};
 use super::map::LabelMap;
 use super::publish::Publisher;
+use crate::adapter::{add_collector_of, attached, configured_family_limit};
 use crate::collected::{CollectedFamily, LabelPairs};
 use crate::limits::MAX_BUCKETS;
 use crate::registry::checked_labels;
@@ -92,11 +93,11 @@ impl MetricBuilder<'_> {
         native.map_or(Ok(()), |existing| Err(conflict(existing)))?;
 
         let constant = checked_labels(self.labels, kind)?.to_vec();
-        let registered = registry.attached(&format!("{}{constant:?}", definition.name), || {
+        let registered = attached(registry, &format!("{}{constant:?}", definition.name), || {
             let family = FloatFamily::<M>(Arc::new(Series {
                 name: definition.name.clone(),
                 width: keys.len(),
-                limit: self.options.limit.unwrap_or_else(|| registry.family_limit()),
+                limit: self.options.limit.unwrap_or_else(|| configured_family_limit(registry)),
                 bounds: Arc::new(Bounds::new(bounds)),
                 by_values: LabelMap::default(),
                 overflow: OnceLock::new(),
@@ -111,7 +112,7 @@ impl MetricBuilder<'_> {
             }
         });
         registered.hooked.call_once(|| {
-            registry.before_snapshots_of(&registered, |it| it.publisher.publish(&[(it.read)()]));
+            add_collector_of(registry, &registered, |it| it.publisher.publish(&[(it.read)()]));
         });
         let family =
             registered.family.downcast_ref().filter(|_| registered.description == description);

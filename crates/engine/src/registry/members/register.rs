@@ -1,6 +1,7 @@
 //! How a family with dynamic labels begins: registered, found as it is, or refused.
 
 use super::{Members, NONE};
+use crate::adapter::configured_buckets;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
 use crate::registry::durations::DurationScale;
 use crate::registry::held::Flag;
@@ -46,7 +47,7 @@ impl Options {
     ) -> Definition {
         let (name, help) = (name.into(), help.into());
         let precision = registry.precision_of(kind, &name, self.precision);
-        let configured = (kind == Kind::Histogram).then(|| registry.buckets_of(&name));
+        let configured = (kind == Kind::Histogram).then(|| configured_buckets(registry, &name));
         let buckets = configured.flatten().unwrap_or(self.buckets);
         Definition { name, help, kind, unit: self.unit, precision, buckets }
     }

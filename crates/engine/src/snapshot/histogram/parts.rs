@@ -8,12 +8,15 @@ use tachometer_kernel::histogram::{Cells, Counts, Extremes};
 /// one is not above the other.
 #[derive(Debug)]
 pub struct Parts<'a> {
+    /// The precision, which determines the buckets.
     pub precision: Precision,
+    /// The unit of the values.
     pub unit: Unit,
     /// Ordinals (see [`HistogramCells::ordinals`]) and counts, ascending, no count zero.
     pub buckets: &'a [(usize, u64)],
     /// The exact sum of each octave with values, ascending; if they are not known, the sum of all.
     pub sums: Sums<'a>,
+    /// The smallest and the largest value, if they are known.
     pub extremes: Option<(u64, u64)>,
 }
 
@@ -77,26 +80,10 @@ impl<'a> HistogramCells<'a> {
     }
 }
 
-impl HistogramSnapshot {
-    #[doc(hidden)]
-    /// How many ordinals a precision has.
-    pub fn most_ordinals(precision: Precision) -> usize {
-        let shape = precision.shape();
-        shape.first_ordinal(shape.octaves())
-    }
-
-    #[doc(hidden)]
-    /// How many octaves have values if these are all buckets.
-    #[cfg(feature = "hdr-v2")]
-    pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
-        let octave = |ordinal| place(precision, ordinal).0;
-        buckets.chunk_by(|a, b| octave(a.0) == octave(b.0)).count()
-    }
-
-    #[doc(hidden)]
-    /// The histogram that has these parts.
-    pub fn from_parts(parts: Parts<'_>) -> HistogramSnapshot {
-        let Parts { precision, unit, buckets, sums, extremes } = parts;
+impl Parts<'_> {
+    /// Returns the histogram that has these parts.
+    pub fn assemble(self) -> HistogramSnapshot {
+        let Parts { precision, unit, buckets, sums, extremes } = self;
         let mut counts = Counts::new(precision.shape());
         for &(ordinal, count) in buckets {
             let (low, high) = ends(precision, ordinal);
@@ -113,6 +100,19 @@ impl HistogramSnapshot {
         }
         HistogramSnapshot::new(precision, unit, counts)
     }
+}
+
+/// How many ordinals a precision has.
+pub fn most_ordinals(precision: Precision) -> usize {
+    let shape = precision.shape();
+    shape.first_ordinal(shape.octaves())
+}
+
+/// How many octaves have values if these are all buckets.
+#[cfg(feature = "hdr-v2")]
+pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
+    let octave = |ordinal| place(precision, ordinal).0;
+    buckets.chunk_by(|a, b| octave(a.0) == octave(b.0)).count()
 }
 
 /// Splits `total` into a sum for each octave, as near as possible to what its count allows.

@@ -5,7 +5,7 @@ use crate::consensus::NO_LEADER;
 use crate::consensus::member::Follower;
 use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
-use tachometer_engine::inside::unix_now;
+use tachometer_engine::runtime::unix_now;
 
 impl Observer {
     pub(super) fn show<T: Storage>(&mut self, raft: &mut Raft<T>) {

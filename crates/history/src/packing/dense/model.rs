@@ -4,7 +4,7 @@ use crate::packing::dense::counts::{ANY, CROWDED, Counts, FIRSTS, NEVER, RATIOS,
 use crate::packing::dense::range::{Chance, Coder};
 use crate::packing::dense::{Head, MOST_VALUES, STRETCH, Share, Stretches, Sums, segment};
 use tachometer_engine::Precision;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// A value weighs so much in what was seen.

@@ -7,7 +7,7 @@ use crate::packing::dense::{
 };
 use crate::packing::plain;
 use tachometer_engine::Precision;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// What rows gained in all.

@@ -8,7 +8,7 @@ use crate::packing::dense::counts::{ANY, CROWDED, Counts, FIRSTS, PHASES, RATIOS
 use crate::packing::dense::range::{Chance, Coder, Numbers};
 use crate::packing::dense::{STRETCH, Share, Stretches, Sums};
 use tachometer_engine::Precision;
-use tachometer_engine::inside::Gain;
+use tachometer_engine::columns::Gain;
 
 /// What is left of a segment for rows to come, and what was learned from those before.
 #[derive(Debug)]

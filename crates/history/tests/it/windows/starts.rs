@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Clock as _, Counter, Engine, Histogram, History, ManualClock, Registry};
-use tachometer_engine::inside::{
-    Collected, CollectedFamily, CollectedValue, Newcomer, Page, Place, Values,
+use tachometer_engine::external::{
+    Collected, CollectedFamily, CollectedValue, Newcomer, Page, Place, Values, exchange,
 };
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use test_support::by_hand_with;
@@ -156,7 +156,7 @@ fn a_scraped_counter_shows_no_spike() {
         buckets: Buckets::Auto,
     };
     let scraped = Newcomer { definition, labels: Vec::new(), place: Place::Scalar(0) };
-    let _placed = host.registry.exchange(&page, Vec::new(), vec![scraped]).remove(0).unwrap();
+    let _placed = exchange(&host.registry, &page, Vec::new(), vec![scraped]).remove(0).unwrap();
     host.run(5);
     assert_eq!(host.ask(&history, "requests_total"), Some(1e6));
     assert_eq!(host.ask(&history, "increase(requests_total[1m])"), Some(0.0));

@@ -1,4 +1,5 @@
 use super::*;
+use crate::external::exchange;
 use crate::registry::outside::{Newcomer, Place};
 use crate::registry::scan::CHUNK;
 use crate::{Kind, Registry, Unit};
@@ -47,7 +48,7 @@ fn a_family_that_is_replaced_during_a_build_is_left_out() {
     let registry = Registry::new();
     let newcomer =
         |n| Newcomer { definition: counter("a_total"), labels: id(n), place: Place::Scalar(n) };
-    registry.exchange(&Arc::default(), Vec::new(), (0..SERIES).map(newcomer).collect());
+    exchange(&registry, &Arc::default(), Vec::new(), (0..SERIES).map(newcomer).collect());
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
     assert!(reader.step() && reader.step());
     assert_eq!(reader.families[0].1.len(), CHUNK);

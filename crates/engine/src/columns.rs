@@ -1,0 +1,24 @@
+//! Reads snapshots in bulk, for encoders and the history.
+//!
+//! A snapshot consists of [`Columns`] of values, and a [`Layout`] that gives each series its index in them. Snapshots share a layout
+//! until a series is added or removed, so a reader renders names and labels once for each layout and then reads only numbers.
+//!
+//! [`Outgoing`] and [`LabelSums`] derive snapshots with other series. [`Parts`], [`HistogramCells`] and [`Gain`] work with the buckets
+//! of histograms.
+
+pub use crate::collected::is_summary;
+pub use crate::registry::layout::{
+    Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
+};
+pub use crate::registry::scraped::{is_scraped_counter, reported_kind};
+pub use crate::snapshot::Columns;
+pub use crate::snapshot::gain::{Gain, Gains};
+#[cfg(feature = "hdr-v2")]
+pub use crate::snapshot::hdr_v2;
+#[cfg(feature = "hdr-v2")]
+pub use crate::snapshot::histogram::parts::octaves_of;
+pub use crate::snapshot::histogram::parts::{HistogramCells, Parts, Sums, ends, most_ordinals};
+pub use crate::snapshot::histogram::{bucket_bounds, recorded_bounds};
+pub use crate::snapshot::outgoing::{Gone, Outgoing};
+pub use crate::snapshot::sums::{LabelSums, SumOver};
+pub use tachometer_kernel::histogram::{Cells, Extremes};

@@ -1,0 +1,14 @@
+//! Publishes values that were counted elsewhere, in another library or another process.
+//!
+//! [`Collected`] and [`Publisher`] take whole families and work out which series have started or ended. A caller that tracks this
+//! itself stores the values on a [`Page`], and adds and removes series with [`exchange`].
+
+pub use crate::collected::{Collected, CollectedFamily, CollectedValue};
+pub use crate::page::{
+    Page, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned, exchange, exchange_scraped,
+};
+pub use crate::record::float::publish::Publisher;
+pub use crate::registry::outside::{
+    Newcomer, Place, Placed, needs_scrape_times, request_scrape_times,
+};
+pub use crate::registry::scraped::{SCRAPED_COUNTER, counter_holds};

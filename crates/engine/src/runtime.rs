@@ -1,0 +1,13 @@
+//! Attaches components, such as a history or a listener, to a running engine.
+//!
+//! A component keeps an [`EngineHandle`], which does not keep the engine running. It receives each snapshot as a [`Subscriber`], and
+//! does slow work on an [`OwnThread`].
+
+pub use crate::aggregate::core::is_tick;
+pub use crate::aggregate::handle::EngineHandle;
+pub use crate::aggregate::own::{declarations as own_declarations, register_own_metrics};
+pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
+pub use crate::aggregate::subscribe::Subscriber;
+pub use crate::aggregate::time::{SystemClock, unix_now};
+pub use crate::registry::{registry_age, registry_id};
+pub use crate::thread::OwnThread;
