@@ -169,6 +169,8 @@ fn a_failed_leader_is_replaced_and_alerts_fire_and_resolve() {
 fn proposals_of_an_isolated_leader_fail() {
     let mut stand = Stand::new();
     stand.cluster.isolated.insert(1);
+    // Entries of the same millisecond share their size, which would make `log_bytes` an estimate after these are replaced.
+    std::thread::sleep(Duration::from_millis(2));
     stand.propose(1, 4);
     stand.run(5 * ELECTION_TICKS);
     assert_eq!(stand.proposals("1"), [10, 0]);
