@@ -151,11 +151,9 @@ pub use tachometer_facade as facade;
 #[doc(inline)]
 pub use tachometer_history as history;
 #[cfg(feature = "promql")]
-#[doc(inline)]
-pub use tachometer_query as query;
+pub mod query;
 #[cfg(feature = "rules")]
-#[doc(inline)]
-pub use tachometer_rules as rules;
+pub mod rules;
 #[cfg(feature = "backend")]
 #[doc(inline)]
 pub use tachometer_serve::backend;

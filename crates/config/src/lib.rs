@@ -99,8 +99,8 @@ pub use secret::Secret;
 pub use shared::SharedConfig;
 pub use size::parse_size;
 pub use sources::{SourceConfig, SourceMetric, SourceMetricType, SourceType};
-pub use tachometer_rules::inside::Span;
-pub use tachometer_rules::inside::{AlertConfig, ConsensusKind};
+pub use tachometer_rules::Span;
+pub use tachometer_rules::{AlertConfig, ConsensusKind};
 pub use target::{
     PushConfig, TargetConfig, TargetFormat, TargetTemporality, TargetType, TargetVersion,
 };

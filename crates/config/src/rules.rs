@@ -99,7 +99,9 @@ impl RulesConfig {
             found => found,
         });
         let allowance = Allowance::new(MAX_RULE_FILES_EXPANDED_BYTES);
-        let within_limit = |file: RuleFile| match allowance.take(file.expanded_bytes()) {
+        let within_limit = |file: RuleFile| match allowance
+            .take(tachometer_rules::status::expanded_bytes(&file))
+        {
             Ok(()) => Ok(file),
             Err(_) => Err(wrong(format!(
                 "with {}, the rule files expand to more than {MAX_RULE_FILES_EXPANDED_BYTES} bytes; \

@@ -99,6 +99,7 @@ fn braces(rest: &str) -> usize {
 mod tests {
     use super::*;
     use tachometer_query::Query;
+    use tachometer_query::syntax::Inspect;
 
     #[test]
     fn every_selector_and_nothing_else_is_filtered() {

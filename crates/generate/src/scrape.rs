@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::time::Duration;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
 
 /// A Prometheus configuration: targets to scrape and rule files to evaluate.
 ///

@@ -82,7 +82,9 @@ pub(super) fn read(
     let has_silences = rules.silences().next().is_some();
     let mut number = 0;
     let worst_alert = &mut told.worst_alert;
-    for (running, (file, group, statuses)) in rules.groups.iter().zip(rules.status()) {
+    for (running, (file, group, statuses)) in
+        tachometer_rules::status::groups(rules).iter().zip(rules.status())
+    {
         let states = running.rules.iter().zip(statuses);
         for (index, (rule, (state, status))) in group.rules().iter().zip(states).enumerate() {
             // One that is a template is known only by its alerts.
@@ -187,7 +189,7 @@ fn issue(one: &Candidate<'_>) -> Issue {
     let what = text("summary").or_else(|| text("description")).unwrap_or(rule.name());
     let own = |name: &str| !["alertname", "component", "severity"].contains(&name);
     let labels = alert.labels.iter().filter(|(name, _)| own(name)).take(MAX_LABELS);
-    let threshold = rule.query().threshold();
+    let threshold = tachometer_rules::status::threshold(rule);
     Issue {
         value: Some(alert.value),
         threshold: threshold.map(|(operator, value)| Threshold { operator, value }),

@@ -312,7 +312,7 @@ impl History {
     /// The store with its past, if the reader waits for it.
     fn store(&self) -> MutexGuard<'_, Store> {
         #[cfg(feature = "promql")]
-        if self.loaded(Duration::ZERO).is_err() && tachometer_query::inside::is_hurried() {
+        if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
             return self.shared.held.lock();
         }
         self.shared.held.whole(HISTORY_PATIENCE)

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::Kind;
 use tachometer_engine::columns::{Gain, reported_kind};
-use tachometer_query::inside::{counts_from_zero, take};
+use tachometer_query::current::{counts_from_zero, take};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
     STALE, Sample, Series, Source,

@@ -13,7 +13,7 @@ use tachometer_net::client::Client;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
-use tachometer_query::inside::calendar::rfc3339_millis;
+use tachometer_query::calendar::rfc3339_millis;
 
 /// A handler that sends alerts to Alertmanager (API v2), which groups, inhibits, routes and repeats
 /// notifications.

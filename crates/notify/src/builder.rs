@@ -20,7 +20,7 @@ use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::identity::add_instance;
 use tachometer_query::Labels;
-use tachometer_rules::inside::millis;
+use tachometer_rules::status::millis;
 
 /// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].
 #[derive(Debug)]

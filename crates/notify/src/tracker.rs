@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_net::url::percent_encode;
 use tachometer_query::Labels;
-use tachometer_rules::inside::millis;
+use tachometer_rules::status::{groups, millis};
 use tachometer_rules::{Alert, AlertState, Evaluation, Rules};
 
 /// What handlers want to be told of.
@@ -87,8 +87,8 @@ impl Tracker {
             due.notices.extend(pending(evaluation, rules));
         }
         let mut changed = Changed::new();
-        let external = with_external(&rules.settings.external_labels, &self.wants.labels);
-        for running in &rules.groups {
+        let external = with_external(&rules.settings().external_labels, &self.wants.labels);
+        for running in groups(rules) {
             let of_group = running.group.rules().iter().zip(&running.rules).enumerate();
             for (number, (rule, state)) in
                 of_group.filter(|(_, (_, state))| !state.alerts.is_empty())
@@ -105,7 +105,7 @@ impl Tracker {
                     evaluations: self.evaluations,
                     place: &place,
                     link: &|| {
-                        let external_url = &rules.settings.external_url;
+                        let external_url = &rules.settings().external_url;
                         let url = || generator_url(external_url, rule.query().text());
                         link.get_or_init(url).clone()
                     },
@@ -121,7 +121,7 @@ impl Tracker {
             let changes = changed.into_iter().map(|((file, group), changed)| {
                 let others = self.others(&file, &group, &changed, rules, now_ms);
                 let (file, group) = (file.into(), group.into());
-                let external_url = rules.settings.external_url.trim_end_matches('/').into();
+                let external_url = rules.settings().external_url.trim_end_matches('/').into();
                 let external_labels = external.clone();
                 Change { file, group, changed, others, external_url, external_labels }
             });
@@ -280,7 +280,7 @@ fn pending(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item = Arc<N
     let wanted = |state| matches!(state, AlertState::Pending | AlertState::Inactive);
     let transitions = evaluation.transitions.iter();
     transitions.filter(move |change| wanted(change.to) && !change.is_silenced).map(|change| {
-        let file = rules.groups.iter().find(|running| running.group.name() == change.group);
+        let file = groups(rules).iter().find(|running| running.group.name() == change.group);
         let file = file.map_or(String::new(), |running| running.file.clone());
         let (group, rule) = (change.group.clone(), change.rule.clone());
         let place = Place { file, group, number: 0, rule };

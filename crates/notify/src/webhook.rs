@@ -14,7 +14,7 @@ use tachometer_limits::MAX_WEBHOOK_ALERTS;
 use tachometer_net::client::Client;
 use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
-use tachometer_query::inside::calendar::rfc3339_millis;
+use tachometer_query::calendar::rfc3339_millis;
 use tachometer_rules::AlertState;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers

@@ -1,10 +1,12 @@
 //! [`Query`]: parsed once, evaluated any number of times; and its [`Answer`].
 
+use super::context::Context;
+use super::current::{self, Scope};
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
-use super::form::{self, Form};
 use super::labels::Labels;
+use super::language::Language;
 use super::matcher::Matcher;
 use super::parse;
 use super::plan::{Node, Type};
@@ -36,11 +38,12 @@ use tachometer_limits::MAX_QUERY_STEPS;
 #[derive(Clone)]
 pub struct Query {
     text: String,
-    root: Node,
+    pub(crate) root: Node,
     /// A duration in it is made of the step or the range of the evaluation.
     is_timed: bool,
-    /// The metric names that it asks for.
-    names: form::Names,
+    language: Language,
+    /// The metric names in its selectors.
+    names: Arc<[Box<str>]>,
 }
 
 /// The result of a query.
@@ -98,9 +101,27 @@ impl Query {
     /// Returns an error if the query has a syntax or type error, uses an unsupported feature, or is
     /// too large.
     pub fn parse(text: &str) -> Result<Query, QueryError> {
-        let (root, is_timed) = parse::parse(text, None)?;
-        let names = form::names(&root);
-        Ok(Query { text: text.to_owned(), root, is_timed, names })
+        Query::parse_as(text, Language::now())
+    }
+
+    /// Like [`Query::parse`], with the dialect and the memory limit of `context`.
+    pub fn parse_in(text: &str, context: &Context) -> Result<Query, QueryError> {
+        let _entered = current::enter(context);
+        Query::parse_as(text, context.language)
+    }
+
+    fn parse_as(text: &str, language: Language) -> Result<Query, QueryError> {
+        let (root, is_timed) = parse::parse(text, language, None)?;
+        let mut names = Vec::new();
+        root.any_selector(0, &mut |matchers, _| {
+            names.extend(matchers.iter().filter_map(Matcher::metric).map(Box::from));
+            false
+        });
+        Ok(Query { text: text.to_owned(), root, is_timed, language, names: names.into() })
+    }
+
+    fn enter(&self, context: &Context) -> current::Entered {
+        Scope { names: Some(self.names.clone()), ..Scope::of(context) }.enter()
     }
 
     /// The expression for an evaluation with this step and range.
@@ -109,67 +130,14 @@ impl Query {
             return Ok(Cow::Borrowed(&self.root));
         }
         let seconds = |ms| ms as f64 / 1000.0;
-        Ok(Cow::Owned(parse::parse(&self.text, Some((seconds(step_ms), seconds(range_ms))))?.0))
-    }
-
-    #[doc(hidden)]
-    /// Estimates the size of the compiled regular expressions in its selectors.
-    pub fn regex_bytes(&self) -> usize {
-        let mut bytes = 0;
-        self.root.any_selector(0, &mut |matchers, _| {
-            bytes += matchers.iter().map(crate::Matcher::regex_bytes).sum::<usize>();
-            false
-        });
-        bytes
+        Ok(Cow::Owned(
+            parse::parse(&self.text, self.language, Some((seconds(step_ms), seconds(range_ms))))?.0,
+        ))
     }
 
     /// Returns the original query text.
     pub fn text(&self) -> &str {
         &self.text
-    }
-
-    #[doc(hidden)]
-    /// The expression. It is written in the form in which Prometheus's API shows expressions.
-    pub fn root(&self) -> &Node {
-        &self.root
-    }
-
-    #[doc(hidden)]
-    /// Whether it results in an instant vector.
-    pub fn is_vector(&self) -> bool {
-        self.root.returns() == Type::Vector
-    }
-
-    #[doc(hidden)]
-    /// Whether it can be an operand without parentheses.
-    pub fn is_operand(&self) -> bool {
-        match self.root.bare() {
-            Node::Selector(selector) => selector.shift.is_none(),
-            Node::Call(..) | Node::Aggregate(_) => true,
-            _ => false,
-        }
-    }
-
-    #[doc(hidden)]
-    /// The matchers, if the query is a selector and nothing else.
-    pub fn matchers(&self) -> Option<&[Matcher]> {
-        match self.root.bare() {
-            Node::Selector(selector) if self.is_operand() => Some(&selector.matchers),
-            _ => None,
-        }
-    }
-
-    #[doc(hidden)]
-    /// Whether `is_so` holds for the matchers of one of its selectors, and how many milliseconds that one looks back.
-    pub fn any_selector(&self, mut is_so: impl FnMut(&[Matcher], i64) -> bool) -> bool {
-        self.root.any_selector(0, &mut is_so)
-    }
-
-    #[doc(hidden)]
-    /// Operator and number of a comparison with a number, the values on the left: of `5 < a` it is `> 5`. Of
-    /// `a > 5 and b` it is that of `a`, whose values the query has. `None` for `> bool`, whose values are 0 and 1.
-    pub fn threshold(&self) -> Option<(&'static str, f64)> {
-        self.root.threshold()
     }
 
     /// Evaluates the query at `time_ms`, in milliseconds since the Unix epoch.
@@ -184,15 +152,26 @@ impl Query {
         time_ms: i64,
         settings: &Settings,
     ) -> Result<Answer, QueryError> {
-        if let Some(answer) = source.evaluate(self, Times::Instant(time_ms), settings) {
+        self.instant_in(source, time_ms, &Context::implicit(settings))
+    }
+
+    /// Like [`Query::instant`], with the settings, limits and annotations of `context`.
+    pub fn instant_in(
+        &self,
+        source: &dyn Source,
+        time_ms: i64,
+        context: &Context,
+    ) -> Result<Answer, QueryError> {
+        let _entered = self.enter(context);
+        if let Some(answer) = source.evaluate(self, Times::Instant(time_ms), &context.settings) {
             return answer;
         }
         if let Node::Text(value) = self.root.bare() {
             return Ok(Answer::Text { time_ms, value: value.clone() });
         }
-        let (_form, root) = (Form::of(&self.names), self.at(0, 0)?);
+        let root = self.at(0, 0)?;
         let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
-        let mut evaluation = Evaluation::new(source, settings, &self.text, steps, None);
+        let mut evaluation = Evaluation::new(source, context, &self.text, steps, None);
         if root.returns() == Type::Matrix {
             return Ok(Answer::Matrix(samples(&mut evaluation, &root)?));
         }
@@ -227,6 +206,17 @@ impl Query {
         step_ms: i64,
         settings: &Settings,
     ) -> Result<Answer, QueryError> {
+        self.range_in(source, (start_ms, end_ms), step_ms, &Context::implicit(settings))
+    }
+
+    /// Like [`Query::range`], with the settings, limits and annotations of `context`.
+    pub fn range_in(
+        &self,
+        source: &dyn Source,
+        (start_ms, end_ms): (i64, i64),
+        step_ms: i64,
+        context: &Context,
+    ) -> Result<Answer, QueryError> {
         if step_ms <= 0 {
             return Err(QueryError::invalid("the step must be positive"));
         }
@@ -249,12 +239,13 @@ impl Query {
             )));
         }
         let times = Times::Range { start_ms, end_ms, step_ms };
-        if let Some(answer) = source.evaluate(self, times, settings) {
+        let _entered = self.enter(context);
+        if let Some(answer) = source.evaluate(self, times, &context.settings) {
             return answer;
         }
-        let (_form, root) = (Form::of(&self.names), self.at(step_ms, span)?);
+        let root = self.at(step_ms, span)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
-        let mut evaluation = Evaluation::new(source, settings, &self.text, steps, Some(end_ms));
+        let mut evaluation = Evaluation::new(source, context, &self.text, steps, Some(end_ms));
         let mut ranges = match evaluation.eval(&root)? {
             Value::Scalar(values) => {
                 let floats = steps.times().zip(values).collect();

@@ -5,7 +5,6 @@ use super::distribution::{Distribution, Fit};
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::labels::Labels;
-use super::notes;
 use super::plan::{Binary, Grouping, ManySide, Matching, Op};
 use super::request::Request;
 use super::value::{Line, Numbers, Point, Points, Sample, Value, assemble};
@@ -17,7 +16,7 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Val
     // Nothing is left, whatever the right side is; but it may fail, and whoever reads notes is told of it, too.
     if matches!(expr.op, Op::And | Op::Unless)
         && matches!(&lhs, Value::Vector(lines) if lines.is_empty())
-        && !notes::is_noted()
+        && !evaluation.notes.is_open()
         && expr.rhs.is_sure()
     {
         return Ok(lhs);

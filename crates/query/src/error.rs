@@ -54,7 +54,7 @@ pub enum QueryError {
 }
 
 impl QueryError {
-    #[doc(hidden)]
+    /// Creates an [`Invalid`](QueryError::Invalid) error.
     pub fn invalid(reason: impl Into<String>) -> Self {
         QueryError::Invalid { reason: reason.into() }
     }

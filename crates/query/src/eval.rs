@@ -2,10 +2,11 @@
 
 use super::aggregate;
 use super::binary;
+use super::context::Context;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::functions;
-use super::notes;
+use super::notes::Notebook;
 use super::parse::position;
 use super::plan::{At, Needs, Node, Shift, Subquery};
 use super::request::Request;
@@ -23,6 +24,7 @@ const WORK_PER_LOOK: u64 = 1 << 14;
 pub(crate) struct Evaluation<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a Settings,
+    pub(crate) notes: &'a Notebook,
     /// The query.
     text: &'a str,
     /// The moments for which expressions are evaluated now; within a subquery its own.
@@ -46,14 +48,16 @@ impl<'a> Evaluation<'a> {
     /// Starts the time limit. For a range, with the query's end, which need not be a step.
     pub(crate) fn new(
         source: &'a dyn Source,
-        settings: &'a Settings,
+        context: &'a Context,
         text: &'a str,
         steps: Steps,
         end_ms: Option<i64>,
     ) -> Self {
+        let Context { settings, request, notes, .. } = context;
         Evaluation {
             source,
             settings,
+            notes,
             text,
             steps,
             start_ms: steps.start_ms,
@@ -62,7 +66,7 @@ impl<'a> Evaluation<'a> {
             is_range: end_ms.is_some(),
             needs: Needs::All,
             has_left_out: false,
-            request: Request::of(settings),
+            request: request.clone(),
             deadline: settings.deadline(),
             work: 0,
         }
@@ -70,7 +74,7 @@ impl<'a> Evaluation<'a> {
 
     /// Where something stands in the query, for those who read notes.
     pub(crate) fn place(&self, at: Option<u32>) -> String {
-        match at.filter(|_| notes::is_noted()) {
+        match at.filter(|_| self.notes.is_open()) {
             Some(at) => {
                 let (line, column) = position(self.text, at as usize);
                 format!(" ({line}:{column})")
@@ -81,12 +85,12 @@ impl<'a> Evaluation<'a> {
 
     /// Warns of the answer.
     pub(crate) fn warn(&self, at: Option<u32>, what: impl FnOnce() -> String) {
-        notes::warn(|| format!("PromQL warning: {}{}", what(), self.place(at)));
+        self.notes.warn(|| format!("PromQL warning: {}{}", what(), self.place(at)));
     }
 
     /// Explains the answer.
     pub(crate) fn inform(&self, at: Option<u32>, what: impl FnOnce() -> String) {
-        notes::inform(|| format!("PromQL info: {}{}", what(), self.place(at)));
+        self.notes.inform(|| format!("PromQL info: {}{}", what(), self.place(at)));
     }
 
     pub(crate) fn read(&mut self, samples: usize) -> Result<()> {

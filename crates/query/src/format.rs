@@ -1,8 +1,8 @@
 //! Expressions as Prometheus's API shows them: on one line, modifiers before operands.
 
-use super::inside::{duration, is_label_name, number_text};
 use super::matcher::Matcher;
 use super::plan::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, Shift};
+use super::{duration, is_label_name, number::number_text};
 use std::fmt::{Display, Formatter, Result};
 
 impl Display for Node {

@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The process-wide PromQL dialect: which features queries can use, and which Prometheus version
-/// they follow where versions differ.
+/// they follow where versions differ. [`Context::language`](crate::Context::language) sets it for
+/// a single request.
 ///
 /// ```
 /// use tachometer::query::{Language, Query};

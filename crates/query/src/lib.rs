@@ -1,110 +1,34 @@
-//! PromQL evaluation over in-process series. Requires the `promql` feature, and is available as
-//! `tachometer::query`.
+//! PromQL evaluation over in-process series.
 //!
-//! A [`Query`] is parsed once and evaluated against a [`Source`], either at one instant or at
-//! regular steps over a range. The history implements [`Source`]; rules and the listener's HTTP API
-//! evaluate queries.
+//! Applications use `tachometer::query`, which has the overview. It does not re-export these items,
+//! which are for the other crates of tachometer:
 //!
-//! The language and its results follow Prometheus 3.14, with the differences listed below.
-//! [`Language`] can select the behavior of Prometheus 2.42 instead. For that version, the
-//! results of 16,000 queries are compared with those of a real server holding the same samples.
-//! They agree within a relative error of 1e-9, or an absolute error of 1e-12 where sums cancel out.
-//!
-//! ```
-//! use std::sync::Arc;
-//! use tachometer::query::{Answer, Distribution, Labels, Matcher, Query, QueryError, Sample, Series, Settings, Source};
-//!
-//! /// A counter that rises by ten a second.
-//! struct Rising(Labels);
-//!
-//! impl Series for Rising {
-//!     fn labels(&self) -> &Labels {
-//!         &self.0
-//!     }
-//!     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-//!         let seconds = (from_ms.max(0) + 999) / 1_000..=to_ms / 1_000;
-//!         out.extend(seconds.map(|second| (second * 1_000, second as f64 * 10.0)));
-//!     }
-//!     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
-//! }
-//!
-//! struct One(Arc<Rising>);
-//!
-//! impl Source for One {
-//!     fn select(&self, matchers: &[Matcher], _: i64, _: i64) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-//!         let taken = matchers.iter().all(|matcher| matcher.matches(self.0.labels()));
-//!         Ok(taken.then(|| self.0.clone() as Arc<dyn Series>).into_iter().collect())
-//!     }
-//! }
-//!
-//! let source = One(Arc::new(Rising(Labels::new([("__name__", "commits_total"), ("node", "n1")]))));
-//! let query = Query::parse("sum by (node) (rate(commits_total[1m]))")?;
-//! let Answer::Vector(samples) = query.instant(&source, 600_000, &Settings::default())? else { unreachable!() };
-//! assert_eq!(samples[0].labels.to_string(), r#"{node="n1"}"#);
-//! assert_eq!(samples[0].value, Sample::Float(10.0));
-//! # Ok::<(), QueryError>(())
-//! ```
-//!
-//! # Supported features
-//!
-//! `docs/promql.md` in the repository lists the supported functions, operators and modifiers, and
-//! the results of Prometheus's own test suite. Features that Prometheus keeps behind feature flags
-//! require [`Language::experimental`]. As an extension, a selector can have `or` between its
-//! matchers.
-//!
-//! [`noted`] collects the annotations that Prometheus attaches to results, and explains empty
-//! results.
-//!
-//! # Differences from Prometheus
-//!
-//! - In a range query, `predict_linear` over a range with `@` uses that same range at every step.
-//!   Prometheus 2.42 moves it with the steps.
-//! - `ln` and `log10` are correct for subnormal numbers.
-//! - Date and time functions return NaN for NaN, for infinity and for times beyond 100,000 years.
-//! - String literals can be enclosed in parentheses.
-//! - Labels are dropped by the operation that removes them, as in Prometheus without the
-//!   `promql-delayed-name-removal` flag.
-//! - `ignoring` and `without` exclude `__type__` and `__unit__`, like the metric name.
-//! - Start timestamps and the counter reset hints of histograms are not stored, so there are no
-//!   warnings about conflicting hints.
-//! - HDR histograms have no schema. Adding two with different precision merges only the buckets
-//!   that overlap.
-//!
-//! `tests/it/different.rs` lists the remaining differences from Prometheus 2.42.
-//!
-//! Sums use compensated summation, which makes them far less sensitive to the order of the series. As in
-//! Prometheus, an instant query without `sort`, `topk` or `bottomk` returns series in an
-//! unspecified order.
-//!
-//! String and number literals are parsed as in Go, and [`QueryError::Invalid`] reports the column
-//! of a syntax error. Regular expressions use the syntax of the `regex` crate, which is like RE2
-//! except that `\d` and `\w` cover all of Unicode.
-//!
-//! # Limits
-//!
-//! [`tachometer_limits`] defines the limits on text length, nesting, regular expressions, steps and
-//! [memory](tachometer_limits::DEFAULT_QUERY_BYTES). [`Settings`] limits time, samples and points.
-//! The memory limit covers all parts of a query together: selectors, subqueries and intermediate
-//! results. A query that exceeds a limit fails with an error that suggests how to change the query.
-//! The error is returned to the caller and is not counted in any metric.
+//! - [`current`], [`Request`] and [`SharedLabel`] are for sources and for the HTTP API.
+//! - [`syntax`] is for code that analyses queries.
+//! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus does.
+//! - [`spelling`] suggests corrections for unknown names.
 
 #![warn(missing_docs)]
 
 mod aggregate;
 mod answer;
 mod binary;
+pub mod calendar;
+mod context;
+pub mod current;
 mod distribution;
+pub mod duration;
 mod error;
 mod eval;
-mod form;
 mod format;
 mod functions;
-mod hurry;
 mod labels;
 mod language;
 mod limits;
+pub mod literal;
 mod matcher;
 mod notes;
+pub mod number;
 mod parse;
 #[allow(missing_docs, reason = "the nodes mirror the grammar of PromQL")]
 mod plan;
@@ -113,40 +37,24 @@ mod results;
 mod select;
 mod settings;
 mod source;
-mod spelling;
+pub mod spelling;
 pub mod statistics;
+pub mod syntax;
 mod value;
 mod why;
-mod zero;
 
 pub use answer::{Answer, InstantSample, Query, SampleRange};
+pub use context::Context;
 pub use distribution::{Bucket, Distribution, Layout};
 pub use error::QueryError;
+pub use functions::number::is_label_name;
 pub use labels::{Label, Labels, METRIC_NAME, SharedLabel};
 pub use language::Language;
 pub use matcher::{MatchOp, Matcher};
 pub use notes::{Notes, noted};
-pub use settings::{Bounds, Settings};
+pub use request::Request;
+pub use settings::{Bounds, DEFAULT_LOOKBACK, Settings};
 pub use source::{
     Content, Ends, Increase, Metadata, STALE, STALE_BITS, Series, Source, Times, is_stale,
 };
 pub use value::Sample;
-
-/// What the other crates of tachometer take beside the public interface.
-#[doc(hidden)]
-pub mod inside {
-    pub mod calendar;
-    pub mod duration;
-    pub mod literal;
-    pub mod written;
-    pub use crate::form::is_asked;
-    pub use crate::functions::number::{
-        is_label_name, number_text, quantile_of_sorted, sort, write_number,
-    };
-    pub use crate::hurry::{hurried, is_hurried};
-    pub use crate::notes::{inform, warn};
-    pub use crate::plan::{At, Binary, Ends, Grouping, ManySide, Node, Op, Selector, Shift, Type};
-    pub use crate::request::{Request, take};
-    pub use crate::spelling::{nearest, suggestion};
-    pub use crate::zero::counts_from_zero;
-}

@@ -1,8 +1,8 @@
 //! [`Matcher`]: a selector's condition on one label.
 
+use super::current::take;
 use super::error::QueryError;
 use super::labels::{Labels, METRIC_NAME};
-use super::request::take;
 use regex::{Regex, RegexBuilder};
 use std::fmt;
 use tachometer_limits::MAX_QUERY_REGEX_BYTES;

@@ -1,15 +1,11 @@
-//! What an answer is to be read with: [`Notes`]. The thread that evaluates a query collects them, so that all of its parts can add some,
-//! and a source that has other sources behind it, too.
+//! The annotations of query results.
 
+use super::current::Scope;
 use std::cell::RefCell;
+use std::rc::Rc;
 
-/// The most notes of a kind.
+/// The maximum number of warnings, and of explanations.
 const MOST: usize = 10;
-
-thread_local! {
-    /// Those of the innermost [`noted`] that this thread is in.
-    static NOTES: RefCell<Option<Notes>> = const { RefCell::new(None) };
-}
 
 /// Annotations on query results, without duplicates.
 ///
@@ -24,7 +20,7 @@ pub struct Notes {
 }
 
 /// Calls `read` and returns its result, together with the annotations of the queries that it
-/// evaluated on this thread.
+/// evaluated on this thread without a [`Context`](crate::Context).
 ///
 /// ```
 /// # use tachometer::query::*;
@@ -41,38 +37,44 @@ pub struct Notes {
 /// # Ok::<(), QueryError>(())
 /// ```
 pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
-    let outer = NOTES.replace(Some(Notes::default()));
-    let answer = read();
-    let notes = NOTES.replace(outer).unwrap_or_default();
-    (answer, notes)
+    let notes = Notebook::open();
+    let _entered = Scope { notes: notes.clone(), ..Scope::current() }.enter();
+    (read(), notes.take())
 }
 
-/// Whether somebody wants to know.
-pub(crate) fn is_noted() -> bool {
-    NOTES.with_borrow(Option::is_some)
-}
+/// Collects annotations. The default discards them. Clones share their annotations.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Notebook(Option<Rc<RefCell<Notes>>>);
 
-/// Adds a warning. For sources, too, that ask others.
-pub fn warn(text: impl FnOnce() -> String) {
-    add(|notes| &mut notes.warnings, text);
-}
-
-/// Adds an explanation.
-pub fn inform(text: impl FnOnce() -> String) {
-    add(|notes| &mut notes.infos, text);
-}
-
-fn add(of: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
-    let has_room = |notes: &mut Notes| of(notes).len() < MOST;
-    if !NOTES.with_borrow_mut(|notes| notes.as_mut().is_some_and(has_room)) {
-        return;
+impl Notebook {
+    pub(crate) fn open() -> Notebook {
+        Notebook(Some(Rc::default()))
     }
-    let text = text();
-    NOTES.with_borrow_mut(|notes| {
-        if let Some(list) = notes.as_mut().map(of)
-            && !list.contains(&text)
-        {
-            list.push(text);
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.0.is_some()
+    }
+
+    pub(crate) fn take(&self) -> Notes {
+        self.0.as_ref().map(|notes| notes.take()).unwrap_or_default()
+    }
+
+    pub(crate) fn warn(&self, text: impl FnOnce() -> String) {
+        self.add(|notes| &mut notes.warnings, text);
+    }
+
+    pub(crate) fn inform(&self, text: impl FnOnce() -> String) {
+        self.add(|notes| &mut notes.infos, text);
+    }
+
+    fn add(&self, of: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
+        let Some(notes) = self.0.as_ref().filter(|notes| of(&mut notes.borrow_mut()).len() < MOST)
+        else {
+            return;
+        };
+        let (text, mut notes) = (text(), notes.borrow_mut());
+        if !of(&mut notes).contains(&text) {
+            of(&mut notes).push(text);
         }
-    });
+    }
 }

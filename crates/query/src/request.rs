@@ -1,108 +1,114 @@
-//! What a request may take over all of its parts: of memory, samples and time. Its parts are selectors, subqueries, what lies between
-//! them, further queries, and the text of the answer.
-//!
-//! One thread evaluates a request, so its account is kept by thread: sources, evaluations and writers find it there, and each says what it
-//! takes where it takes it. An evaluation outside of any request is one by itself.
+//! [`Request`]: accounts for the memory, samples and time that a request uses.
 
+use super::context::Context;
 use super::error::{QueryError, Result};
-use super::settings::{Bounds, Settings};
+use super::language::Language;
+use super::notes::Notebook;
+use super::settings::Settings;
 use crate::limits::QUERY_WAIT;
 use std::cell::{Cell, RefCell};
-use std::rc::{Rc, Weak};
-use std::sync::Weak as Asker;
+use std::rc::Rc;
+use std::sync::Weak;
 use std::time::Duration;
 use tachometer_engine::resources::{Room, query_wait};
 
-thread_local! {
-    /// What this thread evaluates.
-    static CURRENT: RefCell<Weak<Request>> = const { RefCell::new(Weak::new()) };
-}
-
-/// The account of a request. It ends with the last reference to it.
+/// Accounts for the memory, samples and time that a request uses: for its selectors, subqueries, intermediate results and response.
 #[derive(Debug)]
 pub struct Request {
     settings: Settings,
-    max_bytes: usize,
+    max_bytes: Cell<usize>,
     deadline: Duration,
-    /// Gone, if whoever asked has left. None, if nobody can.
-    asker: Option<Asker<()>>,
+    /// Dropped when the client disconnects.
+    client: Option<Weak<()>>,
     samples: Cell<u64>,
     bytes: Cell<usize>,
-    /// What it has of the memory for all requests.
+    /// Its part of the memory budget for all requests.
     room: RefCell<Room>,
-    /// Something was refused, and what was read may lack it.
+    /// Whether memory was refused, so that data may be missing from what was read.
     is_over: Cell<bool>,
+    /// During [`Request::without_waiting`]: whether a source has left data out.
+    is_incomplete: Cell<Option<bool>>,
 }
 
 impl Request {
-    /// Begins a request, with the bounds and the clock of `settings`. It fails soon once `asker` is gone.
-    pub fn begin(settings: &Settings, max_bytes: usize, asker: Option<Asker<()>>) -> Rc<Request> {
-        let request = Rc::new(Request {
+    /// Starts a request with the limits and the clock of `settings`. It is cancelled when `client` has no strong reference.
+    pub fn new(settings: Settings, max_bytes: usize, client: Option<Weak<()>>) -> Rc<Request> {
+        Rc::new(Request {
             deadline: settings.deadline(),
-            settings: settings.clone(),
-            max_bytes,
-            asker,
+            settings,
+            max_bytes: Cell::new(max_bytes),
+            client,
             samples: Cell::new(0),
             bytes: Cell::new(0),
             room: RefCell::default(),
             is_over: Cell::new(false),
-        });
-        CURRENT.set(Rc::downgrade(&request));
-        request
+            is_incomplete: Cell::new(None),
+        })
     }
 
-    /// The request that this thread is at.
-    pub fn current() -> Option<Rc<Request>> {
-        CURRENT.with_borrow(Weak::upgrade)
+    /// Returns a context whose queries count towards this request.
+    pub fn context(self: Rc<Self>) -> Context {
+        let (settings, language) = (self.settings.clone(), Language::now());
+        Context { settings, language, request: self, notes: Notebook::default() }
     }
 
-    /// The same; a new one, if it is at none.
-    pub(crate) fn of(settings: &Settings) -> Rc<Request> {
-        let begin = || Request::begin(settings, Bounds::now().bytes, None);
-        Request::current().unwrap_or_else(begin)
+    pub(crate) fn set_max_bytes(&self, bytes: usize) {
+        self.max_bytes.set(bytes);
     }
 
-    /// What it may take but for memory, and its clock.
+    /// Calls `read`, during which sources do not wait for data that they are still loading. Also returns whether one left data out.
+    pub fn without_waiting<R>(&self, read: impl FnOnce() -> R) -> (R, bool) {
+        self.is_incomplete.set(Some(false));
+        (read(), self.is_incomplete.take() == Some(true))
+    }
+
+    pub(crate) fn skips_waiting(&self) -> bool {
+        let skips = self.is_incomplete.get().is_some();
+        self.is_incomplete.set(skips.then_some(true));
+        skips
+    }
+
+    /// Returns the settings that the request started with.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// How long it may still take.
+    /// Returns the time until the request times out.
     pub fn time_left(&self) -> Duration {
         self.deadline.saturating_sub(self.settings.clock.elapsed())
     }
 
-    /// The bytes that it holds.
+    /// Returns the number of bytes in use.
     pub fn bytes(&self) -> usize {
         self.bytes.get()
     }
 
-    /// How many more it may take.
+    /// Returns the number of bytes that the request can still use.
     pub fn left(&self) -> usize {
-        self.max_bytes.saturating_sub(self.bytes())
+        self.max_bytes.get().saturating_sub(self.bytes())
     }
 
-    /// Takes memory. Once it was refused some, each further call fails, up to the next [`Request::forgive`].
+    /// Counts memory. After one call has failed, all calls fail until the next [`Request::forgive`].
     pub fn take(&self, bytes: usize) -> Result<()> {
         self.settle(self.bytes(), bytes)
     }
 
-    /// Gives back what was taken since there were `before` bytes, but for those that are `kept`.
+    /// Releases the memory counted since [`Request::bytes`] was `before`, except for `kept` bytes.
     pub fn settle(&self, before: usize, kept: usize) -> Result<()> {
         self.bytes.set(before.saturating_add(kept));
-        if !self.is_over.get() && self.bytes() <= self.max_bytes {
+        if !self.is_over.get() && self.bytes() <= self.max_bytes.get() {
             let held = self.hold(&mut self.room.borrow_mut(), self.bytes());
             return held.inspect_err(|_| self.is_over.set(true));
         }
         self.is_over.set(true);
         Err(QueryError::TooMany {
             what: "bytes of memory for one request",
-            limit: self.max_bytes as u64,
+            limit: self.max_bytes.get() as u64,
             advice: "select fewer series, use a shorter time range or a longer step, or raise the listener's query_bytes or max_bytes in [queries]",
         })
     }
 
-    /// Takes room for an answer, which is there for longer than its request.
+    /// Reserves memory for a response, which outlives its request.
     pub fn keep(&self, bytes: usize) -> Result<Room> {
         let mut room = Room::default();
         self.hold(&mut room, bytes)?;
@@ -110,8 +116,8 @@ impl Request {
     }
 
     fn hold(&self, room: &mut Room, bytes: usize) -> Result<()> {
-        // Strangers leave something to rules and to the host itself, and all of them to pages.
-        let quarters = if self.asker.is_some() { 2 } else { 3 };
+        // Clients leave part of the budget to rules and the application, and all queries leave part to scrapes.
+        let quarters = if self.client.is_some() { 2 } else { 3 };
         room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(
                 "the memory budget is exhausted: queries and responses may use {limit} bytes in total; retry later, or raise \
@@ -120,7 +126,7 @@ impl Request {
         })
     }
 
-    /// As [`Request::settle`], after a part that may have failed, where others go on without it.
+    /// Like [`Request::settle`], but lets the request continue after one of its parts exceeded the limit.
     pub fn forgive(&self, before: usize, kept: usize) {
         self.is_over.set(false);
         self.bytes.set(before.saturating_add(kept));
@@ -137,9 +143,9 @@ impl Request {
         self.samples.set(samples);
     }
 
-    /// Counts samples that are read; fails if whoever asked has left.
+    /// Counts samples. Fails if there are too many or the client has disconnected.
     pub fn read(&self, samples: usize) -> Result<()> {
-        self.check_asker()?;
+        self.check_client()?;
         self.samples.set(self.samples.get() + samples as u64);
         if self.samples.get() <= self.settings.max_samples {
             return Ok(());
@@ -151,17 +157,16 @@ impl Request {
         })
     }
 
-    fn check_asker(&self) -> Result<()> {
-        let has_left = self.asker.as_ref().is_some_and(|asker| asker.strong_count() == 0);
+    fn check_client(&self) -> Result<()> {
+        let has_left = self.client.as_ref().is_some_and(|client| client.strong_count() == 0);
         if has_left { Err(QueryError::Canceled) } else { Ok(()) }
     }
 
-    /// Fails if whoever asked has left, or if the time is up: the request's, or `limit`, which ends at `deadline`. Waits as long as
-    /// the budget has no processor time for it.
+    /// Like [`Request::check`], with a second timeout of `limit` that ends at `deadline`.
     pub(crate) fn check_until(&self, deadline: Duration, limit: Duration) -> Result<()> {
         let mut waited = false;
         loop {
-            self.check_asker()?;
+            self.check_client()?;
             if self.settings.clock.elapsed() > deadline.min(self.deadline) {
                 return Err(if waited {
                     let reason = "queries have exhausted their CPU budget; retry later, query less data, or raise \
@@ -177,13 +182,8 @@ impl Request {
         }
     }
 
-    /// Fails if whoever asked has left, or if the time is up.
+    /// Fails if the client has disconnected or the request has timed out. Waits while the CPU budget is exhausted.
     pub fn check(&self) -> Result<()> {
         self.check_until(self.deadline, self.settings.time_limit)
     }
-}
-
-/// Takes memory for the request that this thread is at, if it is at one: for sources, which say so of what they make.
-pub fn take(bytes: usize) -> Result<()> {
-    Request::current().map_or(Ok(()), |request| request.take(bytes))
 }

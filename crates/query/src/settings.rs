@@ -9,8 +9,8 @@ use tachometer_limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_POINTS, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
 
-/// Prometheus's.
-const LOOKBACK: Duration = Duration::from_secs(300);
+/// The default of [`Settings::lookback`], as in Prometheus.
+pub const DEFAULT_LOOKBACK: Duration = Duration::from_secs(300);
 
 /// Evaluation settings and limits for a query.
 ///
@@ -46,7 +46,7 @@ pub struct Settings {
     pub clock: Arc<dyn Clock>,
 }
 
-/// Process-wide limits for each query request. A listener or a request's [`Settings`] can override
+/// Process-wide limits for each query request. A listener or a request's [`Context`](crate::Context) can override
 /// them.
 ///
 /// ```
@@ -95,7 +95,7 @@ impl Default for Settings {
     fn default() -> Self {
         let Bounds { samples: max_samples, time: time_limit, .. } = Bounds::now();
         Settings {
-            lookback: LOOKBACK,
+            lookback: DEFAULT_LOOKBACK,
             subquery_step: Duration::from_secs(60),
             left_open: !Language::now().prometheus_2,
             time_limit,
@@ -114,12 +114,6 @@ impl Settings {
 
     pub(crate) fn lookback_ms(&self) -> i64 {
         i64::try_from(self.lookback.as_millis()).unwrap_or(i64::MAX)
-    }
-
-    #[doc(hidden)]
-    /// The look-back, if it is not the default.
-    pub fn chosen_lookback(&self) -> Option<Duration> {
-        Some(self.lookback).filter(|lookback| *lookback != LOOKBACK)
     }
 
     pub(crate) fn default_step_ms(&self) -> i64 {

@@ -4,7 +4,6 @@ use super::error::Result;
 use super::eval::Evaluation;
 use super::labels::METRIC_NAME;
 use super::matcher::Matcher;
-use super::notes;
 use super::plan::Node;
 use super::source::{Content, Series};
 use super::spelling::nearest;
@@ -14,7 +13,7 @@ const SELECTORS: usize = 8;
 
 /// Explains an empty answer to whoever reads notes. It is no part of the answer, so a source that fails here does no harm.
 pub(crate) fn is_empty(evaluation: &mut Evaluation<'_>, root: &Node) {
-    if !notes::is_noted() {
+    if !evaluation.notes.is_open() {
         return;
     }
     let mut selectors: Vec<(Vec<Matcher>, i64)> = Vec::new();
@@ -24,7 +23,7 @@ pub(crate) fn is_empty(evaluation: &mut Evaluation<'_>, root: &Node) {
     });
     for (matchers, back_ms) in selectors {
         if let Ok(Some(reason)) = found_nothing(evaluation, &matchers, back_ms) {
-            notes::inform(|| reason);
+            evaluation.notes.inform(|| reason);
         }
     }
 }

@@ -181,13 +181,11 @@ impl GroupState {
 /// The rules of any number of files, evaluated on demand. See the [module documentation](super).
 #[derive(Debug)]
 pub struct Rules {
-    #[doc(hidden)]
-    pub groups: Vec<GroupState>,
+    pub(crate) groups: Vec<GroupState>,
     pub(crate) silences: Silences,
     /// What rules recorded; later evaluations go on writing to a clone.
     pub(crate) recorded: Recorded,
-    #[doc(hidden)]
-    pub settings: RuleSettings,
+    pub(crate) settings: RuleSettings,
     pub(crate) removed: Removed,
     /// Evaluations of all rules, removed ones among them.
     pub(crate) evaluations: u64,
@@ -208,6 +206,11 @@ impl Rules {
         let groups = GroupState::of(files, &settings);
         let (silences, recorded, removed, evaluations, passed_ms, registry) = Default::default();
         Rules { groups, silences, recorded, settings, removed, evaluations, passed_ms, registry }
+    }
+
+    /// Returns the settings that the rules are evaluated with.
+    pub fn settings(&self) -> &RuleSettings {
+        &self.settings
     }
 
     /// Evaluates the groups that are due at `now_ms` (milliseconds since the Unix epoch) against

@@ -3,6 +3,7 @@
 use super::error::RuleErrors;
 use super::template::Template;
 use std::time::Duration;
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, METRIC_NAME, Query};
 
 /// A parsed and validated rule file.
@@ -54,8 +55,7 @@ pub struct Rule {
     pub(crate) name: String,
     pub(crate) query: Query,
     /// The expression as Prometheus's API shows it.
-    #[doc(hidden)]
-    pub formatted: String,
+    pub(crate) formatted: String,
     pub(crate) labels: Vec<(String, Template)>,
     pub(crate) is_alert: bool,
     /// This and what follows is only of alerts.
@@ -86,8 +86,7 @@ impl RuleFile {
     }
 
     /// What parsing counted towards the limits on expanded text and regular expressions.
-    #[doc(hidden)]
-    pub fn expanded_bytes(&self) -> usize {
+    pub(crate) fn expanded_bytes(&self) -> usize {
         self.expanded_bytes
     }
 }

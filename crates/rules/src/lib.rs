@@ -1,81 +1,8 @@
-//! In-process evaluation of Prometheus recording and alerting rules. Requires the `rules` feature.
+//! In-process evaluation of Prometheus recording and alerting rules.
 //!
-//! Rules are evaluated against any [`Source`], at a time that the caller provides. Because they run
-//! inside the process, alerts keep working when the node is cut off from its monitoring system.
-//!
-//! A [`RuleFile`] uses the Prometheus YAML format and runs unchanged in Prometheus. Files that
-//! `promtool check rules` rejects are rejected here too, with the file, line, column, group and
-//! rule of the error.
-//!
-//! [`Rules`] evaluates the groups that are due. Series produced by a recording rule are visible to
-//! the rules after it, and alerts move from pending to firing to resolved as in Prometheus. A
-//! failing rule is counted and does not stop the others. [`Rules::notes`] reports rules that read a
-//! metric that does not exist. This module sends no notifications: [`Rules::evaluate`] returns the
-//! changes.
-//!
-//! With the `history` feature, a `RuleManager` evaluates the rules after each snapshot of an engine
-//! and can persist their state in a file.
-//!
-//! ```
-//! # use std::time::Duration;
-//! # use tachometer::{Engine, History, ManualClock, Registry};
-//! use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
-//! # let registry = Registry::new();
-//! # let leader = registry.metric("raft_has_leader", "Whether there is one.").label("group", "orders").gauge()?;
-//! # let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-//! # let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-//! # let history = History::builder().start(&engine)?;
-//!
-//! let file = RuleFile::parse("raft.yml", "
-//! groups:
-//! - name: raft
-//!   rules:
-//!   - alert: NoLeader
-//!     expr: raft_has_leader == 0
-//!     for: 10s
-//!     annotations: {summary: '{{ $labels.group }} has had no leader for 10 s'}
-//! ")?;
-//! let mut rules = Rules::new([file], RuleSettings::default());
-//! let mut said = Vec::new();
-//! // The leader is lost at second 5.
-//! for second in 0..=20 {
-//!     # leader.set(f64::from(second < 5));
-//!     # engine.refresh();
-//!     let evaluation = rules.evaluate(1_700_000_000_000 + second * 1_000, &history);
-//!     # clock.advance(Duration::from_secs(1));
-//!     said.extend(evaluation.transitions.into_iter().map(|change| (second, change.to, change.alert)));
-//! }
-//! assert!(matches!(said[0], (5, AlertState::Pending, _)));
-//! assert!(matches!(said[1], (15, AlertState::Firing, _)));
-//! assert_eq!(said[1].2.annotations.get("summary"), Some("orders has had no leader for 10 s"));
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
-//!
-//! The [`recipes`] module builds rules for common alerts and from operator-defined thresholds.
-//! [`RuleFile::to_yaml`] exports them for Prometheus.
-//!
-//! # Differences from Prometheus 3.14
-//!
-//! - A group is evaluated at the times that the caller provides, once per interval, with intervals
-//!   aligned to the Unix epoch. Prometheus gives each group its own offset within the interval.
-//! - All YAML documents in a file are read. Prometheus reads the first and warns about the rest.
-//! - Continuation lines inside quotes or braces must be indented with spaces, at least as far as
-//!   their key.
-//! - When a group's `limit` is exceeded, existing alerts are kept and new ones are dropped.
-//!   Prometheus clears all of them.
-//! - In templates, times and durations lack the methods for other time zones, rounding and binary
-//!   encoding. Error messages match those of Prometheus, except for messages from Go's number and
-//!   regular expression parsers.
-//! - Time during which the process was down never counts towards the `for` duration of a pending
-//!   alert, regardless of how much of it remains.
-//! - Expressions are evaluated by the [`query`](tachometer_query) module.
-//!
-//! # Limits
-//!
-//! See [`tachometer_limits`] for the limits on files, templates, alerts, recorded series and
-//! silences. Per-query limits are part of [`RuleSettings`].
-//!
-//! [`Source`]: tachometer_query::Source
+//! Applications use `tachometer::rules`, which has the overview. It does not re-export these items:
+//! [`AlertConfig`], [`ConsensusKind`] and [`Span`] are part of `tachometer::config`, and `status` is for
+//! the crates that show rules or react to them.
 
 #![warn(missing_docs)]
 
@@ -97,7 +24,6 @@ mod evaluate;
 mod file;
 #[cfg(feature = "rules")]
 mod inputs;
-#[cfg(feature = "rules")]
 #[cfg(all(feature = "history", feature = "rules"))]
 mod manager;
 #[cfg(feature = "rules")]
@@ -119,6 +45,8 @@ mod silence;
 #[cfg(feature = "rules")]
 mod state;
 #[cfg(feature = "rules")]
+pub mod status;
+#[cfg(feature = "rules")]
 mod template;
 #[cfg(feature = "rules")]
 mod write;
@@ -139,18 +67,8 @@ mod yaml;
 #[cfg(feature = "rules")]
 pub const RAFT_RULES: &str = include_str!("raft.yml");
 
-/// What the configuration and the crates around this one take. No part of the public interface.
-#[doc(hidden)]
-pub mod inside {
-    #[cfg(feature = "rules")]
-    pub use crate::engine::{GroupState, RuleState};
-    #[cfg(feature = "rules")]
-    pub use crate::evaluate::millis;
-    #[cfg(all(feature = "history", feature = "rules"))]
-    pub use crate::manager::{Evaluator, Follower, Round, own_declarations};
-    pub use crate::span::Span;
-    pub use crate::thresholds::{AlertConfig, ConsensusKind};
-}
+pub use span::Span;
+pub use thresholds::{AlertConfig, ConsensusKind};
 
 #[cfg(all(feature = "history", feature = "rules"))]
 pub use manager::{RuleManager, RuleManagerBuilder, SavedState};

@@ -11,7 +11,9 @@ use std::sync::Arc;
 use tachometer_engine::WeakRegistry;
 use tachometer_engine::naming::registered_names;
 use tachometer_limits::RULE_METRICS_PERIOD;
-use tachometer_query::inside::{Node, Op, nearest};
+use tachometer_query::spelling::nearest;
+use tachometer_query::syntax::Inspect;
+use tachometer_query::syntax::{Node, Op};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
 
 /// What is known of the metrics of one rule.

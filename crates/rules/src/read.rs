@@ -8,7 +8,8 @@ use crate::limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tachometer_input::Allowance;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{METRIC_NAME, Query};
 
 /// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`].

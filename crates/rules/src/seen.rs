@@ -5,6 +5,7 @@ use super::alert::Alert;
 use super::evaluate::millis;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_limits::RULE_OUTAGE_TOLERANCE;
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
 
 /// Whether the query selects one of `all` series, as far as their labels are known.

@@ -74,8 +74,7 @@ pub enum ConsensusKind {
 }
 
 impl ConsensusKind {
-    #[doc(hidden)]
-    /// As a configuration has it.
+    /// Returns the name that a configuration file uses.
     pub fn name(self) -> &'static str {
         match self {
             ConsensusKind::Hotstuff2 => "hotstuff2",
@@ -148,8 +147,7 @@ impl AlertConfig {
         ]
     }
 
-    /// The fields with a threshold that is set, in their order.
-    #[doc(hidden)]
+    /// Returns the keys of the thresholds that are set.
     pub fn thresholds(&self) -> impl Iterator<Item = &'static str> {
         self.fields().into_iter().filter_map(|(key, threshold)| threshold.and(Some(key)))
     }
@@ -163,8 +161,7 @@ impl AlertConfig {
         })
     }
 
-    #[doc(hidden)]
-    /// The first field whose value cannot be, and what was expected.
+    /// Validates the settings. The error has the key of the first invalid one, and what was expected.
     pub fn check(&self) -> Result<(), (&'static str, String)> {
         self.check_prefix().map_err(|reason| ("prefix", reason))?;
         for (key, threshold) in self.fields() {

@@ -6,7 +6,7 @@
 use super::file::{Group, Rule, RuleFile};
 use std::fmt::Write as _;
 use std::time::Duration;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
 
 /// The longest key, in bytes, that is written without YAML's `?` before it; somewhat below the standard's 1024.
 const LONGEST_SIMPLE_KEY: usize = 1_000;

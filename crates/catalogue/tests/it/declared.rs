@@ -101,7 +101,7 @@ fn own_metrics_have_their_page() {
         tachometer_serve::own_declarations(),
         tachometer_push::own_declarations(),
         tachometer_source::own_declarations(),
-        tachometer::rules::inside::own_declarations(),
+        tachometer_rules::status::own_declarations(),
         tachometer_notify::own_declarations(),
         tachometer_health::own_declarations(),
     ];

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use tachometer::declare::{Bundle, Panel, PanelUnit, Series};
 use tachometer::query::Query;
 use tachometer::{Kind, Unit};
-use tachometer_query::inside::{Node, Op, Selector};
+use tachometer_query::syntax::Inspect;
+use tachometer_query::syntax::{Node, Op, Selector};
 
 /// Powers of what a value counts: things, bytes, seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

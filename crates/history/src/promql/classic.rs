@@ -5,7 +5,7 @@ use super::Queried;
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_engine::columns::{Gain, ends, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
-use tachometer_query::inside::{is_asked, take};
+use tachometer_query::current::{selects, take};
 use tachometer_query::{
     Content, Distribution, Labels, METRIC_NAME, MatchOp, Matcher, QueryError, STALE, Series,
 };
@@ -35,7 +35,7 @@ impl Asked {
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
         let (name, part) =
             parts.iter().find_map(|(end, part)| Some((name.strip_suffix(end)?, *part)))?;
-        if is_asked(name) {
+        if selects(name) {
             return None;
         }
         let own =

@@ -10,7 +10,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_engine::Definition;
 use tachometer_engine::resources::Allowance;
-use tachometer_query::inside::take;
+use tachometer_query::current::take;
 use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
 
 /// The approximate size of a cached name or string, apart from its text.

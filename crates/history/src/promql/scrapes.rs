@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::columns::Layout;
 use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
-use tachometer_query::inside::take;
+use tachometer_query::current::take;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default lookback of five minutes.

@@ -6,4 +6,5 @@ mod latest;
 mod model;
 mod queried;
 mod rules;
+mod sliding;
 mod starts;

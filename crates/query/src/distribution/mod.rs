@@ -168,8 +168,7 @@ impl Distribution {
         &self.layout
     }
 
-    #[doc(hidden)]
-    /// What it takes of memory.
+    /// Estimates the memory that the histogram uses.
     pub fn bytes(&self) -> usize {
         64 + self.buckets.capacity() * size_of::<Bucket>()
     }

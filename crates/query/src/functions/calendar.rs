@@ -1,6 +1,6 @@
 //! The date and time functions, in UTC.
 
-use crate::inside::calendar::civil;
+use crate::calendar::civil;
 use jiff::civil::DateTime;
 
 /// The functions are defined for 100,000 years on either side of 1970, in seconds.

@@ -3,7 +3,6 @@
 use super::super::aggregate::bad_quantile;
 use super::super::distribution::{Distribution, HistogramSum};
 use super::super::error::{QueryError, Result};
-use super::super::notes;
 use super::super::value::Sample;
 use super::number::{self, Mean, Sum};
 use super::window::Window;
@@ -107,7 +106,7 @@ pub(crate) fn quantile(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let q = window.parameters[0];
     if !(0.0..=1.0).contains(&q) {
-        notes::warn(|| format!("PromQL warning: {}{}", bad_quantile(q), window.place));
+        window.notes.warn(|| format!("PromQL warning: {}{}", bad_quantile(q), window.place));
     }
     let mut values: Vec<_> = window.floats.iter().map(|(_, value)| *value).collect();
     Some(Sample::Float(number::quantile(q, &mut values)))

@@ -1,15 +1,15 @@
 //! Functions over windows of samples: [`named`] has a row for each; and how windows slide over a series.
 
+use super::super::current::Scope;
 use super::super::distribution::Distribution;
 use super::super::error::{QueryError, Result};
 use super::super::eval::Evaluation;
 use super::super::labels::Labels;
-use super::super::notes;
+use super::super::notes::Notebook;
 use super::super::plan::{Ends as AtEnds, Node};
 use super::super::select::{Windows, by_labels};
 use super::super::source::{Content, Series, is_stale};
 use super::super::value::{Line, Point, Points, Sample, assemble};
-use super::super::zero::FromZero;
 use super::label::missing;
 use super::rate::OfEnds;
 use super::window::{Span, Window};
@@ -169,13 +169,13 @@ impl RangeFunction {
     }
 
     /// Says of a counter's function that a metric is probably none.
-    fn check_name(&self, labels: &Labels, place: &str) {
+    fn check_name(&self, notes: &Notebook, labels: &Labels, place: &str) {
         let name = labels.metric().unwrap_or_default();
         let is_counter =
             ["_total", "_sum", "_count", "_bucket"].iter().any(|end| name.ends_with(end))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
         if self.histograms == Histograms::Increase && !is_counter && !name.is_empty() {
-            notes::inform(|| {
+            notes.inform(|| {
                 format!(
                     "PromQL info: metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}{place}"
                 )
@@ -202,7 +202,8 @@ pub(crate) fn call(
     let others = args.iter().filter(|arg| !is_range(arg));
     let parameters = others.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
     let place = evaluation.place(matrix.at().or(Some(at)));
-    let from_zero = FromZero::set(function.from_zero && matches!(matrix.bare(), Node::Matrix(..)));
+    let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
+    let selecting = Scope { from_zero, ..Scope::current() }.enter();
     if let Some(lines) = at_once(evaluation, function, matrix, &place)? {
         return assemble(lines);
     }
@@ -211,7 +212,7 @@ pub(crate) fn call(
         _ => AtEnds::Samples,
     };
     let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
-    drop(from_zero);
+    drop(selecting);
     let mut slide = Slide::default();
     let lines = evaluation.collect(&windows.series, |evaluation, series| {
         slide.load(evaluation, &windows, &**series, function.histograms)?;
@@ -230,11 +231,17 @@ pub(crate) fn call(
                 evaluation.push(&mut points, step, value)?;
             }
         }
-        if notes::is_noted() {
+        if evaluation.notes.is_open() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
-                function.check_name(series.labels(), &place);
+                function.check_name(evaluation.notes, series.labels(), &place);
             }
-            slide.check_distance(&windows, function.of_change.is_some(), &points, &place);
+            slide.check_distance(
+                evaluation.notes,
+                &windows,
+                function.of_change.is_some(),
+                &points,
+                &place,
+            );
         }
         Ok(Line { labels: function.labels(series.labels()), points })
     })?;
@@ -271,12 +278,12 @@ fn at_once(
         return Ok(None);
     }
     by_labels(&mut all, |(labels, _)| labels);
-    let (mut lines, is_noted) = (Vec::with_capacity(all.len()), notes::is_noted());
+    let (mut lines, is_noted) = (Vec::with_capacity(all.len()), evaluation.notes.is_open());
     for (labels, ends) in all {
         evaluation.read(ends.samples as usize)?;
         if let Some(value) = of_ends(&ends, span) {
             if is_noted {
-                function.check_name(&labels, place);
+                function.check_name(evaluation.notes, &labels, place);
             }
             let points = Points::from_buf([Point::float(0, value)]);
             evaluation.keep(&mut lines, Line { labels: function.labels(&labels), points })?;
@@ -349,7 +356,7 @@ impl Slide {
 
     fn window<'a>(
         &'a mut self,
-        evaluation: &Evaluation<'_>,
+        evaluation: &Evaluation<'a>,
         windows: &Windows,
         series: &'a dyn Series,
         time_ms: i64,
@@ -371,11 +378,19 @@ impl Slide {
             time_ms,
             parameters,
             place,
+            notes: evaluation.notes,
         }
     }
 
     /// Says that windows are shorter than samples are apart, of which such functions need two.
-    fn check_distance(&self, windows: &Windows, needs_two: bool, points: &[Point], place: &str) {
+    fn check_distance(
+        &self,
+        notes: &Notebook,
+        windows: &Windows,
+        needs_two: bool,
+        points: &[Point],
+        place: &str,
+    ) {
         let all = &self.floats;
         let (Some((first, _)), Some((last, _))) = (all.first(), all.last()) else { return };
         if !needs_two || all.len() < 3 || !points.is_empty() {
@@ -384,8 +399,8 @@ impl Slide {
         let apart = (last - first) / (all.len() as i64 - 1);
         if apart >= windows.range_ms {
             let [range, apart, enough] = [windows.range_ms, apart, 3 * apart]
-                .map(|ms| crate::inside::duration::canonical(ms.unsigned_abs()));
-            notes::warn(|| {
+                .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
+            notes.warn(|| {
                 format!(
                     "the range [{range}] is too short: the function needs two samples, and they are {apart} apart; use [{enough}]{place}"
                 )

@@ -1,7 +1,7 @@
 //! What functions see of a series at one step: its samples in a window.
 
 use super::super::distribution::{Distribution, Fit};
-use super::super::notes;
+use super::super::notes::Notebook;
 use super::super::source::Series;
 use super::super::value::{Floats, Histograms};
 use std::sync::Arc;
@@ -21,16 +21,17 @@ pub(crate) struct Window<'a> {
     pub(crate) parameters: [f64; 2],
     /// Where the function stands in the query, for those who read notes.
     pub(crate) place: &'a str,
+    pub(crate) notes: &'a Notebook,
 }
 
 impl<'a> Window<'a> {
     /// Warns of the metric.
     pub(crate) fn warn(&self, what: &str) {
-        notes::warn(|| self.note("warning", what));
+        self.notes.warn(|| self.note("warning", what));
     }
 
     pub(crate) fn inform(&self, what: &str) {
-        notes::inform(|| self.note("info", what));
+        self.notes.inform(|| self.note("info", what));
     }
 
     fn note(&self, kind: &str, what: &str) -> String {
@@ -53,7 +54,7 @@ impl<'a> Window<'a> {
     pub(crate) fn joined(&self, fit: Fit, how: &str) -> Option<()> {
         match fit {
             Fit::Good => {}
-            Fit::Reconciled => notes::inform(|| {
+            Fit::Reconciled => self.notes.inform(|| {
                 let what = "mismatched custom buckets were reconciled during";
                 format!("PromQL info: {what} {how}{}", self.place)
             }),

@@ -2,8 +2,8 @@
 
 use super::token::Kind;
 use super::{LONGEST_MS, POWER, Parser, checked};
+use crate::duration;
 use crate::error::QueryError;
-use crate::inside::duration;
 use crate::plan::Op;
 
 type Seconds = Result<f64, QueryError>;

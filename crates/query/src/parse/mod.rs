@@ -8,12 +8,12 @@ mod token;
 
 use super::error::QueryError;
 use super::functions::Function;
-use super::inside::{duration, literal};
 use super::language::Language;
 use super::plan::{
     Aggregate, AggregateOp, Binary, Ends, Grouping, ManySide, Node, Op, Shift, Subquery, Type,
 };
 use super::spelling::suggestion;
+use super::{duration, literal};
 use tachometer_limits::MAX_QUERY_DEPTH;
 pub(crate) use token::position;
 use token::{Kind, Token, invalid, tokens};
@@ -51,8 +51,12 @@ const KEYWORDS: [&str; 18] = [
 
 /// The expression, and whether one of its durations depends on `times`: step and range of the evaluation, in seconds. Where they are not
 /// known, such a duration is any.
-pub(crate) fn parse(text: &str, times: Option<(f64, f64)>) -> Result<(Node, bool), QueryError> {
-    let (tokens, language) = (tokens(text)?, Language::now());
+pub(crate) fn parse(
+    text: &str,
+    language: Language,
+    times: Option<(f64, f64)>,
+) -> Result<(Node, bool), QueryError> {
+    let tokens = tokens(text)?;
     let mut parser = Parser {
         text,
         tokens,

@@ -1,6 +1,7 @@
 //! PromQL: the answers of the evaluator and those of a real Prometheus, given the same samples.
 
 mod compare;
+mod context;
 mod different;
 mod generated;
 mod limits;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 use tachometer::query::{Distribution, Labels, MatchOp, Query, STALE, Sample};
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
+use tachometer_query::syntax::Inspect;
 
 /// A step of a file.
 pub enum Step {

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
-use tachometer_query::inside::calendar::{parse_rfc3339, rfc3339, rfc3339_millis};
-use tachometer_query::inside::duration::{format, parse};
-use tachometer_query::inside::literal::quoted;
-use tachometer_query::inside::{number_text, quantile_of_sorted};
+use tachometer_query::calendar::{parse_rfc3339, rfc3339, rfc3339_millis};
+use tachometer_query::duration::{format, parse};
+use tachometer_query::literal::quoted;
+use tachometer_query::number::{number_text, quantile_of_sorted};
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{
     Answer, Bucket, Distribution, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query,
     QueryError, Sample, Series, Settings, Source, Times,

@@ -177,8 +177,7 @@ impl RuleManager {
         });
     }
 
-    #[doc(hidden)]
-    pub fn evaluator(&self) -> &Arc<Evaluator> {
+    pub(crate) fn evaluator(&self) -> &Arc<Evaluator> {
         &self.evaluator
     }
 }

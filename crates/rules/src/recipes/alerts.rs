@@ -5,7 +5,7 @@ use super::{Bound, Recipe, Severity, Span};
 use crate::file::RuleFile;
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
 
 /// Over which rates and ratios of what happens all the time are taken.
 const MINUTE: Duration = Duration::from_secs(60);

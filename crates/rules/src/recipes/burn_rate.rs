@@ -7,7 +7,7 @@ use super::error::{Wrong, wrong};
 use super::parts::{self, Subject};
 use std::time::Duration;
 use tachometer_limits::DEFAULT_HISTORY_TIERS;
-use tachometer_query::inside::is_label_name;
+use tachometer_query::is_label_name;
 
 /// A service level objective, with limits on how fast its error budget may be consumed.
 ///

@@ -7,8 +7,8 @@ use crate::file::{Group, Rule, RuleFile};
 use crate::template::Template;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
-use tachometer_query::inside::{duration, is_label_name};
 use tachometer_query::{METRIC_NAME, Query};
+use tachometer_query::{duration, is_label_name};
 
 impl Recipe {
     /// Builds the recipe's rules: its recording rules, followed by its alerting rules.

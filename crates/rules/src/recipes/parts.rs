@@ -3,7 +3,8 @@
 use super::error::{Wrong, wrong};
 use std::time::Duration;
 use tachometer_query::Query;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
+use tachometer_query::syntax::Inspect;
 
 /// Into how many steps a subquery divides its window: enough for a deviation or a slope.
 const SUBQUERY_STEPS: u32 = 60;

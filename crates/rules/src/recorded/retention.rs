@@ -5,6 +5,8 @@ use crate::limits::MAX_RECORDED_BYTES;
 use std::collections::HashMap;
 use std::sync::PoisonError;
 use tachometer_engine::resources::within_cgroup;
+#[cfg(feature = "history")]
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};

@@ -8,7 +8,7 @@ use regex::RegexBuilder;
 use std::cmp::Ordering;
 use tachometer_limits::MAX_TEMPLATE_BYTES;
 use tachometer_query::Labels;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
 
 /// A function: its name, and how many arguments it takes, at least and at most.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use super::value::Value;
 use std::collections::BTreeMap;
 use std::mem;
 use tachometer_limits::MAX_TEMPLATE_DEPTH;
-use tachometer_query::inside::literal::quoted;
+use tachometer_query::literal::quoted;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
 

@@ -1,6 +1,6 @@
 //! What rules record stays as long as the history does: through the night, over a restart, for whoever opens its directory.
 
-use crate::manager::place;
+use crate::manager::state::place;
 use std::path::Path;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings, Source};

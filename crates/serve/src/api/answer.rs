@@ -1,41 +1,39 @@
 //! `/api/v1/query` and `/api/v1/query_range`. Answers are written in pieces: a long one while it is sent, so that of a million points
 //! there is one copy in memory, and a little of its text.
 
-use super::parameters::{bounds, limit, query, range_of, time};
+use super::parameters::{bounded, limit, query, range_of, time};
 use super::write::{Written, at, number, plain, points, quoted, too_long, written};
 use super::{Api, Failure, Form, warn_of_limit};
 use crate::json::{Json, Value, raw};
 use crate::site::{Body, Long, Place};
 use std::sync::Arc;
 use tachometer_limits::MAX_HTTP_QUERY_ANSWER_BYTES;
-use tachometer_query::inside::Request;
-use tachometer_query::{
-    Answer, Distribution, InstantSample, Sample, SampleRange, Settings, Source,
-};
+use tachometer_query::Request;
+use tachometer_query::{Answer, Context, Distribution, InstantSample, Sample, SampleRange, Source};
 
 impl Api {
     pub(super) fn instant(
         &self,
         source: &dyn Source,
-        mut settings: Settings,
+        context: &Context,
         form: &Form,
     ) -> Result<Answer, Failure> {
         let time = time(form, "time")?.unwrap_or_else(|| self.now());
-        bounds(&mut settings, form)?;
+        let context = bounded(context, form)?;
         let limit = limit(form)?;
-        Ok(cut(query(form)?.instant(source, time, &settings)?, limit))
+        Ok(cut(query(form)?.instant_in(source, time, &context)?, limit))
     }
 
     pub(super) fn range(
         &self,
         source: &dyn Source,
-        mut settings: Settings,
+        context: &Context,
         form: &Form,
     ) -> Result<Answer, Failure> {
         let ((start, end), step_ms) = range_of(form)?;
-        bounds(&mut settings, form)?;
+        let context = bounded(context, form)?;
         let limit = limit(form)?;
-        Ok(cut(query(form)?.range(source, (start, end), step_ms, &settings)?, limit))
+        Ok(cut(query(form)?.range_in(source, (start, end), step_ms, &context)?, limit))
     }
 }
 

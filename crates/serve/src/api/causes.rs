@@ -13,7 +13,7 @@ use super::{Active, Failure, Listing};
 use crate::json::{Value, list, object, raw};
 use serde_json::Value as Parsed;
 use tachometer_query::Labels;
-use tachometer_query::inside::calendar::{parse_rfc3339, rfc3339};
+use tachometer_query::calendar::{parse_rfc3339, rfc3339};
 use tachometer_rules::{AlertState, Cause, causes_by_state};
 
 /// A pending or firing alert.

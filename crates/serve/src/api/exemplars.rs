@@ -8,6 +8,7 @@ use crate::json::raw;
 use serde_json::{Value, json};
 use tachometer_engine::{Exemplar, Kind};
 use tachometer_export::escape::hex;
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, METRIC_NAME, Matcher};
 
 impl Api {

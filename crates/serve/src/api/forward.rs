@@ -11,7 +11,7 @@ use crate::own::Code;
 use crate::site::Reply;
 use tachometer_limits::MAX_QUERY_BYTES;
 use tachometer_query::Settings;
-use tachometer_query::inside::is_label_name;
+use tachometer_query::is_label_name;
 
 /// The backend's answer; nothing to calls that are answered here.
 pub(super) fn answer(

@@ -14,15 +14,15 @@
 //! column that parameters `quantile` asked for, of the buckets as they were before they became rows. Classic histograms are understood
 //! as well: series that differ in `le`.
 
-use super::parameters::{bounds, query, range_of};
+use super::parameters::{bounded, query, range_of};
 use super::write::{Written, number, seconds, written};
 use super::{Api, Data, Failure, Form};
 use crate::json::{Json, Value, list, object};
 use std::collections::BTreeMap;
 use tachometer_limits::MAX_HEATMAP_COLUMNS;
-use tachometer_query::inside::take;
+use tachometer_query::current::take;
 use tachometer_query::{
-    Answer, Bucket, Distribution, InstantSample, Labels, QueryError, Sample, Settings,
+    Answer, Bucket, Context, Distribution, InstantSample, Labels, QueryError, Sample,
 };
 
 const RESOLUTION: f64 = 4.0;
@@ -31,7 +31,7 @@ const RESOLUTION: f64 = 4.0;
 type Columns = BTreeMap<i64, Distribution>;
 
 impl Api {
-    pub(super) fn heatmap(&self, mut settings: Settings, form: &Form) -> Data {
+    pub(super) fn heatmap(&self, context: &Context, form: &Form) -> Data {
         let (span, step_ms) = range_of(form)?;
         if (span.1 - span.0) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
             let why = format!(
@@ -39,8 +39,8 @@ impl Api {
             );
             return Err(Failure::bad_data(why));
         }
-        bounds(&mut settings, form)?;
-        let answer = query(form)?.range(&*self.source, span, step_ms, &settings)?;
+        let context = bounded(context, form)?;
+        let answer = query(form)?.range_in(&*self.source, span, step_ms, &context)?;
         Ok(shown(&columns(&answer)?, &quantiles(form)?)?)
     }
 }
@@ -98,7 +98,7 @@ fn no_buckets() -> QueryError {
     )
 }
 
-/// Cumulative counts up to bounds, by time and the labels beside `le`.
+/// Cumulative counts up to bounded, by time and the labels beside `le`.
 type Classic = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 
 /// The bound of a classic histogram's bucket, and its other labels.

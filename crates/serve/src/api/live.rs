@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{EngineHandle, Vital};
 use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED};
-use tachometer_query::inside::Request;
+use tachometer_query::{Context, Request};
 use tachometer_query::{Query, QueryError, Settings};
 
 /// What a tick has beside the results of queries.
@@ -125,7 +125,7 @@ impl Shown {
 }
 
 impl Api {
-    pub(super) fn tick(&self, request: &Request, settings: &Settings, form: &Form) -> Data {
+    pub(super) fn tick(&self, request: &Request, context: &Context, form: &Form) -> Data {
         let shown = &self.shown;
         let queries: Vec<&str> = form.all("query").collect();
         let heatmaps: Vec<&str> = form.all("heatmap").collect();
@@ -157,8 +157,14 @@ impl Api {
         let evaluated = |texts: Vec<_>, quantiles: Option<_>| {
             list(texts.into_iter().map(move |text| {
                 let before = request.bytes();
-                let settings = Settings { time_limit: request.time_left(), ..settings.clone() };
-                let text = self.evaluated(text, quantiles, time_ms, (request, &settings));
+                let settings =
+                    Settings { time_limit: request.time_left(), ..context.settings().clone() };
+                let text = self.evaluated(
+                    text,
+                    quantiles,
+                    time_ms,
+                    (request, &context.with_settings(settings)),
+                );
                 // Of what was evaluated, or failed, only the text is left.
                 request.forgive(before, text.len());
                 raw(text)
@@ -214,7 +220,7 @@ impl Api {
         text: &str,
         heatmap: Option<&[f64]>,
         time_ms: i64,
-        (request, settings): (&Request, &Settings),
+        (request, context): (&Request, &Context),
     ) -> Arc<str> {
         let shown = &self.shown;
         let key = (heatmap.map(|all| all.iter().map(|q| q.to_bits()).collect()), text.to_owned());
@@ -223,7 +229,7 @@ impl Api {
         }
         let evaluate = || -> Result<String, QueryError> {
             request.check()?;
-            let answer = shown.query(text)?.instant(&*self.source, time_ms, settings)?;
+            let answer = shown.query(text)?.instant_in(&*self.source, time_ms, context)?;
             match heatmap {
                 Some(quantiles) => heatmap::shown(&heatmap::columns(&answer)?, quantiles),
                 None => answer::data(&answer),

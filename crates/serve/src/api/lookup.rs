@@ -5,7 +5,7 @@ use super::write::{self, written};
 use super::{Api, Data, ENTRY, Failure, Form, shown, warn_of_limit};
 use crate::json::list;
 use std::collections::BTreeSet;
-use tachometer_query::inside::Request;
+use tachometer_query::Request;
 
 impl Api {
     pub(super) fn series(&self, request: &Request, form: &Form) -> Data {

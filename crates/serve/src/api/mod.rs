@@ -75,8 +75,9 @@ use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_engine::{Engine, Error};
-use tachometer_query::inside::{Request, hurried, warn};
-use tachometer_query::{Answer, Bounds, Notes, QueryError, Settings, Source, noted};
+use tachometer_query::current::{self, warn};
+use tachometer_query::{Answer, Bounds, Notes, QueryError, Settings, Source};
+use tachometer_query::{Context, Request};
 
 /// The version of Prometheus whose API this is.
 pub(super) const PROMETHEUS_VERSION: &str = "3.14.0";
@@ -254,8 +255,14 @@ impl Answers for Api {
         let time_limit = self.settings.time_limit.min(patience);
         let settings = Settings { time_limit, ..self.settings.clone() };
         // All that is parsed, read, evaluated and written for this call counts there.
-        let request = Request::begin(&settings, self.max_bytes, asker);
-        let (filled, _) = hurried(|| self.with_windows(call, form));
+        let request = Request::new(settings.clone(), self.max_bytes, asker);
+        let mut context = request.clone().context();
+        // The dashboard has already received the annotations with its range queries.
+        if call.endpoint != Endpoint::Live {
+            context = context.collect_notes();
+        }
+        let _entered = current::enter(&context);
+        let (filled, _) = request.without_waiting(|| self.with_windows(call, form));
         let filled = filled?;
         request.forgive(0, 0);
         let form = filled.as_ref().unwrap_or(form);
@@ -274,18 +281,12 @@ impl Answers for Api {
         let counted = form.first("stats").map(|_| stats::Counted::new(self.source.clone()));
         let source = counted.as_ref().map_or(&*self.source, |counted| counted);
         // A page does not wait until a history has read its past.
-        let evaluate = || {
-            hurried(|| match &call.endpoint {
-                Endpoint::Query => self.instant(source, settings, form).map(Found::Answer),
-                Endpoint::QueryRange => self.range(source, settings, form).map(Found::Answer),
-                other => self.data(other, &request, settings, form).map(Found::Data),
-            })
-        };
-        let ((found, is_early), mut notes) = match call.endpoint {
-            // Whoever asked for the whole range was told what is to be said of it.
-            Endpoint::Live => (evaluate(), Notes::default()),
-            _ => noted(evaluate),
-        };
+        let (found, is_early) = request.without_waiting(|| match &call.endpoint {
+            Endpoint::Query => self.instant(source, &context, form).map(Found::Answer),
+            Endpoint::QueryRange => self.range(source, &context, form).map(Found::Answer),
+            other => self.data(other, &request, &context, form).map(Found::Data),
+        });
+        let mut notes = context.take_notes();
         if is_early {
             let why = "the persisted history is still being loaded from disk";
             notes.warnings.push(why.to_owned());
@@ -322,13 +323,7 @@ fn ending(notes: &Notes) -> String {
 }
 
 impl Api {
-    fn data(
-        &self,
-        endpoint: &Endpoint,
-        request: &Request,
-        settings: Settings,
-        form: &Form,
-    ) -> Data {
+    fn data(&self, endpoint: &Endpoint, request: &Request, context: &Context, form: &Form) -> Data {
         match endpoint {
             Endpoint::Series => self.series(request, form),
             Endpoint::Labels => self.labels(request, None, form),
@@ -340,8 +335,8 @@ impl Api {
             Endpoint::Rules => self.shown_rules()?.rules(form),
             Endpoint::Alerts => Ok(format!("{{\"alerts\":{}}}", self.shown_rules()?.alerts()?)),
             Endpoint::Bundles => bundles::data(&self.shown.bundles()),
-            Endpoint::Heatmap => self.heatmap(settings, form),
-            Endpoint::Live => self.tick(request, &settings, form),
+            Endpoint::Heatmap => self.heatmap(context, form),
+            Endpoint::Live => self.tick(request, context, form),
             Endpoint::Status(of) => self.status(of, request, form),
             other => Err(Failure::bad_data(format!("{other:?} is served by another handler"))),
         }

@@ -5,7 +5,8 @@ use crate::query::shown;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tachometer_limits::MAX_QUERY_STEPS;
-use tachometer_query::{Matcher, Query, QueryError, Settings};
+use tachometer_query::syntax::Inspect;
+use tachometer_query::{Context, Matcher, Query, QueryError, Settings};
 
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, Failure> {
     let time = form.first(name).map(times::time).transpose();
@@ -64,6 +65,13 @@ pub(super) fn bounds(settings: &mut Settings, form: &Form) -> Result<(), Failure
         }
     }
     Ok(())
+}
+
+/// The context with the client's own limits.
+pub(super) fn bounded(context: &Context, form: &Form) -> Result<Context, Failure> {
+    let mut settings = context.settings().clone();
+    bounds(&mut settings, form)?;
+    Ok(context.with_settings(settings))
 }
 
 /// Selectors, and the time range.

@@ -10,10 +10,11 @@ use crate::json::{Json, Value, list, object};
 use crate::query::shown;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_query::inside::calendar::rfc3339;
-use tachometer_query::inside::written::scientific;
+use tachometer_query::calendar::rfc3339;
+use tachometer_query::number::scientific;
+use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher};
-use tachometer_rules::inside::{Evaluator, Follower, GroupState, Round, RuleState};
+use tachometer_rules::status::{Evaluator, Follower, GroupState, Round, RuleState, formatted};
 use tachometer_rules::{Alert, AlertState, Rule, Transition};
 
 pub(crate) struct RulesApi {
@@ -241,7 +242,7 @@ fn shown_rule(rule: &Rule, view: &RuleState, wanted: &Wanted<'_>) -> impl Value 
             let state = states.max_by_key(|state| *state == AlertState::Firing);
             out.field("state", state.unwrap_or(AlertState::Inactive).as_str());
         }
-        out.field("name", rule.name()).field("query", &*rule.formatted);
+        out.field("name", rule.name()).field("query", formatted(rule));
         if rule.is_alert() {
             out.field("duration", rule.hold()).field("keepFiringFor", rule.keep_firing());
         }

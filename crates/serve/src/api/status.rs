@@ -10,8 +10,8 @@ use tachometer_engine::resources::Memory;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_limits::HTTP_QUERY_THREADS;
 use tachometer_query::METRIC_NAME;
-use tachometer_query::inside::calendar::rfc3339;
-use tachometer_query::inside::{Request, duration};
+use tachometer_query::calendar::rfc3339;
+use tachometer_query::{Request, duration};
 
 /// Entries of each list about series, unless a limit is given.
 const MOST: usize = 10;

@@ -5,7 +5,8 @@ use super::write::{plain, written};
 use super::{Data, Form};
 use serde_json::{Value, json};
 use tachometer_query::Matcher;
-use tachometer_query::inside::{At, Binary, Ends, Grouping, ManySide, Node, Selector, Shift, Type};
+use tachometer_query::syntax::Inspect;
+use tachometer_query::syntax::{At, Binary, Ends, Grouping, ManySide, Node, Selector, Shift, Type};
 
 pub(super) fn format(form: &Form) -> Data {
     Ok(written(&*query(form)?.root().pretty())?)

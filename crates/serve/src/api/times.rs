@@ -1,6 +1,6 @@
 //! Times and durations as parameters have them: pure functions over text from outside, by the rules of Prometheus's API.
 
-use tachometer_query::inside::{calendar, duration as units};
+use tachometer_query::{calendar, duration as units};
 
 /// The earliest and the latest time that is taken, in milliseconds since 1970: far enough that no clock shows it, and near
 /// enough that windows around it do not overflow.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer_engine::Value;
 use tachometer_engine::declare::WINDOW;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_query::inside::duration;
+use tachometer_query::duration;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher};
 
 /// Series that are looked at for one that tells how far samples are apart.

@@ -2,16 +2,16 @@
 
 use crate::json::{Json, Value, list, object};
 use tachometer_limits::MAX_HTTP_ANSWER_BYTES;
-pub(super) use tachometer_query::inside::write_number as plain;
-pub(super) use tachometer_query::inside::written::{number, points, seconds};
-use tachometer_query::inside::{Request, take};
+use tachometer_query::current::{self, take};
+pub(super) use tachometer_query::number::write_number as plain;
+pub(super) use tachometer_query::number::{number, points, seconds};
 use tachometer_query::{Bucket, Distribution, Labels, Metadata, QueryError};
 
 pub(super) type Written = Result<String, QueryError>;
 
 /// The text, unless it is too long, or too much for the request. It may take twice its length while it grows.
 pub(super) fn written(value: impl Value) -> Written {
-    let left = Request::current().map_or(usize::MAX, |request| request.left());
+    let left = current::request().map_or(usize::MAX, |request| request.left());
     let Json { text, is_cut, .. } = Json::within(MAX_HTTP_ANSWER_BYTES.min(left / 2), value);
     take(if is_cut { 2 * text.len() } else { text.capacity() })?;
     if is_cut { Err(too_long(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
@@ -105,7 +105,7 @@ fn boundaries(bucket: &Bucket) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tachometer_query::inside::written::scientific;
+    use tachometer_query::number::scientific;
 
     #[test]
     fn values_of_alerts_have_exponents() {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use tachometer_input::Allowance;
 use tachometer_input::json::{Document, Items, Json};
-use tachometer_query::inside::{inform, warn};
+use tachometer_query::current::{inform, warn};
 use tachometer_query::{
     Answer, Bucket, Distribution, InstantSample, Labels, Metadata, Sample, SampleRange,
 };

@@ -5,7 +5,7 @@ use super::{Backend, BackendError, client, read};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_limits::MAX_BACKEND_WINDOW_MS;
-use tachometer_query::inside::is_label_name;
+use tachometer_query::is_label_name;
 use tachometer_query::{
     Answer, Content, Distribution, Labels, Matcher, Metadata, Query, QueryError, STALE,
     SampleRange, Series, Settings, Source, Times,
@@ -82,8 +82,9 @@ impl Source for Backend {
         times: Times,
         settings: &Settings,
     ) -> Option<Result<Answer, QueryError>> {
-        let (limit, lookback) = (settings.time_limit, settings.chosen_lookback());
-        match self.ask(query.text(), Some(times), limit, lookback) {
+        let lookback = Some(settings.lookback)
+            .filter(|lookback| *lookback != tachometer_query::DEFAULT_LOOKBACK);
+        match self.ask(query.text(), Some(times), settings.time_limit, lookback) {
             Err(BackendError::Answered { kind, .. }) if kind == "bad_data" => None,
             answer => Some(self.without_gap(answer)),
         }
@@ -205,6 +206,7 @@ impl Series for Fetched {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tachometer_query::syntax::Inspect;
     use tachometer_query::{MatchOp, Query};
 
     #[test]

@@ -173,7 +173,7 @@ impl ListenerBuilder {
     /// ```
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn rules(mut self, manager: &RuleManager) -> Self {
-        let rules = Arc::new(RulesApi::new(manager.evaluator().clone()));
+        let rules = Arc::new(RulesApi::new(tachometer_rules::status::evaluator(manager).clone()));
         self.queries.rules = Some((rules, manager.source()));
         self.rules.alerts = true;
         self

@@ -107,11 +107,13 @@ fn who_does_not_wait_has_what_is_there_and_knows() {
         let named = [Matcher::new("at", tachometer::query::MatchOp::Equal, "7").unwrap()];
         history.select(&named, 0, i64::MAX).unwrap().len()
     };
-    let (early, left_out) = tachometer::query::inside::hurried(all);
+    let request = tachometer_query::Request::new(Default::default(), usize::MAX, None);
+    let _entered = tachometer_query::current::enter(&request.clone().context());
+    let (early, left_out) = request.without_waiting(all);
     // The machine may have been quicker.
     assert_eq!(early, usize::from(!left_out));
     assert_eq!(all(), 1);
-    assert_eq!(tachometer::query::inside::hurried(all), (1, false));
+    assert_eq!(request.without_waiting(all), (1, false));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 use super::*;
 use tachometer_query::Query;
+use tachometer_query::syntax::Inspect;
 
 fn of(text: &str) -> Value {
     tree(Query::parse(text).unwrap().root())

@@ -1,6 +1,7 @@
-//! Numbers and times as Prometheus's API writes them. Here, where loops are optimized, since an answer may have a million of them.
+//! Formats numbers and times as the Prometheus API does, and computes quantiles.
 
-use crate::functions::number::write_number;
+pub use crate::functions::number::{number_text, quantile_of_sorted, sort, write_number};
+
 use std::fmt::Write as _;
 
 /// Appends samples as a list has them, with commas between, until the text has `size` bytes. Returns how many, at least one.

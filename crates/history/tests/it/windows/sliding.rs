@@ -1,0 +1,30 @@
+//! A histogram's window is updated from its previous evaluation, which must give the same result as reading all of its rows.
+
+use std::time::Duration;
+use tachometer::query::{Query, Settings};
+use tachometer::{History, ManualClock, Registry};
+use test_support::by_hand_with;
+
+#[test]
+fn a_sliding_window_equals_one_that_is_read_in_full() {
+    let (registry, start) = (Registry::new(), 1_700_000_000);
+    let clock = ManualClock::at(Duration::from_secs(start));
+    let engine = by_hand_with(&registry, &clock);
+    let sizes = registry.metric("sizes", "Sizes.").histogram().unwrap();
+    let [sliding, fresh] = [(); 2].map(|()| History::builder().start(&engine).unwrap());
+    let query = Query::parse("increase(sizes[20s])").unwrap();
+    // This spans several blocks. Buckets empty and refill, and at times the whole window is empty.
+    for second in 1..=800 {
+        let count = if second % 200 > 160 { 0 } else { second % 4 };
+        (0..count).for_each(|index| sizes.record((second * 37 + index) % 90 + second / 100 * 50));
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+        let now_ms = (start + second) as i64 * 1_000;
+        let evaluate = |history: &History| query.instant(history, now_ms, &Settings::default());
+        let moved = evaluate(&sliding).unwrap();
+        // These windows do not overlap, so nothing is reused.
+        if second % 21 == 0 {
+            assert_eq!(moved, evaluate(&fresh).unwrap(), "at second {second}");
+        }
+    }
+}

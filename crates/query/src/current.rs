@@ -1,0 +1,105 @@
+//! What a source can learn about the query that is reading it.
+//!
+//! The methods of [`Source`](crate::Source) and [`Series`](crate::Series) have no context argument, and applications wrap
+//! sources in their own types. While a query runs, its [`Context`] is therefore also available through these functions. Outside a
+//! query they do nothing, or return `false`.
+
+use super::context::Context;
+use super::error::QueryError;
+use super::notes::Notebook;
+use super::request::Request;
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+thread_local! {
+    static SCOPE: RefCell<Scope> = RefCell::default();
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Scope {
+    pub(crate) request: Option<Rc<Request>>,
+    pub(crate) notes: Notebook,
+    /// See [`selects`].
+    pub(crate) names: Option<Arc<[Box<str>]>>,
+    /// See [`counts_from_zero`].
+    pub(crate) from_zero: bool,
+}
+
+impl Scope {
+    /// The scope is empty while the thread's destructors run.
+    pub(crate) fn current() -> Scope {
+        read(Scope::clone)
+    }
+
+    pub(crate) fn of(context: &Context) -> Scope {
+        let (request, notes) = (Some(context.request.clone()), context.notes.clone());
+        Scope { request, notes, ..Scope::default() }
+    }
+
+    pub(crate) fn enter(self) -> Entered {
+        Entered(SCOPE.try_with(|scope| scope.replace(self)).unwrap_or_default())
+    }
+}
+
+fn read<T: Default>(get: impl FnOnce(&Scope) -> T) -> T {
+    SCOPE.try_with(|scope| get(&scope.borrow())).unwrap_or_default()
+}
+
+/// Restores the previous context when it is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct Entered(Scope);
+
+impl Drop for Entered {
+    fn drop(&mut self) {
+        // The scope is gone if the thread is exiting.
+        let _ = SCOPE.try_with(|scope| scope.replace(std::mem::take(&mut self.0)));
+    }
+}
+
+/// Makes `context` current, for code that reads a source without a query.
+pub fn enter(context: &Context) -> Entered {
+    Scope::of(context).enter()
+}
+
+/// Returns the current request.
+pub fn request() -> Option<Rc<Request>> {
+    read(|scope| scope.request.clone())
+}
+
+/// Counts `bytes` towards the request's memory limit, and fails if that exceeds the limit.
+pub fn take(bytes: usize) -> Result<(), QueryError> {
+    request().map_or(Ok(()), |request| request.take(bytes))
+}
+
+/// Adds a warning to the result.
+pub fn warn(text: impl FnOnce() -> String) {
+    read(|scope| scope.notes.clone()).warn(text);
+}
+
+/// Adds an explanation to the result.
+pub fn inform(text: impl FnOnce() -> String) {
+    read(|scope| scope.notes.clone()).inform(text);
+}
+
+/// Returns `true` if the query has a selector for the metric `name`.
+///
+/// Prometheus stores a histogram in either its native or its classic form, so a portable query selects both:
+/// `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the classic series only if the query does not
+/// select the histogram itself.
+pub fn selects(name: &str) -> bool {
+    read(|scope| scope.names.iter().flat_map(|names| &**names).any(|one| **one == *name))
+}
+
+/// Returns `true` if the selector is read by `rate`, `increase` or `irate`. A source that knows when a counter started can then
+/// add a sample of zero before its first one.
+pub fn counts_from_zero() -> bool {
+    read(|scope| scope.from_zero)
+}
+
+/// Returns `true` if a source that is still loading should return what it has instead of waiting. The result is then marked as
+/// incomplete; see [`Request::without_waiting`].
+pub fn skips_waiting() -> bool {
+    request().is_some_and(|request| request.skips_waiting())
+}

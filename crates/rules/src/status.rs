@@ -1,0 +1,35 @@
+//! The state of running rules, for the crates that show them or react to them.
+
+pub use crate::engine::{GroupState, RuleState};
+pub use crate::evaluate::millis;
+#[cfg(feature = "history")]
+pub use crate::manager::{Evaluator, Follower, Round, own_declarations};
+
+use crate::{Rule, RuleFile, Rules};
+use tachometer_query::syntax::Inspect;
+
+/// Returns the groups with their current state.
+pub fn groups(rules: &Rules) -> &[GroupState] {
+    &rules.groups
+}
+
+/// Returns the rule's expression as the Prometheus API formats it.
+pub fn formatted(rule: &Rule) -> &str {
+    &rule.formatted
+}
+
+/// Estimates the memory of a file's rules after YAML aliases are expanded.
+pub fn expanded_bytes(file: &RuleFile) -> usize {
+    file.expanded_bytes()
+}
+
+/// Returns the evaluator that the manager shares with its thread.
+#[cfg(feature = "history")]
+pub fn evaluator(manager: &crate::RuleManager) -> &std::sync::Arc<Evaluator> {
+    manager.evaluator()
+}
+
+/// Returns the operator and the number that an alert's values are compared with.
+pub fn threshold(rule: &Rule) -> Option<(&'static str, f64)> {
+    rule.query().threshold()
+}

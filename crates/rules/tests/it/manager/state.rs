@@ -1,0 +1,192 @@
+//! The state file, which keeps alerts and silences across restarts.
+
+use super::*;
+
+/// A file's place, where there is none.
+pub fn place(name: &str) -> PathBuf {
+    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
+    let path = folder.join(format!("state-{name}-{}", std::process::id()));
+    let _ = std::fs::remove_dir_all(&path);
+    for end in ["", ".new", ".damaged"] {
+        let _ = std::fs::remove_file(format!("{}{end}", path.display()));
+    }
+    path
+}
+
+fn silence(value: &str, until: u64) -> Silence {
+    Silence {
+        matchers: vec![Matcher::new("alertname", MatchOp::Equal, value).unwrap()],
+        starts_ms: 0,
+        ends_ms: until as i64 * 1_000,
+        created_by: "a test".to_owned(),
+        comment: "none".to_owned(),
+    }
+}
+
+#[test]
+fn alerts_and_silences_survive_a_restart() {
+    let path = place("restart");
+    let in_file = |path: &PathBuf| RuleManager::builder().file(file(HIGH)).state_file(path);
+    let host = Host::new();
+    let manager = host.start(in_file(&path));
+    let found = manager.saved_state().unwrap();
+    assert_eq!((found.restored.alerts, &found.damaged), (0, &None));
+    manager.silence(silence("Held", START + 100)).unwrap();
+    assert!(manager.silence(silence("", START)).is_err(), "it would cover all");
+    (0..2).for_each(|_| host.step(6.0));
+    // Not stopped: killed, for all that the copy knows.
+    let copy = place("copy");
+    std::fs::copy(&path, &copy).unwrap();
+    let builder = || in_file(&copy);
+    let host = Host::at(START + 60);
+    let manager = host.start(builder());
+    let restored = manager.saved_state().unwrap().restored;
+    assert_eq!((restored.alerts, restored.silences), (2, 1));
+    let seen: Vec<_> = (0..4)
+        .flat_map(|_| {
+            host.step(6.0);
+            host.seen.take()
+        })
+        .collect();
+    // It goes on firing without a word. The other had begun to hold when the file was written, and nothing changed since.
+    assert_eq!(seen, changes(&[(63, "Held", Firing)]));
+    assert!(manager.read(|rules| {
+        let mut held = rules.alerts().filter(|(_, rule, _)| *rule == "Held");
+        held.all(|(_, _, alert)| rules.is_silenced(alert, (START as i64 + 63) * 1_000))
+    }));
+    assert!(manager.unsilence(1) && !manager.unsilence(1));
+    drop(manager);
+    let host = Host::at(START + 70);
+    let restored = host.start(builder()).saved_state().unwrap().restored;
+    assert_eq!((restored.alerts, restored.silences), (2, 0));
+}
+
+#[test]
+fn a_damaged_state_is_set_aside_and_what_is_none_is_not_touched() {
+    let host = Host::new();
+    let builder = |path: &PathBuf| RuleManager::builder().file(file(HIGH)).state_file(path);
+    let path = place("damaged");
+    drop(host.start(builder(&path)));
+    let whole = std::fs::read(&path).unwrap();
+    // After a loss of power, or of a part of the disk.
+    let cuts = (0..whole.len()).step_by(7).map(|len| whole[..len].to_vec());
+    for bytes in cuts.chain([vec![0; 100]]) {
+        std::fs::write(&path, &bytes).unwrap();
+        let manager = host.start(builder(&path));
+        let damaged = manager.saved_state().unwrap().damaged.as_ref().unwrap();
+        assert!(damaged.contains("state-damaged") && damaged.contains(".damaged"), "{damaged}");
+        assert_eq!(std::fs::read(format!("{}.damaged", path.display())).unwrap(), bytes);
+        host.step(6.0);
+        assert!(host.seen.take().len() >= 3, "alerts go on");
+        drop(manager);
+        assert!(host.start(builder(&path)).saved_state().unwrap().damaged.is_none());
+        host.seen.take();
+    }
+    let refused = |builder: RuleManagerBuilder, why: &str| {
+        let error = builder.start(&host.engine, &host.history).unwrap_err().to_string();
+        assert!(error.contains(why), "{error}");
+    };
+    for foreign in ["root:x:0:0:root:/root:/bin/sh\n", "{\"format\":\"other\"}"] {
+        std::fs::write(&path, foreign).unwrap();
+        refused(builder(&path), "is not a rule state file");
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), foreign);
+    }
+    let later = "{\"format\":\"tachometer-rules\",\"version\":2,\"state\":[]}";
+    std::fs::write(&path, later).unwrap();
+    refused(builder(&path), "unsupported format version");
+    assert_eq!(std::fs::read_to_string(&path).unwrap(), later);
+    refused(builder(&PathBuf::from("/")), "is not a regular file");
+}
+
+/// All that is there, a file in place of the folder, and a disk that lets nothing grow.
+#[test]
+fn without_its_disk_the_state_is_in_memory_until_it_is_back() {
+    let folder = place("disk");
+    let path = folder.join("state");
+    let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
+    let host = Host::new();
+    std::fs::write(&folder, "no folder").unwrap();
+    let manager = host.start(builder());
+    manager.silence(silence("Held", START + 100)).unwrap();
+    host.step(6.0);
+    assert_eq!(host.seen.take().len(), 3, "alerts go on");
+    let trouble = manager.state_trouble().unwrap();
+    assert!(trouble.contains("Not a directory"), "{trouble}");
+    let stats = || Responder::new(&host.engine).unwrap().respond("GET", "/stats", []);
+    let stats = || String::from_utf8(stats().body().to_vec()).unwrap();
+    let said = r#"{"what":"the rule state","reason":"Not a directory"#;
+    assert!(stats().contains(said), "{}", stats());
+    std::fs::remove_file(&folder).unwrap();
+    host.step(6.0);
+    assert!(manager.state_trouble().unwrap().contains("the parent directory does not exist"));
+    std::fs::create_dir(&folder).unwrap();
+    host.step(6.0);
+    assert_eq!(manager.state_trouble(), None);
+    // Full: what is written next to it goes nowhere.
+    let new = folder.join("state.new");
+    std::os::unix::fs::symlink("/dev/full", &new).unwrap();
+    manager.unsilence(7);
+    host.step(6.0);
+    let trouble = manager.state_trouble().unwrap();
+    assert!(trouble.contains("the disk is full"), "{trouble}");
+    std::fs::remove_file(&new).unwrap();
+    drop(manager);
+    let restored = host.start(builder()).saved_state().unwrap().restored;
+    assert_eq!((restored.alerts, restored.silences), (2, 1));
+}
+
+#[test]
+fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
+    // In the other process.
+    if let Ok(path) = std::env::var("TACHOMETER_TEST_STATE") {
+        let host = Host::new();
+        let manager = host.start(RuleManager::builder().file(file(HIGH)).state_file(path));
+        let trouble = manager.state_trouble().unwrap();
+        manager.silence(silence("AtOnce", START + 100)).unwrap();
+        (0..3).for_each(|_| host.step(6.0));
+        return println!("it says: {trouble}");
+    }
+    let path = place("owned");
+    let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
+    let host = Host::new();
+    let first = host.start(builder());
+    first.silence(silence("Held", START + 100)).unwrap();
+    host.step(6.0);
+    let other =
+        test_support::process::this_test().env("TACHOMETER_TEST_STATE", &path).output().unwrap();
+    let said = String::from_utf8_lossy(&other.stdout);
+    let owner = format!("it says: process {} is writing to the file", std::process::id());
+    assert!(other.status.success() && said.contains(&owner), "{other:?}");
+    let errors = String::from_utf8_lossy(&other.stderr);
+    assert_eq!(errors.matches("stays in memory").count(), 1, "{errors}");
+    // One that begins before the first has ended has its silence in the end.
+    let second = host.start(builder());
+    assert!(
+        second.state_trouble().is_some() && second.saved_state().unwrap().restored.silences == 0
+    );
+    second.silence(silence("AtOnce", START + 100)).unwrap();
+    drop(first);
+    (0..2).for_each(|_| host.step(6.0));
+    assert_eq!(second.state_trouble(), None);
+    let silenced = second.read(|rules| {
+        let all =
+            rules.silences().map(|(number, one)| (number, one.matchers[0].value().to_owned()));
+        all.collect::<Vec<_>>()
+    });
+    assert_eq!(silenced, [(1, "AtOnce".to_owned()), (2, "Held".to_owned())]);
+}
+
+#[test]
+fn a_state_file_with_a_byte_order_mark_is_restored() {
+    let path = place("marked");
+    let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
+    let host = Host::new();
+    let manager = host.start(builder());
+    manager.silence(silence("Held", START + 100)).unwrap();
+    (0..2).for_each(|_| host.step(6.0));
+    drop(manager);
+    let text = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, format!("\u{feff}{}\r\n", text.trim_end())).unwrap();
+    let saved = host.start(builder()).saved_state().unwrap().clone();
+    assert_eq!((saved.restored.alerts, saved.restored.silences, saved.damaged), (2, 1, None));
+}
