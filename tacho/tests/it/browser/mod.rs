@@ -1,7 +1,7 @@
 //! The live page in a real Chromium, over a real cluster whose leaders are killed: by itself, and with a Prometheus that answers its
 //! queries.
 //!
-//! With `PAGE_SCREENSHOTS=FOLDER` the pictures of `docs/` are taken there on the way.
+//! With `PAGE_SCREENSHOTS=FOLDER`, the tests save screenshots in that directory.
 
 mod backend;
 mod driver;
