@@ -38,6 +38,8 @@ pub(crate) struct Evaluation<'a> {
     /// Of the selector that is evaluated; and whether a histogram was left out.
     pub(crate) needs: Needs,
     pub(crate) has_left_out: bool,
+    /// For each step, the only quantile that is needed of the histograms that the next range function returns.
+    pub(crate) quantiles: Option<Vec<f64>>,
     /// What it takes is counted there.
     pub(crate) request: Rc<Request>,
     deadline: Duration,
@@ -66,6 +68,7 @@ impl<'a> Evaluation<'a> {
             is_range: end_ms.is_some(),
             needs: Needs::All,
             has_left_out: false,
+            quantiles: None,
             request: request.clone(),
             deadline: settings.deadline(),
             work: 0,

@@ -82,6 +82,10 @@ impl Track {
 
     /// The column of a closed block.
     pub(super) fn closed(&self, block: u32) -> Option<&Chunk> {
+        // Most queries read the newest block, and searching for it would miss the CPU's cache.
+        if !self.head.is_empty() && self.head.block <= block {
+            return None;
+        }
         let chunk = self.chunks.get(self.chunks.partition_point(|chunk| chunk.last < block));
         chunk.filter(|chunk| chunk.first <= block)
     }

@@ -55,6 +55,13 @@ impl Distribution {
         (lower + (upper - lower) * part).exp2().copysign(bucket.upper + bucket.lower)
     }
 
+    /// A histogram of one value that has the same `q`-quantile, unless that is zero, NaN or infinite, or NaN was observed.
+    pub(crate) fn only_quantile(&self, q: f64, is_even: bool) -> Option<Distribution> {
+        let value = self.quantile_if(q, is_even);
+        let bucket = Bucket { lower: value, upper: value, count: 1.0 };
+        (value.is_normal() && !self.sum.is_nan()).then(|| Distribution::new(1.0, value, vec![bucket]))
+    }
+
     /// Whether it counts values that are in no bucket, as only NaN is.
     pub(crate) fn has_nan(&self) -> bool {
         let found = self.buckets.iter().map(|bucket| bucket.count);

@@ -8,7 +8,7 @@ use super::super::labels::{BUCKET_BOUND, Labels};
 use super::super::plan::Node;
 use super::super::value::{Line, Point, Points, Sample, assemble, grouped};
 use super::label::text;
-use super::numbers;
+use super::{Function, Rule, numbers};
 use tachometer_engine::naming::canonical_bound;
 
 /// One bucket of a classic histogram: the count of values up to its bound.
@@ -150,6 +150,10 @@ impl Histograms {
 /// `histogram_quantile`
 pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
     let q = evaluation.scalar(&args[0])?;
+    // This avoids holding the buckets of every series at every step at once.
+    if matches!(args[1].bare(), Node::Call(_, Function { rule: Rule::Range(_), .. }, _)) {
+        evaluation.quantiles = Some(q.clone());
+    }
     let histograms = Histograms::of(evaluation, &args[1])?;
     histograms.quantiles(evaluation, (&q, &args[0]), args[1].at())
 }

@@ -195,6 +195,7 @@ pub(crate) fn call(
     args: &[Node],
     at: u32,
 ) -> Result<Vec<Line>> {
+    let quantiles = evaluation.quantiles.take();
     let is_range = |arg: &&Node| matches!(arg.bare(), Node::Matrix(..) | Node::Subquery(_));
     let Some(matrix) = args.iter().find(is_range) else {
         return Err(QueryError::invalid("expected a range vector"));
@@ -226,7 +227,12 @@ pub(crate) fn call(
             if !window.floats.is_empty() {
                 (function.check)(parameters)?;
             }
-            if let Some(value) = function.value(&window, ends) {
+            if let Some(mut value) = function.value(&window, ends) {
+                if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
+                    && let Some(small) = histogram.only_quantile(quantiles[step], window.span.as_in_2)
+                {
+                    *histogram = Arc::new(small);
+                }
                 evaluation.request.take(value.bytes())?;
                 evaluation.push(&mut points, step, value)?;
             }

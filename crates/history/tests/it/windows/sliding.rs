@@ -1,7 +1,7 @@
 //! A histogram's window is updated from its previous evaluation, which must give the same result as reading all of its rows.
 
 use std::time::Duration;
-use tachometer::query::{Query, Settings};
+use tachometer::query::{Context, Query, Settings};
 use tachometer::{History, ManualClock, Registry};
 use test_support::by_hand_with;
 
@@ -27,4 +27,32 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
             assert_eq!(moved, evaluate(&fresh).unwrap(), "at second {second}");
         }
     }
+}
+
+#[test]
+fn a_quantile_of_rates_does_not_hold_all_of_their_buckets() {
+    let (registry, start) = (Registry::new(), 1_700_000_000);
+    let clock = ManualClock::at(Duration::from_secs(start));
+    let engine = by_hand_with(&registry, &clock);
+    let sizes = registry.metric("sizes", "Sizes.").histogram().unwrap();
+    let history = History::builder().start(&engine).unwrap();
+    for second in 0..300 {
+        (0..200).for_each(|index| sizes.record(index * index + second));
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    }
+    let span = ((start + 20) as i64 * 1_000, (start + 300) as i64 * 1_000);
+    let evaluate = |text: &str, bytes| {
+        let context = Context::new(Settings::default()).max_bytes(bytes);
+        Query::parse(text).unwrap().range_in(&history, span, 1_000, &context)
+    };
+    for q in ["0", "0.3", "0.99", "1", "2", "NaN", "time() % 10 / 10"] {
+        // Multiplying by one makes the evaluator keep the whole histograms.
+        let whole = format!("histogram_quantile({q}, rate(sizes[10s]) * 1)");
+        let direct = format!("histogram_quantile({q}, rate(sizes[10s]))");
+        let [whole, direct] = [whole, direct].map(|text| evaluate(&text, usize::MAX).unwrap());
+        assert_eq!(format!("{direct:?}"), format!("{whole:?}"), "{q}");
+    }
+    assert!(evaluate("histogram_quantile(0.9, rate(sizes[10s]) * 1)", 1 << 20).is_err());
+    assert!(evaluate("histogram_quantile(0.9, rate(sizes[10s]))", 1 << 20).is_ok());
 }
