@@ -66,7 +66,7 @@ pub const HTTP_QUERY_GRACE: Duration = Duration::from_secs(30);
 /// The number of threads per HTTP listener that forward queries to a backend. They spend most of
 /// their time waiting.
 pub const HTTP_BACKEND_THREADS: usize = 8;
-/// The timeout for an idle connection to a query backend.
+/// The timeout for an idle connection to a query backend or another HTTP server.
 pub const BACKEND_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The longest time range, in milliseconds, that is fetched from a query backend for local
 /// evaluation: ten years.

@@ -2,9 +2,7 @@
 
 use std::fmt;
 use std::io::{self, ErrorKind};
-
-/// The maximum number of characters of a server's text that an error shows.
-const SHOWN: usize = 512;
+use tachometer_limits::MAX_NOTIFY_MESSAGE_BYTES;
 
 /// Why a request got no response.
 #[derive(Clone, Debug)]
@@ -90,6 +88,20 @@ impl std::error::Error for Failure {}
 
 /// Shortens and escapes a server's text so that it fits on one line of a log.
 pub fn shown(text: &str) -> String {
-    let short: String = text.trim().chars().take(SHOWN).collect();
+    let text = text.trim();
+    let end = (0..=MAX_NOTIFY_MESSAGE_BYTES).rfind(|end| text.is_char_boundary(*end));
+    let short = &text[..end.unwrap_or(0)];
     short.escape_debug().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_message_is_cut_at_a_character_boundary() {
+        assert_eq!(shown(" no\nsuch tenant "), "no\\nsuch tenant");
+        let long = format!("x{}", "é".repeat(MAX_NOTIFY_MESSAGE_BYTES));
+        assert_eq!(shown(&long), long[..MAX_NOTIFY_MESSAGE_BYTES - 1]);
+    }
 }

@@ -28,7 +28,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_input::read_at_most;
-use tachometer_limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES};
+use tachometer_limits::{
+    BACKEND_IDLE_TIMEOUT, MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES,
+};
 use transport::{NoResolver, Route};
 use ureq::{Agent, Body};
 
@@ -123,7 +125,7 @@ impl Client {
             .proxy(None)
             .user_agent(concat!("tachometer/", env!("CARGO_PKG_VERSION")));
         let config = match keep_alive {
-            true => config,
+            true => config.max_idle_age(BACKEND_IDLE_TIMEOUT),
             false => config
                 .max_idle_connections(0)
                 .max_idle_connections_per_host(0)

@@ -59,7 +59,8 @@ impl Distribution {
     pub(crate) fn only_quantile(&self, q: f64, is_even: bool) -> Option<Distribution> {
         let value = self.quantile_if(q, is_even);
         let bucket = Bucket { lower: value, upper: value, count: 1.0 };
-        (value.is_normal() && !self.sum.is_nan()).then(|| Distribution::new(1.0, value, vec![bucket]))
+        (value.is_normal() && !self.sum.is_nan())
+            .then(|| Distribution::new(1.0, value, vec![bucket]))
     }
 
     /// Whether it counts values that are in no bucket, as only NaN is.

@@ -229,7 +229,8 @@ pub(crate) fn call(
             }
             if let Some(mut value) = function.value(&window, ends) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
-                    && let Some(small) = histogram.only_quantile(quantiles[step], window.span.as_in_2)
+                    && let Some(small) =
+                        histogram.only_quantile(quantiles[step], window.span.as_in_2)
                 {
                     *histogram = Arc::new(small);
                 }
