@@ -1,8 +1,10 @@
 //! Many Raft groups in one process, with default settings, a history and the shipped rules.
 //!
-//! `cargo bench --features history,rules --bench groups` measures everything. Arguments select one measurement:
+//! `cargo bench --features health,page --bench groups` measures everything. Arguments select one measurement:
 //!
 //! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
+//! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium shows the dashboard.
+//! - `scrape GROUPS`: the size of `/metrics`, with and without `sum_over`.
 //! - `open GROUPS SECONDS`: the CPU time to open a history directory and replay the rules, as `tacho open` does.
 //!
 //! Each measurement runs in a fresh process. The clock is manual, so snapshots, the history and the rules all run inside
@@ -12,13 +14,15 @@
 
 use std::error::Error;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc};
+use tachometer::query::Settings;
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
-use tachometer::{Engine, History, ManualClock, Registry};
-use test_support::process::cpu_time;
+use tachometer::{Engine, Health, History, Listener, ManualClock, Registry};
+use test_support::loopback::wait_until;
+use test_support::process::{cpu_time, signal};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
@@ -31,11 +35,18 @@ fn main() -> Result {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
-            let all =
-                [["watch", "1000", "1200"], ["watch", "10000", "400"], ["open", "1000", "660"]];
-            all.into_iter().try_for_each(|args| in_fresh_process(&args))
+            let all: [&[&str]; 5] = [
+                &["watch", "1000", "1200"],
+                &["watch", "10000", "400"],
+                &["dashboard", "1000", "400"],
+                &["scrape", "1000"],
+                &["open", "1000", "660"],
+            ];
+            all.into_iter().try_for_each(in_fresh_process)
         }
         ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?),
+        ["dashboard", groups, seconds] => dashboard(groups.parse()?, seconds.parse()?),
+        ["scrape", groups] => scrape(groups.parse()?),
         ["open", groups, seconds] => {
             let name = format!("tachometer-groups-{}", std::process::id());
             let directory = std::env::temp_dir().join(name);
@@ -49,7 +60,7 @@ fn main() -> Result {
             write(groups.parse()?, seconds.parse()?, Path::new(path))
         }
         ["read", groups, path] => open(groups.parse()?, Path::new(path)),
-        _ => Err("usage: groups [watch|open GROUPS SECONDS]".into()),
+        _ => Err("usage: groups [watch|dashboard|open GROUPS SECONDS | scrape GROUPS]".into()),
     }
 }
 
@@ -184,6 +195,79 @@ fn watch(groups: usize, seconds: u64) -> Result {
         share("tachometer_history_append_seconds")?,
         share("tachometer_rule_evaluation_duration_seconds")?
     );
+    Ok(())
+}
+
+fn dashboard(groups: usize, seconds: u64) -> Result {
+    const LOADING: u64 = 15;
+    const MEASURED: u64 = 60;
+    let mut node = Node::start(groups)?;
+    let history = History::builder().start(&node.engine)?;
+    let health = Health::builder().start(&node.engine)?;
+    let manager = RuleManager::builder().file(shipped_rules()?).observer(Arc::new(health.clone()));
+    let manager = manager.start(&node.engine, &history)?;
+    let settings = Settings { clock: Arc::new(node.clock.clone()), ..Settings::default() };
+    let listener =
+        Listener::builder().query(manager.source(), settings).rules(&manager).health(&health);
+    let listener = listener.bind(&node.engine, "127.0.0.1:0")?;
+    for second in 1..=seconds {
+        node.second(second);
+    }
+
+    let profile = std::env::temp_dir().join(format!("tachometer-groups-{}", std::process::id()));
+    let flags = "--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking \
+                 --disable-component-update --disable-sync --window-size=1440,900 --remote-debugging-port=0";
+    // SAFETY: `geteuid` has no preconditions.
+    let is_root = unsafe { libc::geteuid() } == 0;
+    let mut browser = Command::new("chromium")
+        .args(flags.split_whitespace().chain(is_root.then_some("--no-sandbox")))
+        .arg(format!("--user-data-dir={}", profile.display()))
+        .arg(format!("http://{}/", listener.local_addr()))
+        .stderr(Stdio::null())
+        .spawn()
+        .map_err(|error| format!("cannot run chromium: {error}"))?;
+    let (mut snapshots, mut serving) = (Duration::ZERO, Duration::ZERO);
+    for second in 1..=LOADING + MEASURED {
+        let began = Instant::now();
+        let snapshot = node.second(seconds + second);
+        let before = cpu_time();
+        std::thread::sleep(Duration::from_secs(1).saturating_sub(began.elapsed()));
+        if second > LOADING {
+            snapshots += snapshot;
+            serving += cpu_time() - before;
+        }
+    }
+    signal(&browser, libc::SIGTERM);
+    browser.wait()?;
+    wait_until("Chromium's processes stop writing", || std::fs::remove_dir_all(&profile).is_ok());
+
+    check(&manager, groups)?;
+    let queries = [("path", "/api/v1"), ("code", "200")];
+    let snapshot = node.engine.snapshot();
+    if snapshot.counter_with("tachometer_http_requests_total", &queries)? == 0 {
+        return Err("the dashboard sent no query".into());
+    }
+    let share = |time: Duration| 100.0 * time.as_secs_f64() / MEASURED as f64;
+    println!("{groups} groups with one dashboard, for {MEASURED} s after {} s", seconds + LOADING);
+    println!(
+        "  CPU time: {:.1} % of a core, of which {:.1} % between snapshots, for the dashboard",
+        share(snapshots + serving),
+        share(serving)
+    );
+    Ok(())
+}
+
+fn scrape(groups: usize) -> Result {
+    let mut node = Node::start(groups)?;
+    for second in 1..=60 {
+        node.second(second);
+    }
+    let summed = Listener::builder().sum_over("group", ["raft_*"]);
+    for (name, builder) in [("all series", Listener::builder()), ("with sum_over", summed)] {
+        let response = builder.responder(&node.engine)?.respond("GET", "/metrics", []);
+        let (status, megabytes) = (response.status(), response.body().len() as f64 / 1e6);
+        println!("/metrics for {groups} groups, {name}: status {status}, {megabytes:.1} MB");
+    }
     Ok(())
 }
 
