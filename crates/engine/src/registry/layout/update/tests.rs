@@ -115,3 +115,21 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn columns_shrink_once_many_indices_are_unused() {
+    let registry = Registry::new();
+    let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
+    let engine = engine.start().unwrap();
+    let counter = |id: usize| registry.metric("a_total", "Counted.").label("id", id.to_string());
+    let mut all: Vec<_> = (0..3 * LEAST_UNUSED).map(|id| counter(id).counter().unwrap()).collect();
+    all.iter().for_each(Counter::inc);
+    engine.refresh();
+    for (kept, columns) in [(2, 3), (1, 1)] {
+        all.drain(kept * LEAST_UNUSED..).for_each(|counter| counter.unregister());
+        engine.refresh();
+        let now = engine.refresh();
+        assert_eq!(now.columns.scalars.len(), columns * LEAST_UNUSED);
+        assert_eq!((now.len(), now.counter("a_total").unwrap()), (all.len(), all.len() as u64));
+    }
+}
