@@ -75,11 +75,3 @@ pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Stragg
 pub use crate::summary::{Summary, SummarySettings};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
-
-/// The former path of the modules above, until all crates have moved.
-#[doc(hidden)]
-pub mod inside {
-    pub use crate::{
-        adapter::*, columns::*, diagnostics::*, external::*, naming::*, resources::*, runtime::*,
-    };
-}
