@@ -17,8 +17,6 @@ pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 #[derive(Default)]
 pub struct Page {
     values: ArcSwap<Values>,
-    /// Whether its series are counted in this process.
-    is_local: bool,
     is_scraped: bool,
 }
 
@@ -52,11 +50,6 @@ impl Versioned {
 crate::debug! { Page {} }
 
 impl Page {
-    /// A page for series that are counted in this process.
-    pub(crate) fn local() -> Page {
-        Page { is_local: true, ..Page::default() }
-    }
-
     /// A page for the series of a source. Its first scalar is reserved for [`SCRAPE_TIME`].
     pub fn scraped() -> Page {
         let page = Page { is_scraped: true, ..Page::default() };
@@ -128,7 +121,7 @@ pub fn exchange(
     gone: Vec<Placed>,
     come: Vec<Newcomer>,
 ) -> Vec<Result<Placed, Error>> {
-    registry.replace_foreign(&(page.clone() as _), page.is_local, (gone, come), || (), &[])
+    registry.replace_foreign(&(page.clone() as _), |_| false, (gone, come), || (), &[])
 }
 
 /// Like [`exchange`], but also replaces the page's `values`, so that no snapshot has the new values with the old
@@ -142,5 +135,5 @@ pub fn exchange_scraped(
     series: (Vec<Placed>, Vec<Newcomer>),
     counters: &[String],
 ) -> Vec<Result<Placed, Error>> {
-    registry.replace_foreign(&(page.clone() as _), false, series, || page.set(values), counters)
+    registry.replace_foreign(&(page.clone() as _), |_| false, series, || page.set(values), counters)
 }

@@ -178,29 +178,27 @@ fn put_scalars(update: &mut Update<'_>, family: &CollectedFamily, form: Form, om
     let totals = (total("_sum", Kind::Gauge), total("_count", Kind::Counter));
     for (labels, value) in &family.series {
         let with = |name: &str, value| [&labels[..], &[(name.to_owned(), value)]].concat();
-        let (sum, count) = match value {
-            CollectedValue::Counter(value) => {
-                update.scalar(&counter, labels, *value);
-                continue;
-            }
-            CollectedValue::Gauge(value) => {
-                update.scalar(&gauge, labels, *value);
-                continue;
-            }
+        let put_totals = |update: &mut Update<'_>, sum: f64, count: u64| {
+            update.scalar(&totals.0, labels, sum);
+            update.scalar(&totals.1, labels, count as f64);
+        };
+        match value {
+            CollectedValue::Counter(value) => update.scalar(&counter, labels, *value),
+            CollectedValue::Gauge(value) => update.scalar(&gauge, labels, *value),
             CollectedValue::Histogram { buckets, sum, count } => {
-                for &(bound, below) in buckets.iter().chain([&(f64::INFINITY, *count)]) {
-                    update.scalar(&bucket, &with("le", canonical_bound(bound)), below as f64);
-                }
-                (*sum, *count)
+                update.split(&family.name, labels, |update| {
+                    for &(bound, below) in buckets.iter().chain([&(f64::INFINITY, *count)]) {
+                        update.scalar(&bucket, &with("le", canonical_bound(bound)), below as f64);
+                    }
+                    put_totals(update, *sum, *count);
+                });
             }
             CollectedValue::Summary { quantiles, sum, count } => {
                 for (q, value) in quantiles {
                     update.scalar(&quantile, &with("quantile", q.to_string()), *value);
                 }
-                (*sum, *count)
+                put_totals(update, *sum, *count);
             }
-        };
-        update.scalar(&totals.0, labels, sum);
-        update.scalar(&totals.1, labels, count as f64);
+        }
     }
 }

@@ -1,6 +1,5 @@
 //! Keeps track of which collected series exist and where their values are on the page.
 
-use crate::external::exchange;
 use crate::page::{Page, Values, Versioned};
 use crate::registry::outside::{Newcomer, Place, Placed};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, WeakRegistry};
@@ -34,6 +33,10 @@ pub(super) struct Update<'a> {
     table: &'a mut Table,
     values: Values,
     come: Vec<(String, Newcomer)>,
+    /// For each of them, whether its values were shown before in another form.
+    converted: Vec<bool>,
+    /// Whether the series that start now are the samples of a histogram that was shown as a whole.
+    is_splitting: bool,
     gone: Vec<Entry>,
     errors: Vec<Error>,
 }
@@ -51,7 +54,7 @@ impl Table {
     pub(super) fn new(registry: &Registry) -> Table {
         Table {
             registry: registry.downgrade(),
-            page: Arc::new(Page::local()),
+            page: Arc::default(),
             series: HashMap::new(),
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),
@@ -61,7 +64,8 @@ impl Table {
     pub(super) fn begin(&mut self) -> Update<'_> {
         self.series.values_mut().for_each(|entry| entry.is_current = false);
         let values = Values::clone(&self.page.values());
-        Update { table: self, values, come: Vec::new(), gone: Vec::new(), errors: Vec::new() }
+        let (come, converted, gone, errors) = Default::default();
+        Update { table: self, values, come, converted, is_splitting: false, gone, errors }
     }
 
     pub(super) fn registry(&self) -> Option<Registry> {
@@ -106,6 +110,14 @@ impl Update<'_> {
         }
         let at = store(&mut self.table.free_scalars, &mut self.values.scalars, value);
         self.start(key, definition, labels, Place::Scalar(at));
+    }
+
+    /// Calls `put` to set the samples of the histogram `name` as separate series.
+    pub(super) fn split(&mut self, name: &str, labels: &Pairs, put: impl FnOnce(&mut Self)) {
+        let whole = self.table.series.get(&key(name, labels));
+        self.is_splitting = whole.is_some_and(|entry| entry.definition.kind == Kind::Histogram);
+        put(self);
+        self.is_splitting = false;
     }
 
     /// The last value of a histogram, if it has the same definition.
@@ -164,21 +176,25 @@ impl Update<'_> {
 
     fn start(&mut self, key: String, definition: &Definition, labels: &Pairs, place: Place) {
         let entry = Entry { definition: definition.clone(), place, placed: None, is_current: true };
-        self.gone.extend(self.table.series.insert(key.clone(), entry));
+        let replaced = self.table.series.insert(key.clone(), entry);
+        let is_redefined = replaced.as_ref().is_some_and(|old| old.definition != *definition);
+        self.converted.push(is_redefined || self.is_splitting);
+        self.gone.extend(replaced);
         let (definition, labels) = (definition.clone(), labels.to_vec());
         self.come.push((key, Newcomer { definition, labels, place }));
     }
 
     /// Publishes the values, and returns an error for each series that was left out.
     pub(super) fn finish(self) -> Vec<Error> {
-        let Update { table, values, come, mut gone, mut errors } = self;
+        let Update { table, values, come, converted, mut gone, mut errors, .. } = self;
         gone.extend(table.series.extract_if(|_, entry| !entry.is_current).map(|(_, entry)| entry));
         table.page.set(values);
         let has_changed = !(gone.is_empty() && come.is_empty());
         if has_changed && let Some(registry) = table.registry.upgrade() {
             let (keys, newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();
             let ended = gone.iter_mut().filter_map(|entry| entry.placed.take()).collect();
-            let results = exchange(&registry, &table.page, ended, newcomers);
+            let (page, is_new) = (table.page.clone() as _, |at: usize| !converted[at]);
+            let results = registry.replace_foreign(&page, is_new, (ended, newcomers), || (), &[]);
             for (key, result) in keys.into_iter().zip(results) {
                 match (result, table.series.get_mut(&key)) {
                     (Ok(placed), Some(entry)) => entry.placed = Some(placed),

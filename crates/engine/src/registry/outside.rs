@@ -67,11 +67,12 @@ impl Placed {
 impl Registry {
     /// Removes the series of `gone` and adds those of `come`, between two snapshots. See [`exchange`](crate::external::exchange).
     ///
-    /// `set_values` is called between the same two snapshots, and the `counters` are then fitted to their values.
+    /// `set_values` is called between the same two snapshots, and the `counters` are then fitted to their values. `is_new`
+    /// tells by its index whether a newcomer has counted all of its values in this process since it was last absent or reset.
     pub(crate) fn replace_foreign(
         &self,
         page: &Arc<dyn Any + Send + Sync>,
-        is_local: bool,
+        is_new: impl Fn(usize) -> bool,
         (gone, come): (Vec<Placed>, Vec<Newcomer>),
         set_values: impl FnOnce(),
         counters: &[String],
@@ -91,10 +92,11 @@ impl Registry {
         gone.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
         let placed = checked
             .into_iter()
-            .map(|checked: Result<_, Error>| {
+            .enumerate()
+            .map(|(at, checked): (_, Result<_, Error>)| {
                 let (definition, labels, place) = checked?;
-                // Not a histogram, which starts again with all its values when its form changes.
-                let starts_at_zero = is_local && definition.kind == Kind::Counter;
+                let starts_at_zero =
+                    is_new(at) && matches!(definition.kind, Kind::Counter | Kind::Histogram);
                 let foreign = Foreign { page: page.clone(), place, starts_at_zero };
                 self.inner.lock().enter(definition, labels, foreign)
             })

@@ -147,7 +147,6 @@ impl Store {
                 series.seen = self.counts.generations - 1;
             }
         }
-        let in_whole_units = self.histograms_in_whole_units(&removed);
         (self.ids, self.layout) = (ids, layout.clone());
         for &(entry, id) in &added {
             if let Some(id) = id.filter(|id| *id != REFUSED) {
@@ -161,13 +160,15 @@ impl Store {
         self.leaving.retain(|&id| has_ended(&self.series, id));
         removed.retain(|&id| has_ended(&self.series, id));
         removed.iter().for_each(|&id| self.set_owns_labels(id, true));
+        let had_values = self.had_values(&removed);
         self.admission.has_ended |= !removed.is_empty();
         self.leaving.extend(removed);
 
         let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
         let origin_of = |one: &SeriesLayout, found: Option<u32>| {
-            // A histogram's first duration changes its unit, and so its key. What it had before is under the old key.
-            let had_values = in_whole_units.get(&one.identity()).copied();
+            // A histogram's first duration and a counter's first fraction change its unit, and so its key. What it had
+            // before is under the old key.
+            let had_values = had_values.get(&one.identity()).copied();
             let was_refused = found.is_some() || had_refused && one.created < since;
             if had_values.unwrap_or(was_refused) || !one.starts_at_zero() {
                 Origin::Unknown
@@ -270,15 +271,13 @@ impl Store {
         self.admission.refuses_rule_inputs = refuses_rule_inputs;
     }
 
-    /// The histograms among `ids` whose unit could become a finer one, and whether each has values.
-    fn histograms_in_whole_units(
-        &self,
-        ids: &[u32],
-    ) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
-        let whole = |series: &Series| {
-            let last = series.histogram.as_ref().filter(|last| last.unit().divisor() == 1)?;
-            Some((series.identity, !last.is_empty()))
+    /// Whether each of these series was above zero when it ended.
+    fn had_values(&self, ids: &[u32]) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
+        let has_values = |series: &Series| match &series.histogram {
+            Some(last) => !last.is_empty(),
+            None => self.values[series.place as usize] != 0,
         };
-        ids.iter().filter_map(|&id| whole(self.get(id)?)).collect()
+        let all = ids.iter().filter_map(|&id| self.get(id));
+        all.map(|series| (series.identity, has_values(series))).collect()
     }
 }

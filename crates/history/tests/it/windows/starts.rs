@@ -141,6 +141,56 @@ fn a_collected_counter_counts_from_zero() {
 }
 
 #[test]
+fn a_histogram_with_exact_bounds_counts_from_zero() {
+    let host = Host::new();
+    let sizes =
+        host.registry.metric("size", "Sizes.").float_histogram_family(&["kind"], &[1.0, 5.0]);
+    let (sizes, history) = (sizes.unwrap(), host.history());
+    host.run(5);
+    [0.5, 3.0].into_iter().for_each(|size| sizes.at(&["a"]).record(size));
+    for seconds in [1, 20] {
+        host.run(seconds);
+        let ask = |query| host.ask(&history, query);
+        assert_eq!(ask("histogram_count(increase(size[1m]))"), Some(2.0));
+        assert_eq!(ask("increase(size_sum[1m])"), Some(3.5));
+        assert_eq!(ask("increase(size_bucket{le='1.0'}[1m])"), Some(1.0));
+    }
+}
+
+#[test]
+fn a_counter_that_gets_a_fraction_is_not_counted_again() {
+    let host = Host::new();
+    let history = host.history();
+    let work = |part: &str| {
+        let scope = host.registry.scope([("part", part)]).unwrap();
+        scope.metric("work_total", "Work.").float_counter().unwrap()
+    };
+    let (first, second) = (work("a"), work("b"));
+    first.add(1_000.0);
+    second.add(1_000.0);
+    host.run(100);
+    first.add(0.5);
+    host.run(30);
+    let ask = |query| host.ask(&history, query);
+    assert_eq!(ask("round(increase(work_total{part='a'}[1m]), 0.1)"), Some(0.5));
+    assert_eq!(ask("increase(work_total{part='b'}[1m])"), Some(0.0));
+}
+
+#[test]
+fn a_histogram_that_is_split_into_its_samples_is_not_counted_again() {
+    let host = Host::new();
+    let history = host.history();
+    let size = host.registry.metric("size", "Sizes.").float_histogram(&[1.0, 5.0]).unwrap();
+    (0..100).for_each(|_| size.record(2.0));
+    host.run(100);
+    // An engine histogram cannot hold a negative value.
+    size.record(-1.0);
+    host.run(30);
+    assert_eq!(host.ask(&history, "size_count"), Some(101.0));
+    assert_eq!(host.ask(&history, "increase(size_count[1m])"), Some(0.0));
+}
+
+#[test]
 fn a_scraped_counter_shows_no_spike() {
     let host = Host::new();
     let history = host.history();
