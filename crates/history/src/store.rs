@@ -36,6 +36,9 @@ use std::time::Duration;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Gain, Gains, Layout};
 
+/// The number of series whose memory is loaded together, so that their cache misses overlap.
+pub(crate) const BATCH: usize = 16;
+
 /// Stands for a series that was refused.
 pub(crate) const REFUSED: u32 = u32::MAX;
 

@@ -217,3 +217,52 @@ fn a_column_is_read_and_counted_while_a_part_of_it_is_packed() {
     assert!(partly > 8, "{partly} generations left a column packed in part");
     assert_eq!(store.packing.len(), 0, "all is packed");
 }
+
+#[test]
+fn a_row_visits_only_the_series_that_changed() {
+    let host = Host::new();
+    let gauges: Vec<Gauge> = (0..100).map(|at| host.metric("level", at).gauge().unwrap()).collect();
+    let _size = host.metric("size", 0).histogram().unwrap();
+    let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
+    // The series whose columns have grown since their first row.
+    let visited = |store: &Store| {
+        let all = store.series.iter().flatten().filter(|series| !series.tracks[0].has_row(1));
+        let all = all.filter(|series| !series.key.definition.name.starts_with("tachometer_"));
+        all.map(|series| series.key.label("at").unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    for step in 0..100 {
+        gauges[7].set(step.into());
+        match step {
+            40 => host.metric("level", 100).gauge().unwrap().set(1.0),
+            60 => gauges[9].unregister(),
+            _ => {}
+        }
+        host.append(&mut store);
+    }
+    assert_eq!(visited(&store), ["7", "9", "100"]);
+}
+
+#[test]
+fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
+    let host = Host::new();
+    let gauges: Vec<Gauge> = (0..300).map(|at| host.metric("level", at).gauge().unwrap()).collect();
+    let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
+    for step in 0..240 {
+        gauges.iter().for_each(|one| one.set(step.into()));
+        host.append(&mut store);
+    }
+    // The limit falls just as the block has closed.
+    store.max_bytes = store.bytes() - 1;
+    store.let_go(store.axis.last().unwrap());
+    assert_eq!(store.kept(), None);
+    store.max_bytes = 64 << 20;
+    for _ in 0..70 {
+        host.append(&mut store);
+    }
+    let rows = store.rows(0, i64::MAX);
+    for series in store.series.iter().flatten().filter(|one| one.key.definition.name == "level") {
+        let mut found = Vec::new();
+        store.read(series, &rows).unwrap().scalars(|_, value| found.push(value));
+        assert_eq!(found, [Some(239f64.to_bits()); 70]);
+    }
+}

@@ -2,7 +2,7 @@
 
 use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED};
 use crate::packing::dense::{self, Dense};
-use crate::packing::pieces::Pieces;
+use crate::packing::pieces::{self, Pieces};
 use crate::packing::{numbers, plain};
 use std::ops::Range;
 use std::sync::Arc;
@@ -23,6 +23,8 @@ pub(crate) enum Body {
     Same(u64),
     /// A number for each row, not packed as a whole.
     Raw(Arc<Pieces>),
+    /// The same in one allocation, as the finest tier keeps it.
+    Pieces(Arc<[u8]>),
     /// Numbers, packed. There are most of these, and what would count who shares them is a part of their bytes.
     Packed(Box<[u8]>),
     /// A histogram's, as it grew.
@@ -123,13 +125,9 @@ impl Chunk {
         }
     }
 
-    /// Whether it waits to be packed, to the fewest bytes or not.
-    pub(crate) fn is_loose(&self, dense: bool) -> bool {
-        match &self.body {
-            Body::Raw(values) => dense || !values.is_settled(),
-            Body::Gains(_) => true,
-            _ => false,
-        }
+    /// Whether it waits to be packed.
+    pub(crate) fn is_loose(&self) -> bool {
+        matches!(self.body, Body::Raw(_) | Body::Gains(_))
     }
 
     /// About how many bytes of numbers are packed in the time that packing it takes.
@@ -163,7 +161,7 @@ impl Chunk {
     /// Packs it at once: numbers to the fewest bytes, if that is asked for; else so that nothing takes room for more.
     pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
         self.body = match &self.body {
-            Body::Raw(values) if !dense => Body::Raw(Arc::new(values.settled(floats))),
+            Body::Raw(values) if !dense => Body::Pieces(values.settled(floats)),
             Body::Raw(values) => Body::Packed(numbers::pack(&values.values(), floats).into()),
             Body::Gains(gains) => {
                 let rows = gains.rows.as_slice().to_vec();
@@ -180,7 +178,7 @@ impl Chunk {
             Body::Raw(values) => values.heap() + size_of::<Pieces>() + SHARED,
             Body::Gains(gains) | Body::Settled(gains) => gains.heap(),
             Body::Packed(bytes) => bytes.len() + ALLOCATION,
-            Body::DenseGains(bytes) => bytes.len() + SHARED,
+            Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes.len() + SHARED,
         };
         body + self.runs.heap()
     }
@@ -204,6 +202,7 @@ impl Chunk {
     pub(crate) fn values(&self) -> Vec<u64> {
         match &self.body {
             Body::Raw(values) => values.values(),
+            Body::Pieces(bytes) => pieces::values(bytes, self.runs.len()),
             Body::Packed(bytes) => numbers::unpack(bytes, self.runs.len()),
             Body::Same(value) => vec![*value; HISTORY_BLOCK_ROWS],
             _ => vec![0; HISTORY_BLOCK_ROWS],
@@ -215,6 +214,7 @@ impl Chunk {
         let value = match &self.body {
             Body::Same(value) => Some(*value),
             Body::Raw(values) => values.value(index),
+            Body::Pieces(bytes) => pieces::value(bytes, index),
             Body::Packed(bytes) => {
                 numbers::unpack_some(bytes, self.runs.len(), index + 1).get(index).copied()
             }

@@ -46,6 +46,7 @@ pub(super) fn put_gain(out: &mut Vec<u8>, buckets: &[(u32, u64)], sum: u128) {
 pub(super) struct Input<'a>(pub(super) &'a [u8]);
 
 impl<'a> Input<'a> {
+    #[inline]
     pub(super) fn byte(&mut self) -> Result<u8, &'static str> {
         let (&byte, rest) =
             self.0.split_first().ok_or("the data ends in the middle of a number")?;
@@ -53,6 +54,7 @@ impl<'a> Input<'a> {
         Ok(byte)
     }
 
+    #[inline]
     pub(super) fn take(&mut self, bytes: usize) -> Result<&'a [u8], &'static str> {
         let (taken, rest) =
             self.0.split_at_checked(bytes).ok_or("the data ends in the middle of a string")?;
@@ -78,8 +80,12 @@ impl<'a> Input<'a> {
     }
 
     /// Reads a number of up to 63 bits. Returns `None` and reads nothing if it is longer or incomplete.
-    #[inline]
+    #[inline(always)]
     fn short(&mut self) -> Option<u64> {
+        if let [byte @ 0..0x80, rest @ ..] = self.0 {
+            self.0 = rest;
+            return Some(u64::from(*byte));
+        }
         let mut value = 0;
         for (at, &byte) in self.0.iter().take(9).enumerate() {
             value |= u64::from(byte & 0x7f) << (7 * at);
@@ -91,17 +97,18 @@ impl<'a> Input<'a> {
         None
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn number(&mut self) -> Result<u64, &'static str> {
         self.short().map_or_else(|| self.wide(64).map(|value| value as u64), Ok)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn signed(&mut self) -> Result<i64, &'static str> {
         self.number().map(|value| (value >> 1) as i64 ^ -((value & 1) as i64))
     }
 
     /// How many of something follow, each of at least a byte.
+    #[inline]
     pub(super) fn count(&mut self) -> Result<usize, &'static str> {
         let count = self.number()?;
         if count > self.0.len() as u64 {
@@ -118,6 +125,7 @@ impl<'a> Input<'a> {
         std::str::from_utf8(self.take(length)?).map_err(|_| "a string is not valid UTF-8")
     }
 
+    #[inline]
     pub(super) fn float(&mut self, last: u64) -> Result<u64, &'static str> {
         let ends = self.byte()?;
         let (lead, trail) = (usize::from(ends >> 4), usize::from(ends & 15));
@@ -129,7 +137,7 @@ impl<'a> Input<'a> {
     }
 
     /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below `most`, and returns the sum.
-    #[inline]
+    #[inline(always)]
     pub(super) fn gain(
         &mut self,
         most: u32,

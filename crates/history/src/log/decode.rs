@@ -179,7 +179,7 @@ impl Decoder {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn number(&self, input: &mut Input<'_>, last: &mut i64) -> Result<usize, &'static str> {
         let number = input.signed()?.checked_add(*last + 1);
         let number = number.filter(|number| (0..self.series.len() as i64).contains(number));

@@ -76,7 +76,7 @@ pub(super) fn read_all(
     }
     opened.count_damage();
     opened.rows = replay.rows;
-    replay.finish(|tier, id, began, unknown| encoders[tier].remember(id, began, unknown));
+    replay.resume(|tier, id, began, unknown| encoders[tier].remember(id, began, unknown));
     for segment in files.iter_mut().flat_map(|tier| &mut tier.segments) {
         segment.last = store.axis.recorded(segment.last);
     }
@@ -181,7 +181,7 @@ pub(super) fn read_pieces(
         }
     }
     let rows = replay.rows;
-    replay.finish(|_, _, _, _| {});
+    replay.finish();
     progress(total, total);
     rows
 }

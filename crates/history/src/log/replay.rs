@@ -10,10 +10,11 @@
 use super::decode::{Came, Content, Names, Row};
 use super::total::{Adder, Total, decode, difference};
 use crate::column::{Base, Origin};
-use crate::store::Store;
 use crate::store::staged::State;
 use crate::store::tier::RowPlace;
 use crate::store::track::Class;
+use crate::store::{BATCH, Store};
+use std::hint::black_box;
 use std::sync::Arc;
 use tachometer_engine::columns::Gain;
 
@@ -102,12 +103,10 @@ impl<'a> Replay<'a> {
         for &(number, value) in &row.scalars {
             self.scalar(place, ids[number], Origin::Continues, value);
         }
-        for (number, bytes) in &row.gains {
-            let (id, bytes) = (ids[*number], &payload[bytes.clone()]);
-            if let Some(memory) = self.memories[tier].get_mut(id as usize) {
-                memory.total.add(bytes, &mut self.adder);
-                decode(bytes, &mut self.gain);
-                self.push(place, id, Origin::Continues);
+        for gains in row.gains.chunks(BATCH) {
+            black_box(gains.iter().fold(0, |bits, gain| bits ^ self.touch(ids[gain.0])));
+            for (number, bytes) in gains {
+                self.gained(place, ids[*number], &payload[bytes.clone()]);
             }
         }
         if place.index == 0 {
@@ -123,7 +122,10 @@ impl<'a> Replay<'a> {
         let store = &mut *self.store;
         store.definitions = self.names.definition_bytes;
         for key in row.named.drain(..) {
-            let known = store.by_key.get(&key).copied();
+            // Segments name their series in mostly the same order.
+            let next = ids.last().and_then(|id| store.get(id.checked_add(1)?));
+            let next = next.filter(|series| series.key == key).map(|series| series.place);
+            let known = next.or_else(|| store.by_key.get(&key).copied());
             let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
             if let Some(Some(series)) =
                 store.series.get_mut(id as usize).filter(|_| known.is_none())
@@ -196,6 +198,21 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Loads the places where a histogram's next gain goes. The result means nothing.
+    fn touch(&self, id: u32) -> u64 {
+        let Some(series) = self.store.get(id) else { return 0 };
+        series.tracks[self.tier].touch(true) ^ self.memories[self.tier][id as usize].total.touch()
+    }
+
+    /// Adds the encoded gain of a histogram.
+    fn gained(&mut self, row: RowPlace, id: u32, bytes: &[u8]) {
+        if let Some(memory) = self.memories[self.tier].get_mut(id as usize) {
+            memory.total.add(bytes, &mut self.adder);
+            decode(bytes, &mut self.gain);
+            self.push(row, id, Origin::Continues);
+        }
+    }
+
     /// Adds the first row of a block to the histograms, whose columns need their totals, and to the numbers whose rows the
     /// memory limit has dropped.
     fn begin_block(&mut self, row: RowPlace) {
@@ -262,15 +279,27 @@ impl<'a> Replay<'a> {
         self.store.release_slots(self.tier);
     }
 
-    /// Leaves the store as after its last generation. Calls `began` with each tier and series, and when that began.
-    pub(super) fn finish(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
+    /// Completes a store that is only read.
+    pub(super) fn finish(&mut self) {
         self.finish_tier();
-        let Replay { store, memories, shown, mut adder, .. } = self;
+        let store = &mut *self.store;
         store.counts.generations = store.tiers[0].rows;
-        for (tier, shown) in store.tiers.iter_mut().zip(&shown) {
+        for (tier, shown) in store.tiers.iter_mut().zip(&self.shown) {
             tier.shown = *shown;
             tier.changed.drain().for_each(drop);
         }
+        for series in store.series.iter_mut().flatten() {
+            let memory = self.memories[0].get(series.place as usize);
+            (series.live, series.seen) = (false, memory.map_or(0, |memory| memory.end));
+        }
+        store.forget();
+    }
+
+    /// Leaves the store as after its last generation, so that further ones can follow. Calls `began` with each tier and series,
+    /// and when that began.
+    pub(super) fn resume(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
+        self.finish();
+        let Replay { store, memories, shown, mut adder, .. } = self;
         let least = shown.iter().copied().min().unwrap_or_default();
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.place, &series.key.definition);
@@ -278,15 +307,12 @@ impl<'a> Replay<'a> {
             let mut histogram = |memory: &Memory| {
                 Arc::new(crate::total::histogram(&memory.total.get(&mut adder), definition))
             };
-            series.live = false;
             for (tier, memories) in memories.iter().enumerate() {
                 let Some(memory) = memories.get(id as usize).filter(|memory| memory.end > 0) else {
                     continue;
                 };
                 began(tier, id, memory.began, memory.unknown);
-                if tier == 0 {
-                    series.seen = memory.end;
-                } else if is_histogram && memory.end == store.tiers[tier].rows {
+                if tier > 0 && is_histogram && memory.end == store.tiers[tier].rows {
                     let more = series.tracks[tier].set_mark(Some(histogram(memory)));
                     store.columns = store.columns.saturating_add_signed(more);
                 }
@@ -300,6 +326,5 @@ impl<'a> Replay<'a> {
                 store.values[id as usize] = 0;
             }
         }
-        store.forget();
     }
 }

@@ -4,7 +4,8 @@
 //! encoded gains are collected and added up together.
 
 use super::codec::{Input, put_gain};
-use tachometer_engine::columns::Gain;
+use tachometer_engine::Precision;
+use tachometer_engine::columns::{Gain, most_ordinals};
 
 /// Gains are added up once they take this many bytes more than twice their last sum.
 const PENDING_BYTES: usize = 2 << 10;
@@ -12,8 +13,11 @@ const PENDING_BYTES: usize = 2 << 10;
 /// Decodes a gain that the decoder has validated.
 #[inline]
 pub(super) fn decode(bytes: &[u8], gain: &mut Gain) {
-    gain.buckets.clear();
-    let sum = Input(bytes).gain(u32::MAX, |ordinal, count| gain.buckets.push((ordinal, count)));
+    gain.buckets.resize(Input(bytes).count().unwrap_or_default(), (0, 0));
+    let mut buckets = gain.buckets.iter_mut();
+    let sum = Input(bytes).gain(u32::MAX, |ordinal, count| {
+        buckets.next().into_iter().for_each(|bucket| *bucket = (ordinal, count));
+    });
     gain.sum = sum.unwrap_or_default();
 }
 
@@ -66,18 +70,27 @@ impl Total {
         self.gains.extend_from_slice(gain);
     }
 
+    /// Loads the place where the next gain goes. The result means nothing.
+    pub(super) fn touch(&self) -> u64 {
+        self.gains.last().copied().unwrap_or_default().into()
+    }
+
     pub(super) fn get(&self, Adder(counts): &mut Adder) -> Gain {
         let (mut input, mut total) = (Input(&self.gains), Gain::default());
         let (mut lowest, mut end) = (usize::MAX, 0);
-        while let Ok(sum) = input.gain(u32::MAX, |ordinal, count| {
-            let at = ordinal as usize;
-            if at >= counts.len() {
-                counts.resize(at + 1, 0);
+        let counts = &mut counts[..];
+        while !input.0.is_empty() {
+            let mut ordinals = Input(input.0);
+            if let (Ok(1..), Ok(first)) = (ordinals.number(), ordinals.number()) {
+                lowest = lowest.min(first as usize);
             }
-            counts[at] = counts[at].wrapping_add(count);
-            (lowest, end) = (lowest.min(at), end.max(at + 1));
-        }) {
-            total.sum = total.sum.wrapping_add(sum);
+            let mut last = 0;
+            let sum = input.gain(counts.len() as u32, |ordinal, count| {
+                last = ordinal as usize;
+                counts[last] = counts[last].wrapping_add(count);
+            });
+            let Ok(sum) = sum else { break };
+            (total.sum, end) = (total.sum.wrapping_add(sum), end.max(last + 1));
         }
         let buckets = (lowest..end).map(|at| (at as u32, std::mem::take(&mut counts[at])));
         total.buckets.reserve(end.saturating_sub(lowest).min(self.gains.len() / 2));
@@ -87,5 +100,11 @@ impl Total {
 }
 
 /// Scratch space to add up gains: a count of zero for each ordinal.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Adder(Vec<u64>);
+
+impl Default for Adder {
+    fn default() -> Adder {
+        Adder(vec![0; most_ordinals(Precision::Three)])
+    }
+}

@@ -6,6 +6,7 @@
 use crate::column::ALLOCATION;
 use crate::limits::HISTORY_STAGED_ROWS;
 use crate::packing::numbers;
+use std::sync::Arc;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// How many numbers a piece has, and how many bytes.
@@ -70,61 +71,66 @@ impl Pieces {
         self.count += values.len() as u16;
     }
 
-    /// Whether all numbers are packed.
-    pub(crate) fn is_settled(&self) -> bool {
-        self.tail.is_empty()
-    }
-
-    /// The same, all of it packed, without room for more.
-    pub(crate) fn settled(&self, floats: bool) -> Self {
-        let mut pieces =
-            Pieces { packed: self.packed.clone(), count: self.count, tail: Vec::new() };
-        if !self.tail.is_empty() {
-            pieces.pack(&self.tail, floats);
+    /// Packs all numbers, for [`values`] and [`value`].
+    pub(crate) fn settled(&self, floats: bool) -> Arc<[u8]> {
+        if self.tail.is_empty() {
+            return self.packed[..].into();
         }
-        pieces
+        let mut last = Pieces::default();
+        last.pack(&self.tail, floats);
+        self.packed.iter().chain(&last.packed).copied().collect()
     }
 
     pub(crate) fn len(&self) -> usize {
         usize::from(self.count) + self.tail.len()
     }
 
-    /// The packed pieces, each with how many numbers it has.
-    fn pieces(&self) -> impl Iterator<Item = (usize, &[u8])> {
-        let mut rest = &*self.packed;
-        std::iter::from_fn(move || {
-            let (head, after) = rest.split_first_chunk::<HEAD>()?;
-            let [count, length] = [[head[0], head[1]], [head[2], head[3]]]
-                .map(|bytes| usize::from(u16::from_le_bytes(bytes)));
-            let (piece, after) = after.split_at(length.min(after.len()));
-            rest = after;
-            Some((count, piece))
-        })
-    }
-
     pub(crate) fn values(&self) -> Vec<u64> {
-        let mut values = Vec::with_capacity(self.len());
-        self.pieces().for_each(|(count, piece)| values.extend(numbers::unpack(piece, count)));
+        let mut values = values(&self.packed, self.len());
         values.extend_from_slice(&self.tail);
         values
     }
 
-    /// One of the numbers: no piece but its own is read.
     pub(crate) fn value(&self, index: usize) -> Option<u64> {
-        let mut before = 0;
-        for (count, piece) in self.pieces() {
-            if index < before + count {
-                return Some(numbers::unpack_from_frame(piece, index - before));
-            }
-            before += count;
+        match index.checked_sub(self.count.into()) {
+            Some(index) => self.tail.get(index).copied(),
+            None => value(&self.packed, index),
         }
-        self.tail.get(index - before).copied()
     }
 
     pub(crate) fn heap(&self) -> usize {
         let allocation = |bytes: usize| if bytes > 0 { bytes + ALLOCATION } else { 0 };
         allocation(self.packed.capacity()) + allocation(8 * self.tail.capacity())
     }
+}
+
+/// The pieces in `packed`, each with how many numbers it has.
+fn pieces(mut packed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+    std::iter::from_fn(move || {
+        let (head, after) = packed.split_first_chunk::<HEAD>()?;
+        let head = u32::from_le_bytes(*head) as usize;
+        let (piece, after) = after.split_at_checked(head >> 16)?;
+        packed = after;
+        Some((head & 0xffff, piece))
+    })
+}
+
+/// Unpacks all pieces into a vector with this `capacity`.
+pub(crate) fn values(packed: &[u8], capacity: usize) -> Vec<u64> {
+    let mut values = Vec::with_capacity(capacity);
+    pieces(packed).for_each(|(count, piece)| values.extend(numbers::unpack(piece, count)));
+    values
+}
+
+/// Returns one number, and decodes only its piece.
+pub(crate) fn value(packed: &[u8], mut index: usize) -> Option<u64> {
+    for (count, piece) in pieces(packed) {
+        if index < count {
+            return Some(numbers::unpack_from_frame(piece, index));
+        }
+        index -= count;
+    }
+    None
 }
 
 /// A piece of numbers of which nothing can be said takes eight bytes each, and less than that for its head.
@@ -174,8 +180,10 @@ mod tests {
             }
             prop_assert_eq!(pieces.values(), &expected[..]);
             let settled = pieces.settled(floats);
-            prop_assert!(settled.is_settled());
-            prop_assert_eq!((settled.len(), settled.values()), (expected.len(), expected.clone()));
+            prop_assert_eq!(super::values(&settled, 0), &expected[..]);
+            for at in 0..=expected.len() {
+                prop_assert_eq!(value(&settled, at), expected.get(at).copied());
+            }
             pieces.append(&values);
             expected.extend_from_slice(&values);
             for (at, value) in expected.iter().enumerate() {

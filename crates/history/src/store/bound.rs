@@ -183,7 +183,7 @@ impl Store {
         track.head.settle();
         grown.bytes += track.head.heap() as isize - before as isize;
         let mut work = Packing::VISIT;
-        match track.chunks.iter_mut().find(|chunk| chunk.is_loose(is_dense)) {
+        match track.chunks.iter_mut().find(|chunk| chunk.is_loose()) {
             None => (*next, *dense) = (*next + 1, None),
             Some(chunk) => {
                 let before = chunk.heap();

@@ -4,12 +4,12 @@ use crate::column::Origin;
 use crate::column::chunk::scalars_work;
 use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 use crate::log::Value;
-use crate::store::Store;
 use crate::store::bound::Packing;
 use crate::store::series::Series;
 use crate::store::staged::State;
 use crate::store::tier::RowPlace;
 use crate::store::track::{Class, Grown, touch};
+use crate::store::{BATCH, Store};
 use std::hint::black_box;
 use tachometer_engine::columns::Gains;
 
@@ -19,9 +19,6 @@ pub(super) const PACE_OF_REST: u64 = 8;
 
 /// Held histograms are added to their columns before the next row.
 const _: () = assert!(PACE_OF_REST >= HISTORY_HELD_GENERATIONS.0 as u64);
-
-/// The number of series whose memory is loaded together, so that their cache misses overlap.
-const BATCH: usize = 8;
 
 /// Staged rows take at most the memory limit divided by this number, unless there are only [`MIN_STAGED_ROWS`].
 const STAGED_DIVISOR: usize = 16;

@@ -247,7 +247,7 @@ impl Track {
     }
 
     /// Loads what a histogram's next row is appended to and, unless its gain is `told`, compared with. The result means nothing.
-    pub(super) fn touch(&self, told: bool) -> u64 {
+    pub(crate) fn touch(&self, told: bool) -> u64 {
         let mark = self.mark.as_ref().map_or(0, |mark| touch(mark, told));
         self.head.touch() ^ mark
     }

@@ -1,6 +1,6 @@
 //! A directory that is looked at: the process that writes there lives, is dead, or panics, and notices nothing.
 
-use crate::log::stand::{Folder, Life, builder, flush, seconds, segments};
+use crate::log::stand::{Folder, Life, builder, flush, points, seconds, segments};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer::query::{Query, Settings};
@@ -86,4 +86,21 @@ fn a_panic_writes_what_was_recorded_since_the_last_generation() {
     assert!(worker.join().is_err());
     // The panic hook waits only briefly for the write.
     wait_until("the last generation on disk", || work(&open(&folder.log())) == 7);
+}
+
+#[test]
+fn an_opened_history_keeps_its_memory_limit() {
+    let folder = Folder::new();
+    let mut life = Life::begin(0);
+    for at in 0..40 {
+        let wide = life.engine.registry().metric("wide", "W.").label("at", at.to_string());
+        let wide = wide.histogram().unwrap();
+        (0..40).for_each(|power| wide.record(1 << power));
+    }
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    life.steps(20);
+    drop(history);
+    let opened = History::builder().directory(folder.log()).max_bytes(128 << 10).open().unwrap();
+    assert!(opened.bytes() <= 128 << 10, "{} bytes", opened.bytes());
+    assert_eq!(points(&opened, "level").last(), Some(&(20, 200.0)));
 }
