@@ -128,6 +128,8 @@
 pub mod generate;
 #[cfg(feature = "health")]
 pub mod health;
+#[cfg(feature = "history")]
+pub mod history;
 pub mod limits;
 #[cfg(feature = "notify")]
 pub mod notify;
@@ -147,9 +149,6 @@ pub use tachometer_config as config;
 pub use tachometer_engine::declare;
 #[doc(inline)]
 pub use tachometer_facade as facade;
-#[cfg(feature = "history")]
-#[doc(inline)]
-pub use tachometer_history as history;
 #[cfg(feature = "promql")]
 pub mod query;
 #[cfg(feature = "rules")]

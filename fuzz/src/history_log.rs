@@ -5,9 +5,9 @@ use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
-use tachometer::history::outside;
 use tachometer::query::{Matcher, Series, Source};
 use tachometer::{Counter, Engine, Family, History, ManualClock, Registry};
+use tachometer_history::formats;
 
 const START: u64 = 1_700_000_000;
 /// Steps and spans, in milliseconds.
@@ -101,7 +101,7 @@ fn sound() -> &'static (Vec<Vec<u8>>, Truth) {
 
 fn read(segments: &[Vec<u8>]) -> (History, usize) {
     let segments: Vec<&[u8]> = segments.iter().map(|segment| &segment[..]).collect();
-    outside::history(&TIERS, BOUND, &segments)
+    formats::history(&TIERS, BOUND, &segments)
 }
 
 /// All series with all that they have.
@@ -130,7 +130,7 @@ fn anything(segments: &[Vec<u8>]) {
 
 /// Whether a segment's end is that of one of its rows.
 fn is_whole(segment: &[u8]) -> bool {
-    let rows = outside::payloads(segment);
+    let rows = formats::payloads(segment);
     segment.len() >= 53 && 53 + rows.iter().map(|row| 8 + row.len()).sum::<usize>() == segment.len()
 }
 
@@ -191,12 +191,12 @@ pub fn run(plan: &Plan) {
         Plan::Sealed(tiers) => {
             let segments = tiers.iter().zip(1..).map(|((finest, rows), number)| {
                 let rows: Vec<_> = rows.iter().filter(|row| !row.is_empty()).cloned().collect();
-                outside::segment(if *finest { 1_000 } else { 5_000 }, *finest, number, &rows)
+                formats::segment(if *finest { 1_000 } else { 5_000 }, *finest, number, &rows)
             });
             anything(&segments.collect::<Vec<_>>());
         }
         Plan::Forged(forgeries) => {
-            let mut logs: Vec<_> = sound().0.iter().map(|one| outside::payloads(one)).collect();
+            let mut logs: Vec<_> = sound().0.iter().map(|one| formats::payloads(one)).collect();
             for Forgery { segment, row, at, flip, more } in forgeries {
                 let count = logs.len();
                 let rows = &mut logs[usize::from(*segment) % count];
@@ -208,7 +208,7 @@ pub fn run(plan: &Plan) {
             }
             let segments = logs.iter().zip(&sound().0).zip(1..).map(|((rows, sound), number)| {
                 let finest = sound[32] == 1;
-                outside::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
+                formats::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
             });
             anything(&segments.collect::<Vec<_>>());
         }

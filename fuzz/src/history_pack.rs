@@ -3,8 +3,8 @@
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
-use tachometer::history::outside::{self, Part};
 use tachometer::limits::HISTORY_BLOCK_ROWS;
+use tachometer_history::formats::{self, Part};
 
 /// Buckets with counts, and a sum.
 #[derive(Arbitrary, Debug)]
@@ -53,7 +53,7 @@ pub fn run(plan: &Plan) {
                 placed.push((next, part(gained)));
                 next += 1;
             }
-            let packed = outside::pack(*figures, base.as_ref(), &placed, *dense);
+            let packed = formats::pack(*figures, base.as_ref(), &placed, *dense);
             let Some(mut bytes) = packed else {
                 let many = |part: &Part| part.0.iter().any(|bucket| bucket.1 > 1 << 30);
                 assert!(base.iter().chain(placed.iter().map(|row| &row.1)).any(many));
@@ -65,10 +65,10 @@ pub fn run(plan: &Plan) {
                 let (lo, hi) = (edge(placed.first()), edge(placed.get(placed.len() / 2)));
                 for rows in [lo..hi, hi..HISTORY_BLOCK_ROWS as u32, lo + 1..hi + 1] {
                     let within = placed.iter().filter(|row| rows.contains(&row.0));
-                    assert_eq!(outside::gained(*figures, &bytes, rows.clone()), added(within));
+                    assert_eq!(formats::gained(*figures, &bytes, rows.clone()), added(within));
                 }
             }
-            assert_eq!(outside::unpack(*figures, &bytes, *dense), (base, placed));
+            assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, placed));
             if let Some((at, by)) = *damage
                 && *dense
                 && !bytes.is_empty()
@@ -81,12 +81,12 @@ pub fn run(plan: &Plan) {
         Plan::Bytes { figures, bytes } => read(*figures, bytes),
         Plan::Numbers { values, floats } => {
             let values = &values[..values.len().min(HISTORY_BLOCK_ROWS)];
-            let bytes = outside::pack_numbers(values, *floats);
-            assert_eq!(outside::unpack_numbers(&bytes, values.len()), values);
+            let bytes = formats::pack_numbers(values, *floats);
+            assert_eq!(formats::unpack_numbers(&bytes, values.len()), values);
         }
         Plan::NumberBytes { bytes, count } => {
             let count = usize::from(*count);
-            assert_eq!(outside::unpack_numbers(bytes, count).len(), count);
+            assert_eq!(formats::unpack_numbers(bytes, count).len(), count);
         }
     }
 }
@@ -104,15 +104,15 @@ fn added<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
 fn part(figures: u8, gained: &Gained) -> Part {
     let near = gained.near.iter().map(|&(at, count)| (u32::from(at) * 2, u64::from(count)));
     let all: BTreeMap<u32, u64> = near.chain(gained.far).collect();
-    let buckets = outside::buckets(figures);
+    let buckets = formats::buckets(figures);
     let there = all.into_iter().filter(|&(at, count)| at < buckets && count > 0);
     (there.collect(), gained.sum)
 }
 
 fn read(figures: u8, bytes: &[u8]) {
-    let (_, rows) = outside::unpack(figures, bytes, true);
+    let (_, rows) = formats::unpack(figures, bytes, true);
     assert!(rows.iter().all(|row| (row.0 as usize) < HISTORY_BLOCK_ROWS));
     assert!(rows.is_sorted_by_key(|row| row.0));
     // Of bytes that nobody packed, segments need not add up: they only must not end in a panic.
-    outside::gained(figures, bytes, 7..HISTORY_BLOCK_ROWS as u32 - 100);
+    formats::gained(figures, bytes, 7..HISTORY_BLOCK_ROWS as u32 - 100);
 }

@@ -187,7 +187,7 @@ impl HistoryConfig {
             return Err(Problem::at(&["history", "tiers"], reason));
         }
         #[cfg(feature = "history")]
-        self.builder().checked().map_err(|error| match error {
+        tachometer_history::check(&self.builder()).map_err(|error| match error {
             Error::InvalidSetting { .. } => Problem::of(&["history"], error, &[("tier", "tiers")]),
             other => Problem::at(&["history", "tiers"], other.to_string()),
         })?;

@@ -1,4 +1,4 @@
-//! Packing and reading of bytes from outside, for tests and fuzz targets alone.
+//! The encodings of columns and of the log, for tests and fuzz targets.
 
 use crate::packing::dense::{self, Dense};
 use crate::packing::{numbers, plain};

@@ -67,8 +67,8 @@ tachometer_engine::bundle! {
     }
 }
 
-/// What the crate declares of its own metrics.
-pub fn declarations() -> Vec<Bundle> {
+/// Returns the declarations of the metrics that a history records about itself.
+pub fn own_declarations() -> Vec<Bundle> {
     vec![InMemory::declaration(), OnDisk::declaration()]
 }
 

@@ -15,8 +15,9 @@ pub(crate) mod windows;
 mod zeros;
 
 use crate::History;
-use crate::reading::{Reading, Total};
+use crate::reading::Reading;
 use crate::store::series::Series as Stored;
+use crate::total::Total;
 use joined::Joined;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,9 +5,7 @@ use crate::column::{Origin, Run};
 use crate::store::series::{Key, Series};
 use crate::store::tier::Part;
 use crate::store::{Store, Zero};
-pub(crate) use crate::total::Total;
-#[cfg(feature = "promql")]
-pub(crate) use crate::total::distribution;
+use crate::total::Total;
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;

@@ -10,6 +10,7 @@ use crate::{History, SharedStore, last};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
+#[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
 use tachometer_engine::resources::{Claim, Kept, Pace, Work, within_cgroup};
 use tachometer_engine::runtime::{Subscriber, registry_age, registry_id};
@@ -61,8 +62,8 @@ impl HistoryBuilder {
         self
     }
 
-    /// Also stores the history in a directory, so that it survives a restart. See the [module
-    /// documentation](super#on-disk).
+    /// Also stores the history in a directory, so that it survives a restart. See "On disk"
+    /// in the documentation of `tachometer::history`.
     ///
     /// The directory is created if it does not exist. Only one history in one process can use it.
     pub fn directory(mut self, path: impl Into<PathBuf>) -> Self {
@@ -195,8 +196,8 @@ impl HistoryBuilder {
         Ok(history)
     }
 
-    #[doc(hidden)]
-    pub fn checked(&self) -> Result<Vec<(i64, i64)>, Error> {
+    /// Validates the settings, and returns the step and span of each tier in milliseconds.
+    fn checked(&self) -> Result<Vec<(i64, i64)>, Error> {
         let check = |holds: bool, setting, reason: String| {
             if holds { Ok(()) } else { Err(Error::InvalidSetting { setting, reason }) }
         };
@@ -232,4 +233,13 @@ impl HistoryBuilder {
         }
         Ok(tiers.iter().map(|&(step, span)| (millis(step), millis(span))).collect())
     }
+}
+
+/// Checks the settings of a builder without starting a history.
+///
+/// # Errors
+///
+/// Returns the error that [`HistoryBuilder::start`] would return for a setting that is out of range.
+pub fn check(builder: &HistoryBuilder) -> Result<(), Error> {
+    builder.checked().map(drop)
 }

@@ -97,7 +97,7 @@ fn own_metrics_have_their_page() {
         .to_owned();
     let all = [
         tachometer_engine::runtime::own_declarations(),
-        tachometer::history::inside::own_declarations(),
+        tachometer_history::own_declarations(),
         tachometer_serve::own_declarations(),
         tachometer_push::own_declarations(),
         tachometer_source::own_declarations(),

@@ -1,6 +1,5 @@
 //! The series that rules read. The store admits them first and retains them longest.
 
-use crate::History;
 use crate::store::Store;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -68,6 +67,15 @@ pub(crate) struct Interests {
 }
 
 impl Interests {
+    /// Adds an interest for as long as the result exists.
+    pub(crate) fn add(&mut self, interest: Interest) -> Priority {
+        let owner = Arc::new(());
+        self.all.push(Arc::new(interest));
+        self.owners.push(Arc::downgrade(&owner));
+        self.has_changed = true;
+        Priority { _owner: owner }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
@@ -100,19 +108,6 @@ impl Interests {
 #[must_use = "the series lose their priority when this is dropped"]
 pub struct Priority {
     _owner: Arc<()>,
-}
-
-impl History {
-    /// Gives priority to the series of `interest`, from the next snapshot on.
-    #[doc(hidden)]
-    pub fn prioritize(&self, interest: Interest) -> Priority {
-        let owner = Arc::new(());
-        let interests = &mut self.shared.held.lock().admission.interests;
-        interests.all.push(Arc::new(interest));
-        interests.owners.push(Arc::downgrade(&owner));
-        interests.has_changed = true;
-        Priority { _owner: owner }
-    }
 }
 
 impl Store {

@@ -4,9 +4,7 @@
 //! once. A series stays as it was recorded last until it ends, or until nothing was recorded for as long as a query looks back. It is in
 //! no layout: an alert that begins or ends costs the other series nothing.
 
-use crate::History;
 use crate::column::Origin;
-use crate::held::Later;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::collections::{BTreeMap, HashMap};
@@ -81,23 +79,7 @@ impl Recorded {
 }
 
 /// A series, when it was recorded in milliseconds, and its value.
-pub(crate) type Record = (Labels, i64, Sample);
-
-impl History {
-    /// Keeps what rules recorded after the last generation. Histograms are left out, and series whose names or labels no metric of the
-    /// engine could have.
-    #[doc(hidden)]
-    pub fn record(&self, samples: &[Record]) {
-        if samples.is_empty() {
-            return;
-        }
-        let mut store = self.shared.held.lock();
-        store.record_all(samples);
-        if let Some(waiting) = &mut store.waiting {
-            waiting.later.push(Later::Recorded(samples.to_vec()));
-        }
-    }
-}
+pub type Record = (Labels, i64, Sample);
 
 impl Store {
     pub(crate) fn record_all(&mut self, samples: &[Record]) {

@@ -7,8 +7,9 @@
 use crate::column::ALLOCATION;
 use crate::column::chunk::Chunk;
 use crate::packing::plain::Cursor;
-use crate::reading::{Reading, distribution};
+use crate::reading::Reading;
 use crate::store::tier::Part;
+use crate::total::distribution;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};

@@ -28,7 +28,13 @@ fn after(integers: u64) -> (u64, f64, f64) {
     }
     let window = history.window("wait_seconds", &[], Duration::from_secs(60)).unwrap();
     let query = Query::parse("histogram_sum(wait_seconds)").unwrap();
-    let answer = query.instant(&history, history.now_ms().unwrap(), &Settings::default()).unwrap();
+    let answer = query
+        .instant(
+            &history,
+            tachometer_history::rules::now_ms(&history).unwrap(),
+            &Settings::default(),
+        )
+        .unwrap();
     let Answer::Vector(found) = &answer else { panic!("{answer:?}") };
     let [one] = &found[..] else { panic!("{answer:?}") };
     let Sample::Float(latest) = one.value else { panic!("{answer:?}") };

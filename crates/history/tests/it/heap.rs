@@ -50,7 +50,7 @@ fn a_large_query_discards_no_heap_memory() {
             engine.refresh();
         }
         // 1.2 million points: more than 16 MiB.
-        let now = history.now_ms().unwrap();
+        let now = tachometer_history::rules::now_ms(&history).unwrap();
         let query = Query::parse("depth").unwrap();
         let answer = query.range(&history, (now - 100_000, now), 10, &Settings::default()).unwrap();
         let Answer::Matrix(lines) = answer else { panic!("a range query returns a matrix") };

@@ -4,7 +4,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use tachometer::history::outside::{
+use tachometer_history::formats::{
     Part, buckets, gained, pack, pack_numbers, unpack, unpack_numbers,
 };
 

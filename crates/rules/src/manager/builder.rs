@@ -116,7 +116,7 @@ impl RuleManagerBuilder {
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
         // A history of this engine has subscribed before the manager, so that rules find the generation that they are
         // evaluated for.
-        if engine.is_running() && !history.is_of(&engine.handle()) {
+        if engine.is_running() && !tachometer_history::rules::is_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
                 reason: "the history belongs to another engine; start a history on this engine"

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber};
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
-use tachometer_history::inside::{Interest, Priority};
+use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record};
 use tachometer_query::Source;
 
 /// One evaluation, as followers receive it.
@@ -72,7 +72,7 @@ impl Subscriber for Evaluator {
     fn published(&self, snapshot: &Snapshot) {
         // The history has it already: see `Subscribers`.
         let now_ms = match &self.history {
-            Some(history) => history.now_ms(),
+            Some(history) => now_ms(history),
             None => Some(millis(snapshot.unix_time())),
         };
         let Some(now_ms) = now_ms else { return };
@@ -128,7 +128,7 @@ impl Evaluator {
         let Some(history) = &self.history else { return };
         let mut interest = Interest::default();
         selectors(&rules.groups, |matchers, back_ms| interest.add(matchers, back_ms));
-        let priority = history.prioritize(interest);
+        let priority = prioritize(history, interest);
         *self.priority.lock().unwrap_or_else(PoisonError::into_inner) = Some(priority);
         let mut recorded = self.recorded.write();
         (recorded.reach, recorded.is_in_history) = (Reach::of(&rules.groups), true);
@@ -178,7 +178,7 @@ impl Evaluator {
         });
         self.view.store(Arc::new(rules.groups.clone()));
         if let Some(history) = &self.history {
-            history.record(&evaluation.recorded);
+            record(history, &evaluation.recorded);
         }
         self.conditions.evaluated(&rules);
         for observer in &self.observers {

@@ -66,7 +66,7 @@ fn check(history: &History, what: &str) -> Vec<u64> {
 
 fn read(pieces: &[Vec<u8>]) -> (History, usize) {
     let pieces: Vec<&[u8]> = pieces.iter().map(|piece| &piece[..]).collect();
-    tachometer::history::outside::history(&TIERS, 64 << 20, &pieces)
+    tachometer_history::formats::history(&TIERS, 64 << 20, &pieces)
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn with_any_byte_flipped_nothing_is_wrong_and_it_is_told() {
 /// Rows whose checksums are right and that say nonsense: no program of ours writes them.
 #[test]
 fn rows_that_end_early_are_refused_and_others_do_no_harm() {
-    use tachometer::history::outside::{payloads, segment};
+    use tachometer_history::formats::{payloads, segment};
     let piece = small().into_iter().map(|segment| segment.1).find(|piece| is_finest(piece));
     let rows = payloads(&piece.unwrap());
     for at in [0, 1, 10] {

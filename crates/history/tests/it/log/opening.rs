@@ -89,7 +89,7 @@ fn what_rules_recorded_while_it_was_read_is_kept() {
     let (mut life, history) = reading(&folder);
     life.step();
     let labels = Labels::new([(METRIC_NAME, "kept")]);
-    history.record(&[(labels, 0, Sample::Float(7.0))]);
+    tachometer_history::rules::record(&history, &[(labels, 0, Sample::Float(7.0))]);
     life.steps(2);
     history.loaded(PATIENCE).unwrap();
     life.step();

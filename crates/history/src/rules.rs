@@ -1,0 +1,40 @@
+//! What a rule manager needs from a history, apart from queries.
+
+pub use crate::promql::interest::{Interest, Priority};
+pub use crate::promql::recorded::Record;
+
+use crate::History;
+use crate::held::Later;
+use std::sync::Arc;
+use tachometer_engine::Engine;
+
+/// Returns `true` if `history` stores the snapshots of `engine`.
+pub fn is_of(history: &History, engine: &Engine) -> bool {
+    engine.handle().shows(Arc::as_ptr(&history.shared).cast())
+}
+
+/// Returns the time of the latest snapshot in milliseconds since the Unix epoch, or `None` before the first.
+///
+/// Unlike [`History::kept`], it does not wait for the history to load.
+pub fn now_ms(history: &History) -> Option<i64> {
+    history.shared.held.lock().axis.now()
+}
+
+/// Gives priority to the series of `interest`, from the next snapshot on.
+pub fn prioritize(history: &History, interest: Interest) -> Priority {
+    history.shared.held.lock().admission.interests.add(interest)
+}
+
+/// Stores what rules recorded after the latest snapshot.
+///
+/// Histograms are left out, and so are series whose names or labels an engine would refuse.
+pub fn record(history: &History, samples: &[Record]) {
+    if samples.is_empty() {
+        return;
+    }
+    let mut store = history.shared.held.lock();
+    store.record_all(samples);
+    if let Some(waiting) = &mut store.waiting {
+        waiting.later.push(Later::Recorded(samples.to_vec()));
+    }
+}

@@ -1,0 +1,138 @@
+//! An embedded time series database that stores every snapshot of every series, in memory and
+//! optionally on disk, within a size limit.
+//!
+//! Requires the `history` feature. The listener, rules and the dashboard read from it.
+//!
+//! [`History`] receives every snapshot right after it is published, on the thread that took it. It
+//! stores numbers as (time, value) pairs, and histograms as the change in their HDR buckets since
+//! the previous snapshot. Windows of any length therefore have exact counts and sums, and quantiles
+//! within the histogram's precision. Nothing is computed as an average of averages.
+//!
+//! # Tiers
+//!
+//! By default, the history keeps a resolution of one second for 15 minutes, and of 15 seconds for
+//! 24 hours. The finest tier stores every snapshot as a row. A coarser tier stores one row per
+//! step, with the numbers from the step's last snapshot and all histogram observations made during
+//! the step. A window reads the finest tier as far back as it reaches and coarser tiers before
+//! that, without counting anything twice.
+//!
+//! # Time
+//!
+//! Timestamps are in milliseconds and come from the engine's clock, which follows the wall clock
+//! but not its jumps. Snapshots are at least a millisecond apart. A suspended process or machine
+//! leaves a gap, which is not filled (see [`Window::longest_gap`]). Data does not age during a gap
+//! longer than [`HISTORY_GAP`](crate::limits::HISTORY_GAP), so Friday's data is still there
+//! after a machine has slept through the weekend.
+//!
+//! A process can start with a clock that is behind the last rows written by the previous process.
+//! This is counted in `tachometer_history_clock_steps_total`. The last row is then treated as the
+//! present, and earlier rows are shifted by the same amount, back to a gap that is large enough to
+//! absorb the difference. Once the clock is corrected, all rows have their original times again.
+//!
+//! # Series lifetime
+//!
+//! A series ends with a staleness marker at the first snapshot that lacks it. A new series counts
+//! from zero, as does one that expired and was recreated, even between two snapshots. Updates made
+//! before the history started are not part of any window.
+//!
+//! If an upgrade changes a metric's type, unit or precision, queries still see a single series, as
+//! in Prometheus. A window uses the metric's current definition, and converts histograms to the new
+//! precision and unit.
+//!
+//! # Performance and visibility
+//!
+//! Rows are appended on the aggregator thread, after the snapshot is published. Apart from one
+//! comparison per series, the time taken is proportional to the number of series that changed; see
+//! `tachometer_history_append_seconds` and `benches/history.rs`. A window includes every snapshot
+//! that was published before it was requested. A panic while appending is caught and counted in
+//! `tachometer_callback_panics_total`.
+//!
+//! # On disk
+//!
+//! With [`HistoryBuilder::directory`], each row is also appended to a log, which the next process
+//! loads at startup. Rows that have been written survive the end of the process, including a
+//! SIGKILL at any moment. A power failure loses at most the last 5 seconds
+//! ([`HISTORY_LOG_SYNC`](crate::limits::HISTORY_LOG_SYNC)). [`History::sync`] waits until
+//! everything is synced.
+//!
+//! A panic hook takes a final snapshot and writes it, which delays the panic by at most a quarter
+//! of a second. A killed process therefore loses only the updates from its last interval, and a
+//! process that panics normally loses none. Use [`HistoryBuilder::open`] or `tacho open DIRECTORY`
+//! to inspect the data.
+//!
+//! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the
+//! background. New snapshots are added to the in-memory history in the meantime, and are written
+//! once loading has finished. Readers wait up to [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE)
+//! for loading to finish, except for query API requests, which do not wait and report that the
+//! history is still loading.
+//! [`History::loaded`] waits with a timeout of your choice.
+//!
+//! A restart appears as a gap. All series of the new process start from zero, so the increases
+//! before and after the restart add up. If a process starts a history again on the same registry,
+//! nothing is counted twice, and updates made in between are not part of any window.
+//!
+//! Corruption loses at most the rest of one file; [`History::damage`] reports its location. After
+//! the corrupt part, each series resumes from the value that it has there, so no incorrect
+//! difference is computed.
+//!
+//! A dedicated thread writes the log. If the disk is too slow or rejects writes, even if it is full
+//! or read-only from the start, rows are dropped from the log and counted, and the in-memory
+//! history keeps working. [`History::persistence`] reports the reason. Writing is retried every
+//! [`HISTORY_LOG_RETRY`](crate::limits::HISTORY_LOG_RETRY). Dropping the last clone of the
+//! history writes and syncs any pending rows.
+//!
+//! # Queries
+//!
+//! With the `promql` feature, the history is a query source. A histogram `x` can be selected by its
+//! name, as a native histogram. It can also be selected as the classic series `x_bucket`, `x_sum`
+//! and `x_count`, with the same bucket bounds as in a scrape response, so rules and dashboards for
+//! classic histograms work unchanged. As in Prometheus, one query sees a histogram in only one of
+//! the two forms: the native form if the query selects it.
+//!
+//! `rate`, `increase` and `irate` also see the zero from which a counter or histogram of this
+//! process started, so its first increments count. Scraped series, and series that were counting
+//! before the history stored them, have no such zero.
+//!
+//! Float series recorded by a `RuleManager`, including `ALERTS`, are stored like the engine's own
+//! series, starting with the next snapshot.
+//!
+//! # Limits
+//!
+//! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
+//! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
+//!
+//! Series may take two thirds of the limit, at about 500 bytes each apart from their rows. Beyond
+//! that, series that have ended are removed and further series are refused
+//! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
+//! priority: they replace other series, and keep the range that the rules read for as long as
+//! anything else can be dropped. Refused series are admitted when there is room again.
+//!
+//! Shortened retention, refused series and failed writes are logged when they start and end, and
+//! appear in health reports.
+//!
+//! Queries (feature `promql`) cache labels and histogram windows in up to an additional 1/32 of the
+//! limit, or half of it while there are rules. The caches count towards the memory budget.
+//!
+//! # Examples
+//!
+//! ```
+//! use std::time::Duration;
+//! use tachometer::{Engine, History, ManualClock, Registry, Unit};
+//! let registry = Registry::new();
+//! let latency = registry.metric("commit_latency_seconds", "Latency.").unit(Unit::Nanoseconds).histogram()?;
+//! let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+//! let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
+//! let history = History::builder().start(&engine)?;
+//! for second in 0..600 {
+//!     latency.record(1_000_000 * (1 + second / 300)); // 1 ms for five minutes, then 2 ms
+//!     clock.advance(Duration::from_secs(1));
+//!     engine.refresh();
+//! }
+//! let window = history.window("commit_latency_seconds", &[], Duration::from_secs(300))?;
+//! assert_eq!((window.count()?, window.sum()?), (300, 600_000_000));
+//! assert!(window.quantile(0.01)?.is_some_and(|p1| p1 >= 2_000_000));
+//! # Ok::<(), tachometer::Error>(())
+//! ```
+
+#[doc(inline)]
+pub use tachometer_history::{Damage, History, HistoryBuilder, Persistence, Window, WindowSeries};
