@@ -123,10 +123,10 @@ impl Collected {
         update.finish()
     }
 
-    /// Sets the final values, which `read` returns, and unregisters all series. Does nothing if the registry is gone.
-    pub(crate) fn end(&mut self, read: impl FnOnce() -> CollectedFamily) {
+    /// Publishes the states that `read` returns, in order, and unregisters all series. Does nothing if the registry is gone.
+    pub(crate) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
         if let Some(registry) = self.table.registry() {
-            self.update(&[read()]);
+            read().into_iter().for_each(|state| _ = self.update(&[state]));
             self.table.end(&registry);
         }
     }

@@ -101,6 +101,12 @@ impl Registry {
             series.map(|series| series.life.clone()).is_some_and(|life| tables.end(&life, removed))
         })
     }
+
+    /// Returns `true` if an engine takes snapshots of this registry.
+    pub(crate) fn has_engine(&self) -> bool {
+        let _setup = locks::setup();
+        self.inner.lock().running == Some(locks::forks())
+    }
 }
 
 impl HeldSlot {

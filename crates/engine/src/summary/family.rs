@@ -303,7 +303,7 @@ impl Drop for Distributions {
         let State { series, collected, .. } = &mut *self.lock();
         collected.end(|| {
             series.values_mut().for_each(|series| _ = self.update(series, self.time.get()));
-            self.read(series)
+            vec![self.read(series)]
         });
     }
 }

@@ -151,3 +151,52 @@ fn a_float_counter_can_have_a_fraction_in_only_some_scopes() {
     let lines = lines.map(|(group, value)| format!("spent_total{{group=\"{group}\"}} {value}"));
     (0..2).for_each(|_| assert_shows(&engine, &lines.each_ref().map(String::as_str)));
 }
+
+#[test]
+fn a_removed_float_series_shows_its_final_value_once() {
+    let registry = Registry::new();
+    let scope = registry.scope([("group", "a")]).unwrap();
+    let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
+    let scores =
+        scope.metric("score", "Scores.").float_histogram_family(&["shop"], &[1.0]).unwrap();
+    let record = |value: f64| {
+        spent.at(&["x"]).add(value);
+        scores.at(&["x"]).record(value);
+    };
+    let remove = || assert!(spent.remove(&["x"]) && scores.remove(&["x"]));
+
+    // Without an engine, nothing is kept.
+    record(0.5);
+    remove();
+    let engine = by_hand(&registry);
+    assert!(engine.refresh().is_empty());
+
+    let assert_totals = |sum: f64, count: u64| {
+        let totals = [("spent_total", sum), ("score_sum", sum), ("score_count", count as f64)];
+        let lines = totals.map(|(name, value)| format!("{name}{{group=\"a\",shop=\"x\"}} {value}"));
+        assert_shows(&engine, &lines.each_ref().map(String::as_str));
+    };
+    record(0.25);
+    assert_totals(0.25, 1);
+    record(0.5);
+    remove();
+    assert_totals(0.75, 2);
+    assert!(engine.refresh().is_empty());
+
+    // Those that are removed between two snapshots are added up. Their successor is a new series, although its values are higher.
+    for value in [0.25, 0.5] {
+        record(value);
+        remove();
+    }
+    [0.25, 0.5, 4.0].into_iter().for_each(record);
+    assert_totals(0.75, 2);
+    let last = engine.snapshot();
+    assert_totals(4.75, 3);
+    assert!(engine.snapshot().series().all(|series| last.same(&series).is_none()));
+
+    remove();
+    record(0.5);
+    scope.unregister();
+    assert_totals(5.25, 4);
+    assert!(engine.refresh().is_empty());
+}

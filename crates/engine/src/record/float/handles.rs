@@ -2,12 +2,13 @@
 
 use super::bounds::Bounds;
 use super::map::LabelMap;
+use super::removed::Removed;
 use super::sums::{BucketSums, FloatSum};
 use crate::Stamp;
 use crate::collected::CollectedValue;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::tell::{Level, tell};
-use std::sync::{Arc, Once, OnceLock};
+use std::sync::{Arc, Once, OnceLock, Weak};
 use std::time::Duration;
 use tachometer_kernel::{Statistic, count};
 
@@ -113,7 +114,8 @@ impl FloatMetric for FloatHistogram {}
 
 pub trait Sealed: Clone + Send + Sync + 'static {
     fn create(bounds: &Arc<Bounds>) -> Self;
-    fn read(&self) -> CollectedValue;
+    /// Returns the sum of `all`, which is not empty.
+    fn read(all: &[Self]) -> CollectedValue;
 }
 
 impl Sealed for FloatCounter {
@@ -121,8 +123,8 @@ impl Sealed for FloatCounter {
         FloatCounter(Arc::default())
     }
 
-    fn read(&self) -> CollectedValue {
-        CollectedValue::Counter(self.value())
+    fn read(all: &[Self]) -> CollectedValue {
+        CollectedValue::Counter(all.iter().map(FloatCounter::value).sum())
     }
 }
 
@@ -131,8 +133,13 @@ impl Sealed for FloatHistogram {
         FloatHistogram(Arc::new(BucketSums::new(bounds.clone())))
     }
 
-    fn read(&self) -> CollectedValue {
-        let (sum, count, buckets) = self.0.read();
+    fn read(all: &[Self]) -> CollectedValue {
+        let (mut sum, mut count, mut buckets) = all[0].0.read();
+        for more in all[1..].iter().map(|other| other.0.read()) {
+            sum += more.0;
+            count += more.1;
+            buckets.iter_mut().zip(more.2).for_each(|(bucket, more)| bucket.1 += more.1);
+        }
         CollectedValue::Histogram { buckets, sum, count }
     }
 }
@@ -160,6 +167,8 @@ pub(super) struct Series<M> {
     pub(super) bounds: Arc<Bounds>,
     pub(super) by_values: LabelMap<M>,
     pub(super) overflow: OnceLock<M>,
+    /// Gone once the family is unregistered.
+    pub(super) removed: Weak<Removed<M>>,
 }
 
 impl<M: FloatMetric> FloatFamily<M> {
@@ -171,14 +180,19 @@ impl<M: FloatMetric> FloatFamily<M> {
         self.0.by_values.get(values).unwrap_or_else(|| self.create(values))
     }
 
-    /// Removes a series, and returns whether it existed. Its handles keep working, but are no longer exported.
+    /// Removes a series, and returns whether it existed.
+    ///
+    /// The next snapshot shows its final value. Its handles keep working, but are not exported after that.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
-        self.0.by_values.remove(values)
+        match self.0.removed.upgrade() {
+            Some(removed) => removed.remove(&self.0.by_values, values),
+            None => self.0.by_values.remove(values),
+        }
     }
 
     #[cold]
     fn create(&self, values: &[impl AsRef<str>]) -> M {
-        let Series { name, width, limit, bounds, by_values, overflow } = &*self.0;
+        let Series { name, width, limit, bounds, by_values, overflow, .. } = &*self.0;
         let is_valid = values.len() == *width
             && values.iter().all(|value| value.as_ref().len() <= MAX_LABEL_VALUE_BYTES);
         // Another thread may have filled the family with this very series.

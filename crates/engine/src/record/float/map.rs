@@ -111,11 +111,16 @@ impl<M: Clone + Send + Sync + 'static> LabelMap<M> {
 
     /// Removes the handle of `values`. Returns whether there was one.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
+        self.take(values).is_some()
+    }
+
+    /// Removes and returns the handle of `values`.
+    pub(super) fn take(&self, values: &[impl AsRef<str>]) -> Option<M> {
         let values = owned(values);
         let mut members = self.members();
         let removed = members.remove(&values).inspect(|member| self.unlink(member));
         drop(members);
-        removed.is_some()
+        removed.map(|member| member.handle.clone())
     }
 
     /// Removes all handles.

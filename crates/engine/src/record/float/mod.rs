@@ -8,4 +8,5 @@ pub(crate) mod handles;
 pub(crate) mod map;
 pub(crate) mod publish;
 mod register;
+mod removed;
 pub(crate) mod sums;

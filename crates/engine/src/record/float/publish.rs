@@ -28,7 +28,7 @@ impl Publisher {
     }
 
     /// See [`Collected::end`].
-    pub(super) fn end(&mut self, read: impl FnOnce() -> CollectedFamily) {
+    pub(super) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
         self.0.get_mut().unwrap_or_else(PoisonError::into_inner).0.end(read);
     }
 }

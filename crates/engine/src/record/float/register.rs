@@ -4,6 +4,7 @@ use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatFamily, FloatHistogram, FloatMetric, Series};
 use super::map::LabelMap;
 use super::publish::Publisher;
+use super::removed::{Removed, Shown};
 use crate::adapter::{add_collector_of, attached, configured_family_limit};
 use crate::collected::{CollectedFamily, LabelPairs};
 use crate::limits::MAX_BUCKETS;
@@ -19,7 +20,8 @@ struct Registered {
     description: String,
     /// A [`FloatFamily`].
     family: Box<dyn Any + Send + Sync>,
-    read: Box<dyn Fn() -> CollectedFamily + Send + Sync>,
+    /// See [`FloatFamily::read`]. The argument is `true` for the last call.
+    read: Box<dyn Fn(bool) -> Vec<CollectedFamily> + Send + Sync>,
     publisher: Publisher,
     hooked: Once,
 }
@@ -27,7 +29,7 @@ struct Registered {
 /// This runs when the scope is unregistered.
 impl Drop for Registered {
     fn drop(&mut self) {
-        self.publisher.end(&self.read);
+        self.publisher.end(|| (self.read)(true));
     }
 }
 
@@ -94,6 +96,7 @@ impl MetricBuilder<'_> {
 
         let constant = checked_labels(self.labels, kind)?.to_vec();
         let registered = attached(registry, &format!("{}{constant:?}", definition.name), || {
+            let removed = Arc::new(Removed::new(registry.downgrade()));
             let family = FloatFamily::<M>(Arc::new(Series {
                 name: definition.name.clone(),
                 width: keys.len(),
@@ -101,18 +104,24 @@ impl MetricBuilder<'_> {
                 bounds: Arc::new(Bounds::new(bounds)),
                 by_values: LabelMap::default(),
                 overflow: OnceLock::new(),
+                removed: Arc::downgrade(&removed),
             }));
             let keys: Vec<_> = keys.iter().map(|&key| key.to_owned()).collect();
             Registered {
                 description: description.clone(),
                 family: Box::new(family.clone()),
-                read: Box::new(move || family.read(&definition.help, &constant, &keys)),
+                read: Box::new(move |is_last| {
+                    let shown = removed.next(&family.0.by_values, is_last);
+                    family.read(&shown, &definition.help, &constant, &keys)
+                }),
                 publisher: Publisher::new(registry),
                 hooked: Once::new(),
             }
         });
         registered.hooked.call_once(|| {
-            add_collector_of(registry, &registered, |it| it.publisher.publish(&[(it.read)()]));
+            add_collector_of(registry, &registered, |it| {
+                (it.read)(false).into_iter().for_each(|state| it.publisher.publish(&[state]));
+            });
         });
         let family =
             registered.family.downcast_ref().filter(|_| registered.description == description);
@@ -156,15 +165,29 @@ impl MetricBuilder<'_> {
 const OVERFLOW: &str = "overflow";
 
 impl<M: FloatMetric> FloatFamily<M> {
-    fn read(&self, help: &str, constant: &LabelPairs, keys: &[String]) -> CollectedFamily {
-        let mut series = self.0.by_values.read_all(|values, metric| {
-            let own = keys.iter().cloned().zip(values.iter().cloned());
-            (constant.iter().cloned().chain(own).collect(), metric.read())
-        });
+    /// Returns the states to publish, in order. The last one has the current values. If a series has a successor, the state before
+    /// that has neither, so that the successor is a new series.
+    fn read(
+        &self,
+        shown: &[Shown<M>],
+        help: &str,
+        constant: &LabelPairs,
+        keys: &[String],
+    ) -> Vec<CollectedFamily> {
+        let read = |one: &Shown<M>| {
+            let own = keys.iter().cloned().zip(one.values.iter().cloned());
+            (constant.iter().cloned().chain(own).collect(), M::read(&one.metrics))
+        };
+        let family =
+            |series| CollectedFamily { name: self.0.name.clone(), help: help.to_owned(), series };
+        let mut series: Vec<_> = shown.iter().filter(|one| !one.is_successor).map(read).collect();
         series.extend(self.0.overflow.get().map(|metric| {
             let own = (OVERFLOW.to_owned(), "true".to_owned());
-            ([&constant[..], &[own]].concat(), metric.read())
+            ([&constant[..], &[own]].concat(), M::read(std::slice::from_ref(metric)))
         }));
-        CollectedFamily { name: self.0.name.clone(), help: help.to_owned(), series }
+        let mut successors = shown.iter().filter(|one| one.is_successor).peekable();
+        let before = successors.peek().map(|_| series.clone());
+        series.extend(successors.map(read));
+        before.into_iter().chain([series]).map(family).collect()
     }
 }
