@@ -26,8 +26,8 @@
 //!
 //! A process can start with a clock that is behind the last rows written by the previous process.
 //! This is counted in `tachometer_history_clock_steps_total`. The last row is then treated as the
-//! present, and earlier rows are shifted by the same amount, back to a gap that is large enough to
-//! absorb the difference. Once the clock is corrected, all rows have their original times again.
+//! present, and earlier rows are shifted by the same amount. The shift stops at the most recent gap
+//! that is large enough to absorb it. Once the clock is corrected, all rows have their original times again.
 //!
 //! # Series lifetime
 //!
@@ -72,8 +72,8 @@
 //! nothing is counted twice, and updates made in between are not part of any window.
 //!
 //! Corruption loses at most the rest of one file; [`History::damage`] reports its location. After
-//! the corrupt part, each series resumes from the value that it has there, so no incorrect
-//! difference is computed.
+//! the corrupt part, each series resumes from the cumulative value that is stored in the next file,
+//! so no incorrect difference is computed.
 //!
 //! A dedicated thread writes the log. If the disk is too slow or rejects writes, even if it is full
 //! or read-only from the start, rows are dropped from the log and counted, and the in-memory
@@ -104,14 +104,15 @@
 //! Series may take two thirds of the limit, at about 500 bytes each apart from their rows. Beyond
 //! that, series that have ended are removed and further series are refused
 //! (`tachometer_history_refused_series_total`). The series that a `RuleManager`'s rules select have
-//! priority: they replace other series, and keep the range that the rules read for as long as
-//! anything else can be dropped. Refused series are admitted when there is room again.
+//! priority: they replace other series, and the time range that the rules read is dropped last.
+//! Refused series are admitted when there is space again.
 //!
 //! Shortened retention, refused series and failed writes are logged when they start and end, and
 //! appear in health reports.
 //!
-//! Queries (feature `promql`) cache labels and histogram windows in up to an additional 1/32 of the
-//! limit, or half of it while there are rules. The caches count towards the memory budget.
+//! Queries (feature `promql`) cache labels and histogram windows in additional memory: up to 1/32
+//! of the limit, or up to half of the limit while there are rules. The caches count towards the
+//! memory budget.
 //!
 //! # Examples
 //!

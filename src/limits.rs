@@ -3,7 +3,8 @@
 //! A limit at which data is dropped, or a rule cannot be evaluated, also degrades monitoring: one line is logged when that starts and
 //! one when it ends, `/health` lists it under `degraded`, and `tachometer_degradations` counts it. The application stays ready.
 //!
-//! A limit whose name starts with `DEFAULT_` can be configured. "An error" is returned to the caller and names the limit.
+//! A limit whose name starts with `DEFAULT_` can be configured. In the tables, "An error" means that the caller receives an error
+//! that names the limit.
 //!
 //! # Recording and snapshots
 //!
@@ -24,12 +25,12 @@
 //! | [`MAX_PREEMPTION`] beyond that timeout, for a thread that is waiting for a CPU | The snapshot is published as incomplete. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | The group writes its updates directly, and the cut repeats if it overlaps the group. If that keeps happening, the snapshot is incomplete. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | The others are only counted. | `tachometer_moving_shards_total` |
-//! | [`STRAGGLER_SERIES`] for the names of such threads, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread continues | Further names share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
+//! | [`STRAGGLER_SERIES`] series that name a thread which delayed a snapshot, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread resumes | Further names share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
 //! | [`CALLBACK_TIMEOUT`] for a gauge's callback or one that runs before snapshots | Snapshots continue without it, and its gauge is NaN until it returns. | `tachometer_degradations` |
-//! | [`MAX_BLOCKED_CALLBACKS`] per engine, or a quarter of that per metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
+//! | [`MAX_BLOCKED_CALLBACKS`] callbacks blocked at once in an engine, or a quarter of that in one metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
 //! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a recurring problem | Monitoring is no longer reported as degraded. | The log |
 //! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |
-//! | The system clock is behind by [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 10% slower would take days. | `tachometer_clock_off_seconds` |
+//! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 10% slower would take days. | `tachometer_clock_off_seconds` |
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Each checkpoint covers twice the time, so the ages and sizes of entries are less exact. | – |
 //!
@@ -68,7 +69,7 @@
 //! | [`HTTP_HEADER_TIMEOUT`] for receiving a request | The status is 408, and the connection is closed. | `tachometer_http_requests_total{code="408"}` |
 //! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] per connection | The connection is closed. | `tachometer_http_connections_closed_total` |
 //! | [`MAX_HTTP_FILTERS`] per scrape | The status is 400. | `tachometer_http_requests_total{code="400"}` |
-//! | [`MAX_ENDED_SUMS`] sums over a label that contain ended series | Sums without a live series are no longer exported. | `tachometer_degradations` |
+//! | [`MAX_ENDED_SUMS`] label sums that include the values of ended series | Sums without a live series are no longer exported. | `tachometer_degradations` |
 //! | [`MAX_HTTP_RENDERS`] distinct scrape responses rendered at once | Further scrapes wait for the next round. | – |
 //! | [`MAX_HTTP_PAGES`] distinct scrape responses being sent | The connections that are still reading the oldest are closed. | `tachometer_http_connections_closed_total{limit="pages"}` |
 //! | [`MAX_HTTP_ENDPOINTS`] custom endpoints | `bind` fails. | An error |
@@ -132,13 +133,13 @@
 //! | [`MAX_HELP_BYTES`] for a polled help text | The engine truncates the text. | – |
 //! | [`SOURCE_STALE_INTERVALS`] without a completed poll, or one failed poll, unless `stale_after` is set | The series of the source end. | `tachometer_source_age_seconds` |
 //! | [`MAX_MAPPING_METRICS`], [`MAX_MAPPING_STEPS`] | The JSON mapping is rejected. | An error |
-//! | [`MAX_SOURCE_MESSAGE_BYTES`] of a server's or command's message | The error shows only its beginning or its end. | – |
+//! | [`MAX_SOURCE_MESSAGE_BYTES`] of a server's or command's message | The error shows only the beginning or the end of the message. | – |
 //!
 //! # History (`history` feature)
 //!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once series take two thirds, and those that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
+//! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once the series themselves use two thirds of the limit. Series that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
 //! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
 //! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
 //! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
@@ -152,7 +153,7 @@
 //! |---|---|---|
 //! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] | The rule file is rejected. | An error |
 //! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] per expansion | The template expands to an error message. | The expanded text |
-//! | [`MAX_RULE_ALERTS`] per alerting rule | As at the group's `limit`, existing alerts stay, new ones are omitted, and the rule counts as failed. | Health, the log, `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
+//! | [`MAX_RULE_ALERTS`] per alerting rule | Existing alerts stay, new ones are omitted, and the rule counts as failed, as when a group's `limit` is exceeded. | Health, the log, `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
 //! | [`MAX_RECORDED_SERIES`] for all rules | Further series are returned to the caller, but are not kept for later rules. | Health, the log, `Rules::dropped` |
 //! | [`MAX_RECORDED_BYTES`] for all rules | The oldest recorded samples are dropped, and then new series. | Health, the log |
 //! | [`MAX_ALERT_TIME`] in an alert threshold, [`MAX_SILENCES`] | The threshold or silence is rejected. | An error |
@@ -169,10 +170,10 @@
 //!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`MAX_HEALTH_COMPONENTS`] per report | Alerts of further components count for `other`. A builder with more fails to start. | `tachometer_health_left_out{what="components"}`, the report, an error |
+//! | [`MAX_HEALTH_COMPONENTS`] per report | Alerts of further components are assigned to `other`. A builder with too many components fails to start. | `tachometer_health_left_out{what="components"}`, the report, an error |
 //! | [`MAX_HEALTH_ISSUES`] in each list of a component | The worst and oldest are listed. The others still affect the state. | `tachometer_health_left_out{what="issues"}`, the report |
 //! | [`MAX_HEALTH_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The report |
-//! | [`MAX_HEALTH_CHECKS`], [`MIN_HEALTH_INTERVAL`], [`MAX_HEALTH_NAME_BYTES`] per name of a component or check | The builder fails to start. An alert whose component has a longer name counts for `other`. | An error, the report |
+//! | [`MAX_HEALTH_CHECKS`], [`MIN_HEALTH_INTERVAL`], [`MAX_HEALTH_NAME_BYTES`] per name of a component or check | The builder fails to start. An alert whose component has a longer name is assigned to `other`. | An error, the report |
 //!
 //! # Notifications (`notify` feature)
 //!
@@ -195,7 +196,7 @@
 //! | [`MIN_LOAD_RATE`], [`MAX_LOAD_RATE`], [`MAX_NETWORK_NODES`], [`MAX_NETWORK_PARTITIONS`] | The load or network is rejected. | An error |
 //! | [`MAX_TEST_LINES`] in a list of an assertion message | The remaining lines are only counted. | The message |
 //! | [`MAX_WAITED_VALUES`] reported by a wait that times out | The values in the middle are omitted. | The message, `testing::Waited::left_out` |
-//! | [`MAX_ARTIFACT_EVENTS`] per run | The first half is kept, and the other half holds the latest events. | The artifact's `dropped_events` |
+//! | [`MAX_ARTIFACT_EVENTS`] per run | The earliest and the latest events are kept, in equal numbers. | The artifact's `dropped_events` |
 //! | [`MAX_ARTIFACT_READINGS`] of memory usage | Every second reading is dropped, except the first and the latest. | – |
 //! | [`MAX_ARTIFACT_FACTS`] per run | Further facts are dropped. | The artifact's `dropped_facts` |
 //! | [`MAX_ARTIFACT_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The artifact |

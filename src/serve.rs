@@ -17,8 +17,8 @@
 //! | `/api/v1/bundles`, `/api/v1/live`, `/api/v1/heatmap` | Data for the dashboard: bundle declarations, a stream of the latest values, and histograms over time. Requires the `page` feature. |
 //!
 //! An engine with a manual clock is always considered on schedule. Health endpoints never wait for
-//! the engine. However, a gauge callback that never returns blocks the listener thread at the next
-//! scrape, and probes then get no response.
+//! the engine. However, a scrape waits for its snapshot on the listener thread, so a gauge callback
+//! that blocks can delay probes by up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT).
 //!
 //! A single dedicated thread serves all connections using non-blocking sockets. A slow client
 //! therefore costs a buffer and a deadline rather than a thread, and does not delay other clients.

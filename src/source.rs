@@ -66,16 +66,17 @@
 //! failed poll (unless [`PollSettings::stale_after`] is set), when it is removed, or when the last
 //! handle to its `Sources` is dropped.
 //!
-//! Queries of a history see one sample per poll, at the time when the poll started. For that, an
-//! engine with a history also gets a `scrape_timestamp_seconds` series for each source. A sample is
-//! repeated every four minutes until the next poll, so that it stays within PromQL's lookback.
+//! Queries of a history see one sample per poll, at the time when the poll started. To record that
+//! time, an engine with a history also has a `scrape_timestamp_seconds` series for each source. A
+//! sample is repeated every four minutes until the next poll, so that it stays within PromQL's
+//! lookback.
 //!
 //! The engine's own series take precedence. A sample is skipped and counted if it has the same name
 //! and labels as one of them, or if its metric is registered with a different definition.
 //!
 //! | Sample | In the engine |
 //! |---|---|
-//! | Counter | A counter. Counters store integers: nanoseconds for `…_seconds` and `…_seconds_total`, and billionths once any series of the name has had a fraction. If neither holds a value, such as NaN, snapshots have the metric as a gauge, but the Prometheus formats still report a counter |
+//! | Counter | A counter. Counters store integers: nanoseconds for `…_seconds` and `…_seconds_total`, and billionths once any series of the name has had a fraction. If a value fits neither form, such as NaN, the metric becomes a gauge in snapshots, but the Prometheus formats still report a counter |
 //! | Gauge, state set or unknown type | A gauge |
 //! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
 //! | tachometer histogram | A histogram with identical buckets. It exports the `le` bounds of all sources that have the metric |

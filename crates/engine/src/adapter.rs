@@ -1,7 +1,8 @@
 //! Building blocks for crates that record on behalf of another metrics API.
 //!
-//! - [`register_slot`] registers a series whose type is known only at run time. A [`Lease`] records in it, and lets a [`Sweep`] take
-//!   the slot back once the series is [`Idle`].
+//! - [`register_slot`] registers a series whose type is known only at run time. A [`Lease`] records
+//!   updates in the series' storage slot, and lets a [`Sweep`] reclaim the slot once the series is
+//!   [`Idle`].
 //! - [`FloatSum`], [`IntSum`] and [`BucketSums`] are per-thread sums that are not series, and a [`LabelMap`] finds them by label
 //!   values. [`Distributions`] records summaries.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice finds the same series.

@@ -3,8 +3,9 @@
 //! A snapshot consists of [`Columns`] of values, and a [`Layout`] that gives each series its index in them. Snapshots share a layout
 //! until a series is added or removed, so a reader renders names and labels once for each layout and then reads only numbers.
 //!
-//! [`Outgoing`] and [`LabelSums`] derive snapshots with other series. [`Parts`], [`HistogramCells`] and [`Gain`] work with the buckets
-//! of histograms.
+//! [`Outgoing`] and [`LabelSums`] derive snapshots that have a different set of series. [`Parts`],
+//! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two
+//! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
 pub use crate::collected::is_summary;
 pub use crate::registry::layout::{

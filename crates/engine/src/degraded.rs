@@ -263,8 +263,8 @@ impl Condition {
         });
     }
 
-    /// Keeps a problem after this condition is dropped, unless or until the engine has another condition with the same part and
-    /// recovery line.
+    /// Keeps the problem listed after this condition is dropped, but only while the engine has no
+    /// other condition with the same part and recovery message.
     pub fn persist(&self) {
         self.change(|entry, _| entry.persists = true);
     }

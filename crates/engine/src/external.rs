@@ -1,7 +1,8 @@
 //! Publishes values that were counted elsewhere, in another library or another process.
 //!
-//! [`Collected`] and [`Publisher`] take whole families and work out which series have started or ended. A caller that tracks this
-//! itself stores the values on a [`Page`], and adds and removes series with [`exchange`].
+//! [`Collected`] and [`Publisher`] take whole families and work out which series have started or
+//! ended. A caller that already knows this can instead store the values in a [`Page`], and add and
+//! remove series with [`exchange`].
 
 pub use crate::collected::{Collected, CollectedFamily, CollectedValue};
 pub use crate::page::{

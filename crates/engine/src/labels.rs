@@ -84,7 +84,8 @@ impl Labels {
         self.iter().cloned().collect()
     }
 
-    /// Returns the labels as a slice. If that takes a copy, it is made in `buffer`, whose allocations are reused.
+    /// Returns the labels as a slice. If this requires a copy, it is made in `buffer`, reusing its
+    /// allocations.
     pub fn in_buffer<'a>(&'a self, buffer: &'a mut Vec<Pair>) -> &'a [Pair] {
         if let Node::List(all) = &*self.0 {
             return all;
@@ -99,7 +100,8 @@ impl Labels {
         &buffer[..self.len()]
     }
 
-    /// Returns a number that this set shares only with its clones, for as long as one of them exists.
+    /// Returns a number that identifies this set and its clones. It is unique for as long as one of
+    /// them exists.
     #[inline]
     pub fn address(&self) -> usize {
         Arc::as_ptr(&self.0).addr()

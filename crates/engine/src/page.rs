@@ -13,23 +13,23 @@ pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source adds to its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
-/// The values of many series.
+/// Storage for the values of external series, which are replaced all at once.
 #[derive(Default)]
 pub struct Page {
     values: ArcSwap<Values>,
     is_scraped: bool,
 }
 
-/// What a page has now. Never shorter than before.
+/// The contents of a page. Neither list may be shorter than in the contents that it replaces.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    /// In the exported unit.
+    /// The values of counters and gauges, in the exported unit.
     pub scalars: Vec<f64>,
     /// The histograms, each with its version.
     pub histograms: Vec<Versioned>,
 }
 
-/// A histogram, and a number that no other state of any histogram has.
+/// A histogram with a version number that is unique across all states of all histograms.
 #[derive(Clone, Debug)]
 pub struct Versioned {
     /// The values.
@@ -66,12 +66,12 @@ impl Page {
         foreign.page.downcast_ref().expect("registered by `exchange`")
     }
 
-    /// What it has now.
+    /// Returns the current values.
     pub fn values(&self) -> Arc<Values> {
         self.values.load_full()
     }
 
-    /// Exchanges all values.
+    /// Replaces all values.
     pub fn set(&self, values: Values) {
         self.values.store(Arc::new(values));
     }
@@ -108,11 +108,12 @@ impl PageReader {
     }
 }
 
-/// Removes the series of `gone` and adds those of `come`, whose values are on `page` already. No snapshot shows only a part of
-/// the change. Returns one result for each newcomer.
+/// Atomically removes the series in `gone` and adds those in `come`, whose values must already be
+/// in `page`. Returns one result for each series in `come`.
 ///
-/// An existing family keeps its help and its bounds, if the newcomer has the same type, unit and precision. A family of counters that
-/// came only from pages becomes one of gauges when it gets a gauge.
+/// An existing family keeps its help text and bounds if the new series has the same type, unit and
+/// precision. Adding a gauge to a family of counters turns it into a family of gauges, provided
+/// that all of its series came from pages.
 ///
 /// This waits for a snapshot that is in progress, so a [`Sweep`](crate::adapter::Sweep) must not call it.
 pub fn exchange(
@@ -124,10 +125,12 @@ pub fn exchange(
     registry.replace_foreign(&(page.clone() as _), |_| false, (gone, come), || (), &[])
 }
 
-/// Like [`exchange`], but also replaces the page's `values`, so that no snapshot has the new values with the old
-/// series. `counters` names the metrics with a value that their current form may not hold.
+/// Like [`exchange`], but also replaces the page's `values`, so that no snapshot has the new values
+/// with the old series. `counters` names the counters whose representation may have to change to
+/// hold a new value, such as a fraction.
 ///
-/// A histogram family from outside gains the bounds of its newcomers.
+/// The bounds of new histogram series are added to those of their family, if that family is
+/// external.
 pub fn exchange_scraped(
     registry: &Registry,
     page: &Arc<Page>,

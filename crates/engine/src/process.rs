@@ -98,7 +98,7 @@ impl ProcessSettings {
     }
 }
 
-/// The shards of this process, and the updates that overflowed.
+/// Usage statistics for the per-thread shards and the overflow storage of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct ShardUse {
     /// The shards that exist: the peak number of live threads that have recorded or registered a metric.

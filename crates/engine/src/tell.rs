@@ -7,14 +7,14 @@ mod host;
 use std::fmt::Display;
 use std::io::Write as _;
 
-/// How bad it is, as the host's logger has it.
+/// The severity of a log message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// Something is lost.
+    /// Data is being lost.
     Error,
-    /// Something goes wrong, and nothing is lost yet.
+    /// There is a problem, but no data has been lost yet.
     Warn,
-    /// It is over.
+    /// A problem has ended, or a routine event has occurred.
     Info,
 }
 

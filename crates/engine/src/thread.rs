@@ -20,7 +20,8 @@ pub struct OwnThread<T = ()> {
 }
 
 impl<T> OwnThread<T> {
-    /// Starts a thread. `attempt` is for the error: "start the thread that …".
+    /// Starts a thread. `attempt` describes the operation in the error message, such as "start the
+    /// thread that …".
     pub fn spawn(
         name: &str,
         attempt: impl Into<String>,
@@ -39,7 +40,8 @@ impl<T> OwnThread<T> {
         Ok(OwnThread { handle: Mutex::new(Some(handle)), id, born: locks::forks() })
     }
 
-    /// No thread: the owner works on the calling thread.
+    /// Returns a placeholder without a thread, for an owner that does its work on the calling
+    /// thread.
     pub fn none() -> Self {
         OwnThread { handle: Mutex::new(None), id: None, born: locks::forks() }
     }

@@ -9,7 +9,7 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// Encodes snapshots as comma-separated values.
 ///
 /// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm
-/// (tested in `tests/encoding_allocations.rs`).
+/// (tested in `tests/it/encoding_allocations.rs`).
 ///
 /// The first row is the header. Every other row holds one statistic of one series. Rows end in
 /// CRLF. A field that contains a comma, a quote or a line break is quoted, and its quotes are

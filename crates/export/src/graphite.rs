@@ -11,7 +11,7 @@ use tachometer_engine::{Kind, Snapshot};
 /// `name;label=value 3 1700000000`.
 ///
 /// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm
-/// (tested in `tests/encoding_allocations.rs`).
+/// (tested in `tests/it/encoding_allocations.rs`).
 ///
 /// Values are in the exported unit, and timestamps are in whole seconds. A histogram becomes
 /// `name.count`, `.sum`, `.min`, `.max`, `.p50`, `.p90`, `.p99` and `.p999`. An empty histogram has

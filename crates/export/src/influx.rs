@@ -12,7 +12,7 @@ use tachometer_engine::{Definition, HistogramSnapshot, Kind, Snapshot};
 /// Encodes snapshots in the InfluxDB line protocol.
 ///
 /// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm
-/// (tested in `tests/encoding_allocations.rs`).
+/// (tested in `tests/it/encoding_allocations.rs`).
 ///
 /// Each series becomes one line. The metric name is the measurement, and labels are tags. The
 /// timestamp is the snapshot's, in nanoseconds (precision `ns`, the default for `/write` and

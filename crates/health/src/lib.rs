@@ -1,7 +1,9 @@
 //! Derives the health of a node's components for tachometer.
 //!
-//! Applications use `tachometer::health`, which has the overview. It does not re-export these items:
-//! [`probe`] is for the HTTP listener, and [`own_declarations`] for the reference of metrics.
+//! Applications use `tachometer::health`, which has the overview. That module does not re-export
+//! the following items.
+//!
+//! [`probe`] is for the HTTP listener, and [`own_declarations`] for the metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

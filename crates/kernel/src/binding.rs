@@ -58,7 +58,7 @@ impl Route {
         self.0
     }
 
-    /// The same for a histogram.
+    /// Like `scalar`, but for a histogram's fast path.
     #[inline(always)]
     pub const fn histogram(self) -> u32 {
         self.0 % (1 << TAG_SHIFT)

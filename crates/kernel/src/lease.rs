@@ -31,7 +31,8 @@ impl Lease {
         Lease(AtomicU32::new(slot))
     }
 
-    /// What to pass to a fast path: the slot if the lease is live, and otherwise more than any slot.
+    /// Returns the value to pass to a fast path: the slot if the lease is live, and otherwise a
+    /// number greater than any slot.
     #[inline(always)]
     pub fn peek(&self, _: &impl Inside) -> u32 {
         self.word()

@@ -37,7 +37,8 @@ impl<T> Publisher<T> {
         self.rung.notify_all();
     }
 
-    /// The first published value that meets `condition`, from the latest on; `None` when `limit` is over.
+    /// Waits for a published value that satisfies `condition`, starting with the latest one.
+    /// Returns `None` if `limit` elapses first.
     pub fn wait(&self, limit: Duration, mut condition: impl FnMut(&T) -> bool) -> Option<Arc<T>> {
         let deadline = Instant::now().checked_add(limit);
         loop {

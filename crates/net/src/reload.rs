@@ -14,11 +14,11 @@ use crate::limits::MAX_PEM_BYTES;
 /// may leave the same metadata.
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(2);
 
-/// A value that follows its files. While they are missing or invalid, as they may be halfway
-/// through a rotation, it keeps the last valid value.
+/// A value that is reloaded when its files change. The last valid value is kept while the files are
+/// missing or invalid, as they may be halfway through a rotation.
 ///
-/// Each access compares the files' metadata. Their contents are read only after a change, until the
-/// metadata has been the same for long enough to show any further write.
+/// Each access compares the files' metadata. After a change, each access also reads their contents,
+/// until the metadata has been stable for long enough that any further write would change it.
 pub struct Reloading<T> {
     paths: Vec<PathBuf>,
     load: Box<dyn Fn() -> Result<T, Error> + Send + Sync>,

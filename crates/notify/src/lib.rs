@@ -1,8 +1,10 @@
 //! Delivers tachometer's alert notifications.
 //!
-//! Applications use `tachometer::notify`, which has the overview. It does not re-export these items:
+//! Applications use `tachometer::notify`, which has the overview. That module does not re-export
+//! the following items.
+//!
 //! [`check_settings`] and [`check_files`] are for `tachometer-config`, and [`own_declarations`] for the
-//! reference of metrics.
+//! metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

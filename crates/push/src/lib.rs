@@ -1,7 +1,9 @@
 //! Pushes tachometer's snapshots to targets in the background.
 //!
-//! Applications use `tachometer::push`, which has the overview. It does not re-export these items:
-//! [`check_target`] is for `tachometer-config`, and [`own_declarations`] for the reference of metrics.
+//! Applications use `tachometer::push`, which has the overview. That module does not re-export
+//! the following items.
+//!
+//! [`check_target`] is for `tachometer-config`, and [`own_declarations`] for the metrics reference.
 //! [`response`] and [`spool_format`] parse untrusted input, and have fuzz targets.
 
 #![forbid(unsafe_code)]

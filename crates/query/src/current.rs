@@ -1,4 +1,4 @@
-//! What a source can learn about the query that is reading it.
+//! Gives a source access to the query that is reading it.
 //!
 //! The methods of [`Source`](crate::Source) and [`Series`](crate::Series) have no context argument, and applications wrap
 //! sources in their own types. While a query runs, its [`Context`] is therefore also available through these functions. Outside a

@@ -72,7 +72,8 @@ fn in_units(mut millis: u64) -> String {
     if text.is_empty() { "0s".to_owned() } else { text }
 }
 
-/// Writes a duration for [`parse`] and PromQL, in days and shorter units down to milliseconds.
+/// Formats a duration in the syntax of [`parse`] and PromQL, using units from days down to
+/// milliseconds.
 pub fn format(duration: Duration) -> Result<String, String> {
     let total = u64::try_from(duration.as_millis()).ok().filter(|total| *total <= LONGEST);
     let Some(total) = total else {

@@ -139,7 +139,8 @@ impl Aggregate {
 const LINE: usize = 100;
 
 impl Node {
-    /// On several lines, where one would be long: as Prometheus's API formats queries.
+    /// Formats the expression as the Prometheus API does, splitting long expressions over several
+    /// lines.
     pub fn pretty(&self) -> String {
         self.pretty_at(0)
     }

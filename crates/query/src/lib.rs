@@ -1,7 +1,7 @@
 //! PromQL evaluation over in-process series.
 //!
-//! Applications use `tachometer::query`, which has the overview. It does not re-export these items,
-//! which are for the other crates of tachometer:
+//! Applications use `tachometer::query`, which has the overview. That module does not re-export
+//! the following items, which are for the other crates of tachometer:
 //!
 //! - [`current`], [`Request`] and [`SharedLabel`] are for sources and for the HTTP API.
 //! - [`syntax`] is for code that analyses queries.

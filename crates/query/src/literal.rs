@@ -1,7 +1,7 @@
-//! Texts in quotes, as Go writes them: in PromQL and in templates.
+//! Parses Go string literals, which are used in PromQL and in templates.
 
-/// Reads the text in quotes that `rest` begins with. Gives it with its length as it is written. Between backticks nothing is
-/// escaped.
+/// Parses the string literal at the start of `rest`. Returns its value and its length in the
+/// source, in bytes. Escape sequences are not interpreted between backticks.
 pub fn quoted(rest: &str) -> Result<(String, usize), String> {
     let unterminated = || "unterminated quoted string".to_owned();
     let quote = rest.chars().next().ok_or_else(unterminated)?;

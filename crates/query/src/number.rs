@@ -4,7 +4,8 @@ pub use crate::functions::number::{number_text, quantile_of_sorted, sort, write_
 
 use std::fmt::Write as _;
 
-/// Appends samples as a list has them, with commas between, until the text has `size` bytes. Returns how many, at least one.
+/// Appends samples as comma-separated `[time,"value"]` pairs, until `out` has at least `size`
+/// bytes. Returns the number of samples written, which is at least one unless `samples` is empty.
 pub fn points(out: &mut String, samples: &[(i64, f64)], size: usize) -> usize {
     for (nth, &(time_ms, value)) in samples.iter().enumerate() {
         if nth > 0 && out.len() >= size {
@@ -19,7 +20,7 @@ pub fn points(out: &mut String, samples: &[(i64, f64)], size: usize) -> usize {
     samples.len()
 }
 
-/// Milliseconds as seconds, with as many digits as there are.
+/// Appends milliseconds as seconds, with three decimals unless the result is a whole number.
 pub fn seconds(out: &mut String, ms: i64) {
     let (whole, rest) = (ms.unsigned_abs() / 1000, ms.unsigned_abs() % 1000);
     out.push_str(if ms < 0 { "-" } else { "" });
@@ -30,7 +31,8 @@ pub fn seconds(out: &mut String, ms: i64) {
     }
 }
 
-/// A number in the fewest digits that mean it: with an exponent below a millionth and from 1e21 on.
+/// Appends the shortest representation of a number. It has an exponent if the magnitude is below
+/// 1e-6 (except for zero) or at least 1e21.
 pub fn number(out: &mut String, value: f64) {
     let size = value.abs();
     if !value.is_finite() || size == 0.0 || (1e-6..1e21).contains(&size) {
@@ -39,7 +41,7 @@ pub fn number(out: &mut String, value: f64) {
     scientific(out, value);
 }
 
-/// A finite number as Go's `%e`, with as many digits as it has.
+/// Appends a finite number in Go's `%e` format, with the fewest digits that represent it.
 pub fn scientific(out: &mut String, value: f64) {
     let text = format!("{value:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));

@@ -14,7 +14,7 @@ pub enum Node {
     /// A range of samples for each series.
     Matrix(Selector, i64),
     Subquery(Box<Subquery>),
-    /// In parentheses. [`Node::bare`] is what they are around.
+    /// An expression in parentheses. [`Node::bare`] returns the inner expression.
     Paren(Box<Node>),
     Negate(Box<Node>),
     Binary(Box<Binary>),
@@ -42,7 +42,7 @@ impl Type {
         }
     }
 
-    /// In a word, as Prometheus's API has it.
+    /// Returns the name of the type in the Prometheus API.
     pub fn word(self) -> &'static str {
         match self {
             Type::Scalar => "scalar",
@@ -170,17 +170,18 @@ impl Node {
     }
 }
 
-/// An instant selector, or that of a range.
+/// An instant vector selector, or the selector of a range vector.
 #[derive(Clone, Debug, Default)]
 pub struct Selector {
     pub matchers: Arc<[Matcher]>,
-    /// What stands after each `or` in the braces, each with the metric's name.
+    /// The alternative matcher lists that follow each `or` in the braces. Each includes the metric
+    /// name.
     pub others: Vec<Arc<[Matcher]>>,
-    /// The first matcher stands before the braces: the metric's name.
+    /// Whether the first matcher is a metric name that was written before the braces.
     pub is_named: bool,
     pub shift: Shift,
     pub ends: Ends,
-    /// Its first byte in the query.
+    /// The selector's byte offset in the query.
     pub at: u32,
 }
 
@@ -191,15 +192,16 @@ impl Selector {
     }
 }
 
-/// What stands for the values at the ends of a range.
+/// How the values at the boundaries of a range are determined.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ends {
-    /// Nothing: the first and the last sample within it count.
+    /// The first and last samples within the range are used.
     #[default]
     Samples,
-    /// `anchored`: the last sample before.
+    /// `anchored`: the last sample before the boundary is used.
     Anchored,
-    /// `smoothed`: a straight line between the samples before and after.
+    /// `smoothed`: the value is interpolated linearly between the samples on either side of the
+    /// boundary.
     Smoothed,
 }
 
@@ -308,7 +310,7 @@ impl Op {
         found.map(|(_, op, binds)| (*op, *binds))
     }
 
-    /// As it is written.
+    /// Returns the operator as it is written in PromQL.
     pub fn name(self) -> &'static str {
         OPS.iter().find(|(_, op, _)| *op == self).map_or("", |(name, ..)| name)
     }
@@ -363,7 +365,7 @@ pub enum ManySide {
     Right,
 }
 
-/// By which labels series are grouped or matched.
+/// The labels by which series are grouped or matched.
 #[derive(Clone, Debug)]
 pub enum Grouping {
     /// `by`, `on`

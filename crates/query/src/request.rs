@@ -56,7 +56,8 @@ impl Request {
         self.max_bytes.set(bytes);
     }
 
-    /// Calls `read`, during which sources do not wait for data that they are still loading. Also returns whether one left data out.
+    /// Calls `read`, during which sources do not wait for data that they are still loading. Returns
+    /// its result, and whether any source omitted data.
     pub fn without_waiting<R>(&self, read: impl FnOnce() -> R) -> (R, bool) {
         self.is_incomplete.set(Some(false));
         (read(), self.is_incomplete.take() == Some(true))
@@ -88,7 +89,8 @@ impl Request {
         self.max_bytes.get().saturating_sub(self.bytes())
     }
 
-    /// Counts memory. After one call has failed, all calls fail until the next [`Request::forgive`].
+    /// Counts `bytes` towards the memory limit. After one call has failed, all calls fail until the
+    /// next [`Request::forgive`].
     pub fn take(&self, bytes: usize) -> Result<()> {
         self.settle(self.bytes(), bytes)
     }

@@ -1,8 +1,9 @@
-//! What somebody probably meant who wrote a name that does not exist.
+//! Suggests corrections for misspelled names.
 
 use strsim::normalized_damerau_levenshtein as alike;
 
-/// The most similar of `names`. One that is half alike or less is no typing error.
+/// Returns the entry of `names` that is most similar to `name`, ignoring case, or `None` if none is
+/// more than 50% similar.
 pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
     let all = names.into_iter().map(|other| (alike(&name, &other.to_lowercase()), other));
@@ -10,7 +11,7 @@ pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Opti
     near.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, other)| other)
 }
 
-/// `; did you mean X?`, if there is one.
+/// Returns `; did you mean X?` for the most similar name, or an empty string if there is none.
 pub fn suggestion<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> String {
     nearest(name, names).map_or(String::new(), |other| format!("; did you mean {other}?"))
 }

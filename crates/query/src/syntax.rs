@@ -41,7 +41,8 @@ pub trait Inspect {
         }
     }
 
-    /// Returns `true` if `holds` does for any selector. It receives the selector's matchers and how many milliseconds it looks back.
+    /// Returns `true` if `holds` returns `true` for any selector. `holds` receives the selector's
+    /// matchers and how far back it reads, in milliseconds.
     fn any_selector(&self, mut holds: impl FnMut(&[Matcher], i64) -> bool) -> bool {
         self.root().any_selector(0, &mut holds)
     }

@@ -124,7 +124,7 @@ pub trait RuleObserver: Send + Sync {
 pub struct RuleState {
     /// The rule's alerts, by their labels.
     pub alerts: BTreeMap<Labels, Alert>,
-    /// Alerts that had no place in the last evaluation.
+    /// The number of alerts that the last evaluation omitted because of a limit.
     pub left_out: usize,
     /// Whether the last evaluation of an alerting rule found none of the series that it selects.
     pub has_no_data: bool,
@@ -140,21 +140,21 @@ pub struct RuleState {
     pub metrics: Metrics,
 }
 
-/// A group, and the state of its rules. A clone copies references and numbers, not texts: readers that must not wait for an
-/// evaluation have one of the last.
+/// A group and the state of its rules. Cloning is cheap, so readers that must not wait for an
+/// evaluation use a clone from the previous one.
 #[derive(Clone, Debug)]
 pub struct GroupState {
     /// The name of the group's file.
     pub file: String,
     /// The group as it was written.
     pub group: Arc<Group>,
-    /// The group's own, or that of the settings.
+    /// The group's evaluation interval, or the default from the settings.
     pub interval: Duration,
     /// One for each rule of the group.
     pub rules: Vec<RuleState>,
     /// Which of the intervals since 1970 it was last evaluated in.
     pub(crate) slot: Option<i64>,
-    /// When it was evaluated last, in milliseconds since 1970, and how long that took.
+    /// The time of the last evaluation, in milliseconds since the Unix epoch, and its duration.
     pub last: Option<(i64, Duration)>,
 }
 

@@ -145,7 +145,7 @@ impl Context<'_> {
     }
 }
 
-/// In milliseconds.
+/// Converts a duration to milliseconds, saturating at `i64::MAX`.
 pub fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

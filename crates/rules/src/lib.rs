@@ -1,8 +1,8 @@
 //! In-process evaluation of Prometheus recording and alerting rules.
 //!
-//! Applications use `tachometer::rules`, which has the overview. It does not re-export these items:
-//! [`AlertConfig`], [`ConsensusKind`] and [`Span`] are part of `tachometer::config`, and `status` is for
-//! the crates that show rules or react to them.
+//! Applications use `tachometer::rules`, which has the overview. That module omits some items of
+//! this crate: [`AlertConfig`], [`ConsensusKind`] and [`Span`] are part of `tachometer::config`,
+//! and `status` is for the crates that show rules or react to them.
 
 #![warn(missing_docs)]
 

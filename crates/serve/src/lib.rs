@@ -1,7 +1,9 @@
 //! The HTTP listener of tachometer.
 //!
-//! Applications use `tachometer::serve`, which has the overview. It does not re-export these items:
-//! [`configure`] is for `tachometer-config`, and [`own_declarations`] for the reference of metrics.
+//! Applications use `tachometer::serve`, which has the overview. That module does not re-export
+//! the following items.
+//!
+//! [`configure`] is for `tachometer-config`, and [`own_declarations`] for the metrics reference.
 //!
 //! # Implementation
 //!
@@ -127,8 +129,9 @@ impl fmt::Display for Address {
 ///
 /// The listener adds no cost to recording threads. For each scrape, the listener thread takes a
 /// snapshot (microseconds to milliseconds) and encodes it. Every resource that a client can consume
-/// is limited: see the `HTTP` constants in [`limits`](tachometer_limits). Gauge callbacks run on
-/// the listener thread during a scrape, so a callback that blocks delays all clients.
+/// is limited: see the `HTTP` constants in [`limits`](tachometer_limits). The listener thread
+/// waits for gauge callbacks during a scrape, so a callback that blocks delays all clients until it
+/// times out.
 ///
 /// # Security
 ///

@@ -1,8 +1,10 @@
 //! Polls other programs and the machine for tachometer.
 //!
-//! Applications use `tachometer::source`, which has the overview. It does not re-export these items:
+//! Applications use `tachometer::source`, which has the overview. That module does not re-export
+//! the following items.
+//!
 //! [`check_settings`] is for `tachometer-config`, [`unreported_sources`] for `tacho fleet`, and
-//! [`own_declarations`] for the reference of metrics.
+//! [`own_declarations`] for the metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

@@ -56,8 +56,8 @@ struct End {
     callers: Mutex<Vec<(String, Caller)>>,
 }
 
-/// Returns a builder of sources whose failures are not reported as degraded monitoring, for a caller
-/// that logs and alerts on them itself.
+/// Returns a builder for sources whose failures are not reported as degraded monitoring. Use it if
+/// the caller logs failures and raises alerts itself.
 pub fn unreported_sources() -> SourcesBuilder {
     SourcesBuilder { caller_reports: true, ..Sources::builder() }
 }

@@ -95,7 +95,8 @@ thread_local! {
     pub(super) static IS_AGGREGATOR: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether what this thread makes now is a snapshot of each interval's, and none that somebody asked for.
+/// Returns `true` if this thread is taking a periodic snapshot, as opposed to one that was
+/// requested.
 pub fn is_tick() -> bool {
     IS_AGGREGATOR.get()
 }

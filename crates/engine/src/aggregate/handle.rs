@@ -13,8 +13,8 @@ use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
 
-/// A weak handle of an engine. Once the engine was dropped, [`vital`](EngineHandle::vital) is [`Vital::Stopped`] and the latest
-/// snapshot is the last one.
+/// A weak handle to an engine. After the engine is dropped, [`vital`](EngineHandle::vital) returns
+/// [`Vital::Stopped`] and its final snapshot remains available.
 #[derive(Clone, Debug)]
 pub struct EngineHandle {
     core: Weak<Core>,
@@ -64,52 +64,55 @@ impl Engine {
 }
 
 impl EngineHandle {
-    /// This handle, until the engine is dropped.
+    /// Returns this handle, or `None` if the engine has been dropped.
     pub fn there(&self) -> Option<&EngineHandle> {
         (self.core.strong_count() > 0).then_some(self)
     }
 
-    /// Whether it is a handle of `engine`.
+    /// Returns `true` if this is a handle to `engine`.
     pub fn is_of(&self, engine: &Engine) -> bool {
         std::ptr::eq(self.core.as_ptr(), Arc::as_ptr(&engine.core))
     }
 
-    /// Whether this process is a forked child of the engine's: then the engine's thread is not here, and its locks may be held.
+    /// Returns `true` in a forked child of the process that started the engine. The engine's thread
+    /// does not exist there, and its locks may still be held.
     pub fn is_foreign(&self) -> bool {
         self.born != locks::forks()
     }
 
-    /// The latest snapshot; of generation 0 before the first.
+    /// Returns the latest snapshot. Until the first one is taken, this is a placeholder with
+    /// generation 0.
     pub fn latest(&self) -> Arc<Snapshot> {
         self.publisher.latest()
     }
 
-    /// As [`Engine::refresh`].
+    /// Like [`Engine::refresh`], but returns the final snapshot if the engine has been dropped.
     pub fn refresh(&self) -> Arc<Snapshot> {
         self.core.upgrade().map_or_else(|| self.latest(), |core| core.refresh())
     }
 
-    /// As [`Engine::interval`].
+    /// See [`Engine::interval`].
     pub fn interval(&self) -> Duration {
         self.interval
     }
 
-    /// Now, on the engine's clock.
+    /// Returns the current time on the engine's clock.
     pub fn now(&self) -> Moment {
         self.clock.now()
     }
 
-    /// How often the wall's clock was set to another time, and how many seconds it shows more than the engine's.
+    /// Returns the number of times the wall clock has jumped, and how many seconds it is ahead of
+    /// the engine's clock.
     pub fn clock_jumps(&self) -> (u64, f64) {
         self.clock.jumps()
     }
 
-    /// How long ago the cut of `snapshot` was made, on the engine's clock.
+    /// Returns the time since `snapshot` was taken, on the engine's clock.
     pub fn age(&self, snapshot: &Snapshot) -> Duration {
         self.now().elapsed.saturating_sub(snapshot.elapsed())
     }
 
-    /// How the engine does. Waits for nothing.
+    /// Returns the engine's status without blocking.
     pub fn vital(&self) -> Vital {
         self.core.upgrade().map_or(Vital::Stopped, |core| core.vital())
     }
@@ -124,23 +127,27 @@ impl EngineHandle {
         self.conditions.current()
     }
 
-    /// Whether the engine has no thread: each snapshot is made by the thread that asks for it.
+    /// Returns `true` if the engine has no thread, so that each snapshot is taken by the thread
+    /// that requests it.
     pub fn is_by_hand(&self) -> bool {
         self.by_hand
     }
 
-    /// The constant labels of the engine's series; none once it was dropped.
+    /// Returns the engine's constant labels, or an empty set if it has been dropped.
     pub fn labels(&self) -> Labels {
         self.core.upgrade().map_or_else(Labels::default, |core| core.constant())
     }
 
-    /// The engine's registry, until the engine is dropped.
+    /// Returns the engine's registry, or `None` if the engine has been dropped.
     pub fn registry(&self) -> Option<Registry> {
         self.core.upgrade().map(|core| core.registry.clone())
     }
 
-    /// Shows `subscriber` each generation that begins from now on. `meet` is called before the first of them: with the
-    /// latest one, if there is one, or else with whether series that are new in the first began with this engine.
+    /// Passes every snapshot that starts after this call to `subscriber`.
+    ///
+    /// `meet` is called before the first of them, with the latest snapshot if there is one. If
+    /// there is none, its second argument says whether the series in the first snapshot started
+    /// with this engine.
     pub fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,
@@ -151,14 +158,14 @@ impl EngineHandle {
         }
     }
 
-    /// Has `subscriber` finish when the process ends: see [`Engine::shutdown`].
+    /// Registers `subscriber` so that it finishes its work at shutdown; see [`Engine::shutdown`].
     pub fn finish_with(&self, subscriber: Weak<dyn Subscriber>) {
         if let Some(core) = self.core.upgrade() {
             core.subscribers.add(subscriber);
         }
     }
 
-    /// Whether `subscriber` is shown the generations.
+    /// Returns `true` if `subscriber` is subscribed to this engine.
     pub fn shows(&self, subscriber: *const ()) -> bool {
         self.core.upgrade().is_some_and(|core| core.subscribers.has(subscriber))
     }

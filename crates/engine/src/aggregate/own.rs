@@ -85,7 +85,7 @@ crate::bundle! {
     }
 }
 
-/// What the engine declares of its own metrics.
+/// Returns the declarations of the engine's own metrics.
 pub fn declarations() -> Vec<Bundle> {
     vec![OwnMetrics::declaration()]
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use std::time::Instant;
 
-/// Intervals by which the aggregator may be late before it counts as unhealthy.
+/// The number of intervals that the aggregator can be late before it is considered unhealthy.
 pub const LATE_INTERVALS: u32 = 3;
 
 /// What the thread leaves behind at each of its generations.
@@ -17,23 +17,23 @@ pub(crate) struct Pulse {
     died: AtomicBool,
 }
 
-/// How an engine does.
+/// The status of an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Vital {
     /// The aggregator takes snapshots on time.
     Running,
-    /// It has no thread.
+    /// The engine has a manual clock and no thread.
     ByHand,
-    /// The next generation is overdue by this much.
+    /// The next snapshot is overdue by this duration.
     Late(Duration),
     /// Its thread panicked.
     Died,
-    /// It was stopped, or belongs to the parent of this process.
+    /// The engine was stopped, or this process is a forked child of the one that started it.
     Stopped,
 }
 
 impl Vital {
-    /// In a word or two.
+    /// Returns a short name for the status.
     pub fn state(self) -> &'static str {
         match self {
             Vital::Running => "running",
@@ -44,7 +44,7 @@ impl Vital {
         }
     }
 
-    /// What is wrong, at this interval; `None` if nothing is.
+    /// Describes the problem, if there is one. `interval` is the engine's snapshot interval.
     pub fn why(self, interval: Duration) -> Option<String> {
         match self {
             Vital::Running | Vital::ByHand => None,

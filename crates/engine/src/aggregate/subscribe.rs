@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Receives every generation until dropped.
+/// Receives every snapshot until it is dropped.
 pub trait Subscriber: Send + Sync {
-    /// A generation was published. The next one waits until this returns.
+    /// Called after a snapshot is published. The next snapshot waits until this returns.
     fn published(&self, snapshot: &Snapshot);
 
-    /// The process ends, and the last generation was published: writes and sends what there is, in about this time. Called on a
-    /// thread of its own.
+    /// Writes or sends any pending data, taking at most about `limit`. This is called on a
+    /// dedicated thread at shutdown, after the final snapshot is published.
     fn finish(&self, limit: Duration) {
         let _ = limit;
     }

@@ -41,7 +41,7 @@ fn read_system() -> Reading {
     if took < Duration::from_millis(1) { reading } else { read().1 }
 }
 
-/// Now, since 1970-01-01 UTC, as the engines on the system's clocks have it.
+/// Returns the time since the Unix epoch, as seen by engines that use the system clocks.
 pub fn unix_now() -> Duration {
     Duration::from_nanos(steady().time(read_system))
 }

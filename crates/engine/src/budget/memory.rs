@@ -11,13 +11,13 @@ use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::held::Held;
 
 crate::labels! {
-    /// For what memory is kept.
+    /// A part of the memory budget.
     pub enum Kept("part") {
         /// Histories.
         History = "history",
-        /// What waits for push targets and for the disk.
+        /// Queues for push targets and for the disk.
         Queues = "queues",
-        /// Queries, answers and pages.
+        /// Queries and responses, including scrapes.
         Requests = "requests",
     }
 }
@@ -25,7 +25,7 @@ crate::labels! {
 /// Memory of requests is taken in steps of so many bytes.
 const STEP: usize = 256 << 10;
 
-/// What one history or queue may keep, until this is dropped.
+/// The share of the memory budget for one history or queue. Dropping it releases the share.
 #[derive(Debug)]
 pub struct Claim(Arc<Share>);
 
@@ -81,13 +81,15 @@ pub(super) fn set(total: Option<usize>) {
     release_caches();
 }
 
-/// Holds [`Room`] for something that can be made again.
+/// A cache that holds [`Room`] for data that can be recomputed.
 pub trait Cache: Send + Sync {
-    /// Drops the cached data. Any thread may call this from [`Room::hold`], so it must not wait for one that calls that method.
+    /// Drops the cached data. Any thread may call this from [`Room::hold`], so it must not wait for
+    /// a thread that calls that method.
     fn release(&self);
 }
 
-/// Has `cache` released whenever a request would otherwise be refused, until it is dropped.
+/// Registers `cache` to be released whenever a request would otherwise be refused. The registration
+/// ends when the cache is dropped.
 pub fn register_cache(cache: Weak<dyn Cache>) {
     let mut ledger = ledger();
     ledger.caches.retain(|(_, cache)| cache.strong_count() > 0);
@@ -142,7 +144,7 @@ impl Ledger {
 }
 
 impl Claim {
-    /// Of a part that is set to keep at most so many bytes.
+    /// Claims up to `most` bytes for `part`. The budget may allow less.
     pub fn new(part: Kept, most: usize) -> Claim {
         let share = Share { part, most, limit: AtomicUsize::new(most), held: AtomicUsize::new(0) };
         let share = Arc::new(share);
@@ -152,12 +154,12 @@ impl Claim {
         Claim(share)
     }
 
-    /// How many bytes it may keep now.
+    /// Returns the number of bytes that the owner may currently use.
     pub fn limit(&self) -> usize {
         self.0.limit.load(Ordering::Relaxed)
     }
 
-    /// Tells how many it keeps.
+    /// Reports the number of bytes in use.
     pub fn hold(&self, bytes: usize) {
         self.0.held.store(bytes, Ordering::Relaxed);
     }
@@ -171,7 +173,8 @@ impl Drop for Claim {
     }
 }
 
-/// Memory that a request has taken of what all share; given back when this is dropped.
+/// Memory that one request has reserved from the pool that all requests share. Dropping it releases
+/// the memory.
 #[derive(Debug, Default)]
 pub struct Room {
     steps: u64,
@@ -181,11 +184,13 @@ pub struct Room {
 }
 
 impl Room {
-    /// Grows to `bytes` in all, releasing caches if necessary. If they do not fit, returns the limit in bytes.
+    /// Grows the reservation to a total of `bytes`, releasing caches if necessary. If that exceeds
+    /// the limit, the error is the limit in bytes.
     ///
-    /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. Queries may together use that
-    /// many quarters of the memory for requests. Scrapes that are being sent count against one quarter more, so that they neither
-    /// starve rules nor let other queries take the rest.
+    /// `quarters` is the request's priority: 4 for scrapes, 3 for rules and 2 for other queries. A
+    /// query succeeds only if all queries together fit in that many quarters of the pool, and all
+    /// queries and scrapes together fit in one quarter more. Scrapes that are being sent therefore
+    /// cannot starve rules, and other queries cannot take all the remaining memory.
     pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
         let process = process();
         if self.process != process {
@@ -221,17 +226,17 @@ impl Drop for Room {
     }
 }
 
-/// What is kept, and may be.
+/// The current memory usage and its limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Memory {
-    /// The bound over all parts.
+    /// The limit for all parts together, in bytes.
     pub limit: usize,
-    /// Of each part the bytes that it has, and may have.
+    /// Each part, with the bytes that it uses and its limit.
     pub parts: [(Kept, usize, usize); 3],
 }
 
 impl Memory {
-    /// As it is now.
+    /// Returns the current values.
     pub fn now() -> Memory {
         let ledger = ledger();
         let of = |part| {

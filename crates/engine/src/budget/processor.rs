@@ -15,7 +15,7 @@ use tachometer_kernel::sync::held::Held;
 use tachometer_kernel::thread_time;
 
 crate::labels! {
-    /// What the engine's own threads do.
+    /// A kind of work that the engine's own threads do.
     pub enum Work("work") {
         /// Making snapshots.
         Cuts = "cuts",
@@ -25,7 +25,7 @@ crate::labels! {
         Rules = "rules",
         /// Evaluating queries that came over HTTP.
         Queries = "queries",
-        /// Everything else that is answered over HTTP.
+        /// Serving all other HTTP requests.
         Pages = "pages",
         /// Encoding and sending to push targets.
         Pushes = "pushes",
@@ -68,12 +68,13 @@ fn turn_to(next: Option<Work>) -> Option<Work> {
     Some(work)
 }
 
-/// This thread is at some work, until this is dropped; then again at what it did before.
+/// A guard that charges this thread's CPU time to one kind of work. Dropping it restores the
+/// previous kind.
 #[derive(Debug)]
 pub struct Working(Option<Work>);
 
 impl Working {
-    /// Begins.
+    /// Starts charging this thread's CPU time to `work`.
     pub fn begin(work: Work) -> Working {
         TAKEN[work as usize].fetch_add(1, Ordering::Relaxed);
         Working(turn_to(Some(work)))
@@ -86,7 +87,8 @@ impl Drop for Working {
     }
 }
 
-/// How long what this thread evaluates for somebody over HTTP has to wait, as queries have used up what the budget has for them.
+/// Returns how long the HTTP query on this thread must wait because queries have exhausted their
+/// CPU budget, or `None` if it can continue.
 pub fn query_wait() -> Option<Duration> {
     let is_query = AT.get().is_some_and(|(work, _)| work == Work::Queries);
     if !is_query || !IS_BOUNDED.load(Ordering::Relaxed) {
@@ -100,7 +102,7 @@ pub fn query_wait() -> Option<Duration> {
     wait.and_then(|wait| Duration::try_from_secs_f64(wait).ok())
 }
 
-/// When a part that can do less has its next turn.
+/// Throttles periodic work to keep it within the CPU budget.
 #[derive(Debug)]
 pub struct Pace {
     work: Work,
@@ -108,17 +110,17 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Of rules or histories.
+    /// Creates a throttle for `work`, which is either rule evaluation or appending to a history.
     pub fn new(work: Work) -> Pace {
         Pace { work, last: Mutex::default() }
     }
 
-    /// Notes that a turn is wanted.
+    /// Records that a run is due, whether or not it is then throttled.
     pub fn want(&self) {
         WANTED[self.work as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How long until the next turn: mostly nothing.
+    /// Returns the time until the next run is allowed, which is usually zero.
     pub fn wait(&self) -> Duration {
         let plan = planner().plan;
         let step = if self.work == Work::Rules { plan.rules } else { plan.rows };
@@ -130,7 +132,7 @@ impl Pace {
         }
     }
 
-    /// Begins a turn.
+    /// Starts a run.
     pub fn begin(&self) -> Working {
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
         Working::begin(self.work)
@@ -263,23 +265,23 @@ impl Planner {
     }
 }
 
-/// What the engine's threads take of the processors, and what is done less for it.
+/// The CPU usage of the engine's threads, and the throttling in effect.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Processor {
-    /// The part of one processor that they may take.
+    /// The CPU budget, as a fraction of one CPU.
     pub budget: Option<f64>,
-    /// Of each kind of work the time that it has taken, and the part of a processor that it takes now.
+    /// Each kind of work, with its total CPU time and its current load as a fraction of one CPU.
     pub work: [(Work, Duration, f64); KINDS],
-    /// The shortest time between two evaluations of rules; zero if none is left out.
+    /// The minimum time between rule evaluations, or zero if they are not throttled.
     pub rules_step: Duration,
-    /// The same of two rows of a history.
+    /// The minimum time between history rows, or zero if they are not throttled.
     pub rows_step: Duration,
-    /// Whether queries wait.
+    /// Whether queries are being delayed.
     pub queries_wait: bool,
 }
 
 impl Processor {
-    /// As it is now.
+    /// Returns the current values.
     pub fn now() -> Processor {
         let planner = planner();
         let spent = |work: Work| Duration::from_nanos(SPENT[work as usize].load(Ordering::Relaxed));

@@ -7,9 +7,10 @@ use tachometer_kernel::lease;
 use tachometer_kernel::record::{Access, Entry, Update, try_add_leased};
 use tachometer_kernel::slots::SINK;
 
-/// A slot that can be taken back while a handle has it.
+/// Access to a storage slot that can be reclaimed while handles still refer to it.
 ///
-/// The owner keeps the [`HeldSlot`] until the lease is dropped or has [ended](Lease::end), and calls only the methods for its kind.
+/// The owner must keep the [`HeldSlot`] until the lease is dropped or has [ended](Lease::end), and
+/// must call only the methods that match the slot's metric type.
 #[derive(Debug)]
 pub struct Lease(lease::Lease);
 
@@ -19,17 +20,19 @@ impl Lease {
         Lease(lease::Lease::new(held.slot() as u32))
     }
 
-    /// Begins to take the slot back, before a cut.
+    /// Starts reclaiming the slot. Call this before a cut.
     pub fn revoke(&self) {
         self.0.revoke();
     }
 
-    /// Takes the slot back, after that cut. Returns `false` if it was used in the meantime.
+    /// Finishes reclaiming the slot, after the cut that followed the revocation. Returns `false` if
+    /// the slot was used in the meantime.
     pub fn end(&self) -> bool {
         self.0.end()
     }
 
-    /// Gives the lease a slot: the same one, or a new one if it has ended.
+    /// Reactivates the lease with the slot of `held`. This is the same slot as before, or a new one
+    /// if the lease has ended.
     pub fn renew(&self, held: &HeldSlot) {
         self.0.renew(held.slot() as u32);
     }
@@ -57,7 +60,7 @@ impl Lease {
         self.apply(|slot| Update::Record { slot, value, n })
     }
 
-    /// The gauge of a lease that is never revoked.
+    /// Returns the slot as a gauge. Use this only with a lease that is never revoked.
     #[inline(always)]
     pub fn gauge(&self) -> GaugeRef<'_> {
         GaugeRef { slot: self.0.claim().unwrap_or(SINK as u32), handle: PhantomData }

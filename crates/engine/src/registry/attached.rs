@@ -15,7 +15,8 @@ impl Registry {
     }
 }
 
-/// Returns the value of type `T` that this scope of the registry has under `key`, and attaches `make()` if there is none.
+/// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there
+/// is none, stores and returns the result of `make`.
 ///
 /// The value lives until everything in the scope is unregistered, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs
 /// without a lock; if two threads race, both get the same value and the other is dropped.

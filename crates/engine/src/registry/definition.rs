@@ -319,8 +319,10 @@ impl Definition {
     }
 }
 
-/// A bucket's bound as the label `le`, the same in every format: as OpenMetrics has it ("canonical numbers") and Prometheus 3 writes it
-/// whatever it scrapes. That is as Go writes it, and always with a point or an exponent.
+/// Formats a bucket bound as the value of the `le` label, which is the same in every export format.
+///
+/// This is the "canonical number" form of OpenMetrics, to which Prometheus 3 normalizes the bounds
+/// that it scrapes: Go's float format, but always with a decimal point or an exponent.
 pub fn canonical_bound(bound: f64) -> String {
     if bound == f64::INFINITY {
         return "+Inf".to_owned();
@@ -389,7 +391,7 @@ pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
     Ok(())
 }
 
-/// Checks a label's value at set-up.
+/// Validates a label value at registration.
 pub fn check_label_value(name: &str, value: &str) -> Result<(), Error> {
     if value.len() > MAX_LABEL_VALUE_BYTES {
         return Err(Error::TooMany {

@@ -32,8 +32,10 @@ impl Registry {
     /// Unregisters everything that was registered through this [scope](Registry::scope), or through any other view of the registry
     /// that has all of its labels: series, families, gauge callbacks and [collectors](Registry::before_snapshots).
     ///
-    /// The series appear with their final values in one more snapshot, and are then removed. For that snapshot, gauge callbacks are
-    /// called once more, and collectors are not. Float metrics and summaries are read for the last time during this call. If no engine is running, the series are removed at once.
+    /// The series appear with their final values in one more snapshot, and are then removed. For
+    /// that snapshot, gauge callbacks are called once more, and collectors are not. Float metrics
+    /// and summaries are read for the last time during this call. If no engine is running, the
+    /// series are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer shown after that snapshot. Their memory is freed
     /// when they are dropped.

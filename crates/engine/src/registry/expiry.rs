@@ -13,13 +13,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::locks;
 
-/// What expiry needs of a generation.
+/// The information about a snapshot that is needed to expire series.
 pub struct Generation<'a> {
     /// The time of the snapshot on the engine's monotonic clock.
     pub now: Duration,
-    /// Whether its cut has every update that found a lease live which was revoked before the cut.
+    /// Whether the cut includes every update that was made through a lease that was revoked before
+    /// the cut.
     pub settled: bool,
-    /// What a slot has counted.
+    /// Returns the count in a slot, given its index and metric type.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
 }
 
@@ -29,8 +30,10 @@ impl fmt::Debug for Generation<'_> {
     }
 }
 
-/// Lets idle series go. Called after each cut, under the cutter's lock: must not wait for a lock under which somebody
-/// registers, since that may wait for the cutter.
+/// Expires idle series.
+///
+/// This is called after each cut, while the cut's lock is held. It must not wait for any lock that
+/// is held during a registration, because a registration may be waiting for the cut.
 pub trait Sweep: Send + Sync + fmt::Debug {
     /// Takes each series that can expire through one [step](Idle::step).
     fn sweep(&self, generation: &Generation<'_>);
@@ -46,46 +49,48 @@ pub struct Idle {
     leaving: bool,
 }
 
-/// What becomes of a series after a generation.
+/// What to do with a series after a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Nothing changes.
     Stays,
-    /// Its slot is to be taken back, before the next cut.
+    /// The series is idle. Revoke its lease before the next cut.
     Leaves,
-    /// It was leaving and is in use: it gets its slot back.
+    /// The series was used while it was expiring. Renew its lease.
     Returns,
-    /// It is out of use: it can be taken off the registry.
+    /// The series has expired and can be removed from the registry.
     Goes,
 }
 
 impl Idle {
-    /// Takes in what the series has counted by now; whether that is new.
+    /// Stores the current count of the series, and returns `true` if it has changed.
     pub fn count(&mut self, value: u64) -> bool {
         std::mem::replace(&mut self.value, value) != value
     }
 
-    /// What the series had counted at the last generation.
+    /// Returns the count at the last snapshot.
     pub fn counted(&self) -> u64 {
         self.value
     }
 
-    /// The series was asked for: it stays.
+    /// Cancels a pending expiry, because the series was looked up.
     pub fn keep(&mut self) {
         self.leaving = false;
     }
 
-    /// Its idle time begins anew with the next generation.
+    /// Restarts the idle time at the next snapshot.
     pub fn renew(&mut self) {
         self.active_ns = 0;
     }
 
-    /// Returns `true` if the series was told to leave, and has neither gone nor returned.
+    /// Returns `true` if the series has started to expire and has not been used since.
     pub fn is_leaving(&self) -> bool {
         self.leaving
     }
 
-    /// The step after a generation. `used`: since the last one. `is_due`: whether the series is to go after so much idle time.
+    /// Advances the expiry state after a snapshot. `used` says whether the series was used since
+    /// the previous snapshot. `is_due` receives the idle time and returns whether the series should
+    /// expire.
     pub fn step(
         &mut self,
         generation: &Generation<'_>,
@@ -121,14 +126,15 @@ impl Inner {
     }
 }
 
-/// Has `sweeper` called after each cut, for as long as it exists.
+/// Registers `sweeper` to be called after each cut, until it is dropped.
 pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
     let _setup = locks::setup();
     registry.inner.lock().sweepers.push(sweeper);
 }
 
-/// Removes the series of `bound` at once, unless another handle or another spelling of its name has it too. Returns `true` if the
-/// series is gone. Its slot is freed when the last [`HeldSlot`] is dropped.
+/// Removes the series of `bound` immediately, unless it is shared with another handle or another
+/// spelling of its name. Returns `true` if the series is no longer registered. Its slot is freed
+/// when the last [`HeldSlot`] is dropped.
 pub fn unbind(
     registry: &Registry,
     name: &str,

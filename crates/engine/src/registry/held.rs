@@ -142,7 +142,7 @@ impl Drop for Life {
     }
 }
 
-/// The slot in which a handle records, kept allocated for as long as this exists. It is one pointer wide.
+/// Keeps the storage slot that a handle records in allocated. It is one pointer wide.
 #[derive(Clone, Debug)]
 pub struct HeldSlot {
     life: ManuallyDrop<Arc<Life>>,

@@ -104,13 +104,14 @@ impl ValueSource {
 /// The families and series of a registry at one moment.
 #[derive(Debug, Default)]
 pub struct Layout {
-    /// Different for every layout of the process: what an encoder keys its rendered prefixes by.
+    /// An ID that is unique within the process. Encoders use it as the cache key for rendered names
+    /// and labels.
     pub id: u64,
     /// The families, sorted by name.
     pub families: Vec<FamilyLayout>,
     /// The length of a snapshot's column of scalars. Some of its indices may have no series.
     pub scalars: usize,
-    /// The same for the columns of histograms.
+    /// The length of a snapshot's histogram columns. Some of their indices may have no series.
     pub histograms: usize,
     /// The indices that series have left, among the scalars and among the histograms.
     pub(crate) unused: [Vec<usize>; 2],
@@ -139,14 +140,15 @@ pub struct SeriesLayout {
     pub(crate) source: ValueSource,
     /// The ID of its registration, which tells it from another series that had the same labels before.
     pub(crate) life: u64,
-    /// When the series began, at the latest: the time of the last snapshot that did not have it, or of the engine's start.
+    /// The start time of the series: the time of the last snapshot that lacked it, or of the
+    /// engine's start.
     pub created: Duration,
     /// Index among the snapshot's scalars, or among its histograms.
     pub value: usize,
 }
 
-/// What tells a series from every other of its process: one that expired and came back has the same labels, and engines
-/// add labels of their own.
+/// Identifies a series within the process. Labels are not enough for this, because a series that
+/// expires and is recreated has the same labels, and engines add labels of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     life: u64,
@@ -154,7 +156,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// No series of this process has it.
+    /// An identity that matches no series of this process.
     pub const NOBODY: Identity = Identity { life: 0, slot: None };
 }
 
@@ -164,7 +166,8 @@ impl SeriesLayout {
         Identity { life: self.life, slot: self.source.slot() }
     }
 
-    /// For a scraped series, a number that it shares with exactly the other series of its source in this layout.
+    /// Returns a number that identifies the source of a scraped series within this layout, or
+    /// `None` if the series is not scraped.
     pub fn scraped_page(&self) -> Option<usize> {
         let ValueSource::Outside(foreign) = &self.source else { return None };
         let page = crate::page::Page::of(foreign);

@@ -168,7 +168,8 @@ pub fn registry_age(registry: &Registry) -> std::time::Duration {
     registry.inner.created.0.elapsed()
 }
 
-/// Returns a random number that tells this registry from those of other processes and other runs.
+/// Returns a random number that distinguishes this registry from those of other processes and other
+/// runs.
 pub fn registry_id(registry: &Registry) -> u64 {
     use std::hash::{BuildHasher as _, RandomState};
     let _setup = locks::setup();

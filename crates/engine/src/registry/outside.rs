@@ -19,7 +19,7 @@ use std::any::Any;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 
-/// A place on a page.
+/// The position of a value in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// An index in [`Values::scalars`](crate::external::Values::scalars).
@@ -38,7 +38,7 @@ pub(crate) struct Foreign {
     pub(crate) starts_at_zero: bool,
 }
 
-/// A series that is to come.
+/// An external series to be added to a registry.
 #[derive(Debug)]
 pub struct Newcomer {
     /// Its metric.
@@ -49,7 +49,7 @@ pub struct Newcomer {
     pub place: Place,
 }
 
-/// A series that came from outside, for as long as it is registered.
+/// A handle to an external series that has been added to a registry.
 #[derive(Debug)]
 pub struct Placed {
     name: String,
@@ -58,7 +58,8 @@ pub struct Placed {
 }
 
 impl Placed {
-    /// Whether the registry has given it up: the program itself has the series, or its name.
+    /// Returns `true` if the registry has removed the series, because the application registered
+    /// the same series or metric name.
     pub fn is_evicted(&self) -> bool {
         Arc::strong_count(&self.life) == 1
     }

@@ -12,18 +12,19 @@ use tachometer_kernel::histogram::Extremes;
 pub struct Columns {
     /// The series, and the index of each in the other columns.
     pub layout: Arc<Layout>,
-    /// Counts, two's complement, or the bits of a float, as the kind says.
+    /// The scalar values. Depending on the metric type, each is an unsigned count, a two's
+    /// complement integer or the bits of a float.
     pub scalars: Vec<u64>,
     /// The number of the cut that they are from, for the next snapshot to go on from.
     pub(crate) turn: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
-    /// For each histogram the number of values up to each bound that it exports. Counted while its cells are at hand; a
-    /// histogram that did not change keeps its counts from the snapshot before.
+    /// The cumulative counts of each histogram at its exported bounds. They are computed while the
+    /// buckets are in the CPU cache, and reused if the histogram has not changed.
     pub cumulative: Vec<Arc<[u64]>>,
-    /// Equal versions of a histogram mean equal counts.
+    /// The version of each histogram. Equal versions imply equal counts.
     pub versions: Vec<u64>,
-    /// Largest and smallest value of this generation alone.
+    /// The extremes of the values that each histogram recorded since the previous snapshot.
     pub extremes: Vec<Extremes>,
     /// The latest exemplars that are known, by histogram.
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,

@@ -3,12 +3,13 @@
 use super::HistogramSnapshot;
 use std::sync::Arc;
 
-/// What a histogram gained between two moments.
+/// The observations that were added to a histogram between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Gain {
-    /// Ordinals, ascending, and counts above zero.
+    /// The ordinal and the increase of each bucket whose count rose, in ascending order of ordinal.
     pub buckets: Vec<(u32, u64)>,
-    /// The sum of what was added; modulo 2¹²⁸, as cuts that were not complete may take some of it back.
+    /// The sum of the added values. It wraps modulo 2¹²⁸, because the sum can decrease after an
+    /// incomplete cut.
     pub sum: u128,
 }
 
@@ -18,7 +19,7 @@ impl Gain {
         self.buckets.is_empty() && self.sum == 0
     }
 
-    /// Bytes that it takes beside itself.
+    /// Returns the heap memory in use, in bytes.
     pub fn heap(&self) -> usize {
         self.buckets.capacity() * size_of::<(u32, u64)>()
     }
@@ -29,14 +30,15 @@ impl Gain {
         self.sum = 0;
     }
 
-    /// All that a histogram has.
+    /// Returns all observations of a histogram as a gain.
     pub fn whole(of: &HistogramSnapshot) -> Gain {
         let buckets =
             of.cells().ordinals().map(|(ordinal, count)| (ordinal as u32, count)).collect();
         Gain { buckets, sum: of.sum() }
     }
 
-    /// Makes this what `later` has and `earlier` had not; `false` if counts fell in between: then it is all of `later`.
+    /// Sets this to the difference between `later` and `earlier`. If any count decreased, sets it
+    /// to all of `later` instead and returns `false`.
     pub fn set(&mut self, later: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.buckets.clear();
         let sum = gained(later, earlier, &mut self.buckets);
@@ -79,8 +81,8 @@ fn gained(
     (!lost).then(|| later.sum().wrapping_sub(earlier.sum()))
 }
 
-/// What each histogram of a snapshot gained since the one before. Compared as the snapshot is made, while the cells are in the
-/// processor's cache.
+/// The gain of each histogram since the previous snapshot. It is computed while the snapshot is
+/// taken, when the buckets are in the CPU cache.
 #[derive(Debug, Default)]
 pub struct Gains {
     buckets: Vec<(u32, u64)>,
@@ -122,7 +124,8 @@ impl Gains {
         self.each.push(Gained { since, end: self.buckets.len(), sum: sum.unwrap_or_default() });
     }
 
-    /// Makes `gain` what histogram `at` gained since `before`, which is older than this; `false` if that was not told.
+    /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
+    /// if that gain was not computed.
     pub fn tell(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
         let told = self.each.get(at).filter(|told| told.since == Arc::as_ptr(before).addr());
         let Some(told) = told else { return false };
@@ -133,7 +136,7 @@ impl Gains {
         true
     }
 
-    /// Whether nothing is told.
+    /// Returns `true` if no gains were computed.
     pub fn is_empty(&self) -> bool {
         self.each.is_empty()
     }

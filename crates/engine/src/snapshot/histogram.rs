@@ -222,7 +222,7 @@ impl HistogramSnapshot {
     }
 }
 
-/// The bounds that a histogram's page has, in the recorded unit.
+/// Returns the bucket bounds that a histogram exports, in the recorded unit.
 pub fn recorded_bounds(of: &Definition) -> Box<[u64]> {
     of.recorded_bounds()
 }

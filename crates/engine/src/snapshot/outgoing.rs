@@ -14,11 +14,12 @@ use crate::{Definition, Kind, Precision, Unit};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-/// The last values of series that went, by name and labels. Of several that had the same labels, one after the other, the sum.
+/// The final values of removed series, by name and labels. The values of successive series with the
+/// same labels are summed.
 #[derive(Clone, Debug, Default)]
 pub struct Gone {
     series: BTreeMap<(String, Labels), Last>,
-    /// Series that are not in it, because there were as many as allowed.
+    /// The number of series that were omitted, for example because the limit was reached.
     pub left_out: u64,
 }
 
@@ -79,7 +80,8 @@ impl Last {
 }
 
 impl Gone {
-    /// Takes in what `before` has, and the snapshot after it has not: of at most `limit` series.
+    /// Adds the counters and histograms that are in `before` but not in `now`, keeping at most
+    /// `limit` series in total.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
         let (then, now) = (&before.columns, &now.columns.layout);
         if then.layout.id == now.id {
@@ -99,7 +101,7 @@ impl Gone {
         self.join(later, limit);
     }
 
-    /// Takes in what went `later`.
+    /// Merges in the series that were removed `later`, keeping at most `limit` series in total.
     pub fn join(&mut self, later: Gone, limit: usize) {
         self.left_out += later.left_out;
         for (key, last) in later.series {
@@ -122,10 +124,10 @@ impl Gone {
     }
 }
 
-/// Makes a reader's snapshots. Keep one for each reader: it remembers the last layout.
+/// Prepares snapshots for one reader. Keep one for each reader, because it caches the last layout.
 ///
-/// Of the counters that tachometer has of itself for each reason, status or path, those that never counted are left out: they are
-/// most of what a small program would send.
+/// It omits those of tachometer's own counters by reason, status or path that are still zero,
+/// because they would make up most of what a small program sends.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     constant: Labels,
@@ -159,13 +161,15 @@ fn leave_out_unused(family: &mut Draft, scalars: &[u64]) {
 }
 
 impl Outgoing {
-    /// Adds `constant` labels to each series that has none of their names.
+    /// Creates an instance that adds the `constant` labels to each series that has no label with
+    /// any of their names.
     pub fn new(constant: Labels) -> Outgoing {
         Outgoing { constant, ..Outgoing::default() }
     }
 
-    /// `now` with what is `gone`. Also returns whether a series has to wait for the next one; at the `end` none does, but is added
-    /// to those of its labels that went.
+    /// Returns `now` with the final values in `gone` added, and whether any live series was
+    /// deferred to the next snapshot. If `end` is set, no series is deferred: its value is added to
+    /// that of the removed series with the same labels.
     pub fn of(&mut self, now: &Arc<Snapshot>, gone: &Gone, end: bool) -> (Arc<Snapshot>, bool) {
         let all = &now.columns;
         let own = all

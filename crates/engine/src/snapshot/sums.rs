@@ -21,7 +21,7 @@ use tachometer_kernel::histogram::Extremes;
 pub struct SumOver(Vec<(String, String)>);
 
 impl SumOver {
-    /// Returns a choice of no metrics.
+    /// Creates an empty selection.
     pub const fn new() -> SumOver {
         SumOver(Vec::new())
     }
@@ -31,7 +31,8 @@ impl SumOver {
         self.0.extend_from_slice(&other.0);
     }
 
-    /// Sums over `label` the metrics that match `pattern`, which is a name or a prefix followed by `*`.
+    /// Sums the metrics that match `pattern` over `label`. A pattern is a name, or a prefix
+    /// followed by `*`.
     pub fn add(&mut self, label: &str, pattern: &str) {
         self.0.push((label.to_owned(), pattern.to_owned()));
     }
@@ -349,7 +350,7 @@ fn sum_of(
     }
 }
 
-/// Makes the summed snapshots of one reader.
+/// Derives snapshots in which metrics are summed over labels, for one reader.
 #[derive(Debug)]
 pub struct LabelSums {
     follower: Arc<Follower>,

@@ -10,7 +10,7 @@ use tachometer_input::json::{Document, Json};
 
 use crate::limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
 
-/// A value of a page, and the way to it.
+/// A value in a JSON document, with the path that leads to it.
 #[derive(Debug)]
 pub struct Node<'a> {
     value: Json<'a>,

@@ -94,7 +94,8 @@ impl JsonSnapshot {
     }
 }
 
-/// Returns an upper bound of what the JSON of `snapshot` counts towards [`MAX_DECODED_BYTES`].
+/// Returns an upper bound on the memory that counts towards [`MAX_DECODED_BYTES`] when the JSON of
+/// `snapshot` is parsed.
 pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     let columns = snapshot.columns();
     let series = columns.layout.families.iter().flat_map(|family| {

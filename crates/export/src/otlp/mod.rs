@@ -80,7 +80,7 @@ pub enum Temporality {
 /// Protobuf encoding takes about 11 ns per counter and 1 µs per histogram that spans 13 powers of
 /// two, or 3 µs if the delta since the previous request has to be computed. A histogram that has
 /// not changed since then is copied from a cache. The encoder does not allocate once it is warm
-/// (tested in `tests/otlp_allocations.rs`). JSON encoding takes about 50 ns per counter and 3 µs
+/// (tested in `tests/it/otlp_allocations.rs`). JSON encoding takes about 50 ns per counter and 3 µs
 /// per histogram.
 ///
 /// # Examples

@@ -26,7 +26,8 @@ impl OtlpRequests {
         self.encoder.content_type()
     }
 
-    /// Returns whether requests contain deltas, so that all must be settled before the next snapshot.
+    /// Returns `true` if requests contain deltas. In that case, every request must be settled
+    /// before the next snapshot is encoded.
     pub fn is_delta(&self) -> bool {
         self.encoder.settings.temporality == Temporality::Delta
     }
@@ -62,8 +63,9 @@ impl OtlpRequests {
         bodies
     }
 
-    /// Reports that the request at `index` was delivered, or is lost. The next deltas include what
-    /// was lost. Cumulative requests only repeat which series have ended.
+    /// Reports whether the request at `index` was delivered or lost. With delta temporality, the
+    /// next requests include the lost data. With cumulative temporality, they repeat only the
+    /// markers for ended series.
     pub fn settle(&mut self, index: usize, delivered: bool) {
         if !self.is_delta() {
             return if delivered { self.encoder.commit() } else { self.encoder.rollback() };

@@ -9,8 +9,9 @@ use crate::number::canonical;
 use crate::wire::Wire as _;
 use tachometer_engine::columns::Layout;
 
-/// Switches `encoder` to classic histograms, and translates a compressed `body` of `version` into one
-/// of 1.0 without native histograms. Returns `None` if it has none, or is not a request.
+/// Switches `encoder` to classic histograms, and converts `body`, a compressed request of
+/// `version`, to a 1.0 request without native histograms. Returns `None` if `body` has no native
+/// histograms or is not a valid request.
 pub fn fall_back_to_classic(
     encoder: &mut RemoteWriteEncoder,
     body: &[u8],

@@ -4,7 +4,8 @@ use super::plan::Ended;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
 use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 
-/// What is only in the requests for one snapshot: staleness markers, and the metadata of 1.0.
+/// Data that is sent only once, and must be resent if its request is lost: staleness markers and,
+/// in version 1.0, metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentOnce {
     ended: Vec<Ended>,
@@ -12,7 +13,7 @@ pub struct SentOnce {
 }
 
 impl SentOnce {
-    /// Returns what is only in the requests that `encoder` encoded last.
+    /// Returns the data of this kind from the requests that `encoder` encoded most recently.
     pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
         let described = encoder.messages.last.is_some_and(|last| last.described);
         let described = described && encoder.version() == RemoteWriteVersion::V1;

@@ -21,7 +21,7 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 /// Encodes the changes since the last acknowledged snapshot as StatsD lines.
 ///
 /// Keep one encoder for each receiver and reuse it: it caches what it has rendered, and does not
-/// allocate once the cache is warm (tested in `tests/encoding_allocations.rs`).
+/// allocate once the cache is warm (tested in `tests/it/encoding_allocations.rs`).
 ///
 /// | Metric | Lines |
 /// |---|---|

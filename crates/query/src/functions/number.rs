@@ -82,7 +82,7 @@ pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
     quantile_of_sorted(q, values)
 }
 
-/// Sorts values: NaN, of either sign, before all others.
+/// Sorts values in ascending order, with NaNs of either sign first.
 pub fn sort(values: &mut [f64]) {
     // Equal values are identical to the bit, so the sort need not be stable.
     if values.iter().any(|value| value.is_nan()) {
@@ -92,7 +92,7 @@ pub fn sort(values: &mut [f64]) {
     }
 }
 
-/// As [`quantile`], of values that are sorted.
+/// Like [`quantile`], but for values that are already sorted.
 pub fn quantile_of_sorted(q: f64, values: &[f64]) -> f64 {
     let Some(last) = values.len().checked_sub(1).filter(|_| !q.is_nan()) else { return f64::NAN };
     if q < 0.0 {
@@ -108,14 +108,15 @@ pub fn quantile_of_sorted(q: f64, values: &[f64]) -> f64 {
     values[lower] * (1.0 - weight) + values[upper] * weight
 }
 
-/// As Go writes a number without an exponent: `+Inf`, `-Inf`, `NaN`, or as few digits as tell it apart.
+/// Formats a number as Go does without an exponent: `+Inf`, `-Inf`, `NaN`, or the shortest decimal
+/// that parses back to the same value.
 pub fn number_text(value: f64) -> String {
     let mut text = String::new();
     write_number(&mut text, value);
     text
 }
 
-/// Appends the number as [`number_text`] has it.
+/// Appends a number in the format of [`number_text`].
 pub fn write_number(out: &mut String, value: f64) {
     let whole = value as i64;
     // Writing to a string does not fail.

@@ -24,7 +24,7 @@ use tachometer_query::Source;
 /// One evaluation, as followers receive it.
 #[derive(Debug)]
 pub struct Round<'a> {
-    /// The generation; `None` if none came.
+    /// The generation of the snapshot that was evaluated, or `None` if no snapshot arrived.
     pub generation: Option<u64>,
     /// The time of the evaluation, in milliseconds since the Unix epoch.
     pub now_ms: i64,
@@ -38,7 +38,7 @@ pub trait Follower: Send + Sync {
     fn followed(&self, round: &Round<'_>);
 }
 
-/// See the module.
+/// Evaluates a manager's rules. It is shared by the manager's thread, its handle and its readers.
 pub struct Evaluator {
     /// What rules read.
     pub(super) source: Arc<dyn Source>,
@@ -220,7 +220,7 @@ impl Evaluator {
         self.followers.lock().unwrap_or_else(PoisonError::into_inner).push(follower);
     }
 
-    /// The rules after the last evaluation. Waits for nothing.
+    /// Returns the state of the rules after the last evaluation, without blocking.
     pub fn view(&self) -> Arc<Vec<GroupState>> {
         self.view.load_full()
     }
@@ -229,7 +229,7 @@ impl Evaluator {
         self.rules.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where people can look at the rules: links begin so, unless the settings say otherwise.
+    /// Sets the base URL for links to the rules, unless the settings already have an external URL.
     pub fn served_at(&self, url: &str) {
         let mut rules = self.rules();
         if rules.settings.external_url.is_empty() {

@@ -43,7 +43,7 @@ tachometer_engine::bundle! {
     }
 }
 
-/// What the crate declares of its own metrics.
+/// Returns the declarations of this crate's own metrics.
 pub fn declarations() -> Vec<Bundle> {
     vec![Manager::declaration()]
 }

@@ -22,7 +22,7 @@
 //!
 //! All take `GET`; those that ask for more than what is known, but the last two, `POST` as well, with a form as its body. Times are
 //! seconds or RFC 3339, durations seconds or units. Names, errors and notes (`warnings`, `infos`) are those of Prometheus 3;
-//! `tests/http_api` compares answers with those of a real Prometheus, and `tests/grafana` with what Grafana's data source reads. What
+//! `tests/it/api.rs` compares answers with those of a real Prometheus, and `tests/it/grafana` with what Grafana's data source reads. What
 //! differs:
 //!
 //! - `$window` in a query stands for a time over which there are samples for a rate: see [`rate_window`](super::rate_window). Our own panels

@@ -15,8 +15,9 @@ const LEAST_UNUSED: usize = 1 << 10;
 
 /// How a layout differs from the one before it.
 ///
-/// A series that is in both has the same [`SeriesLayout::value`] in both. A new series can have that of a removed one. A series that
-/// was replaced by another of the same labels is removed and added.
+/// A series that is in both layouts keeps its [`SeriesLayout::value`] index. A new series can reuse
+/// the index of a removed one. If a series was replaced by another with the same labels, it is
+/// listed as both removed and added.
 #[derive(Debug, Default)]
 pub struct Changes {
     /// The ID of the earlier layout.

@@ -4,34 +4,35 @@ use super::HistogramSnapshot;
 use crate::registry::{Precision, Unit};
 use tachometer_kernel::histogram::{Cells, Counts, Extremes};
 
-/// What a histogram consists of beside its buckets. It fits them: minimum and maximum are there if there are values, and the
-/// one is not above the other.
+/// The parts from which a histogram is assembled. They must be consistent: an empty histogram has
+/// no extremes, and the minimum does not exceed the maximum.
 #[derive(Debug)]
 pub struct Parts<'a> {
     /// The precision, which determines the buckets.
     pub precision: Precision,
     /// The unit of the values.
     pub unit: Unit,
-    /// Ordinals (see [`HistogramCells::ordinals`]) and counts, ascending, no count zero.
+    /// The ordinal (see [`HistogramCells::ordinals`]) and count of each non-empty bucket, in
+    /// ascending order of ordinal.
     pub buckets: &'a [(usize, u64)],
-    /// The exact sum of each octave with values, ascending; if they are not known, the sum of all.
+    /// The sum of the values: for each octave if that is known, and otherwise in total.
     pub sums: Sums<'a>,
     /// The smallest and the largest value, if they are known.
     pub extremes: Option<(u64, u64)>,
 }
 
-/// The sum of a histogram that is put together.
+/// The sum of a histogram that is being assembled.
 #[derive(Clone, Copy, Debug)]
 pub enum Sums<'a> {
-    /// By octave, in the order of the buckets.
+    /// The sum of each non-empty octave, in ascending order of octave.
     Octaves(&'a [u128]),
-    /// All in one.
+    /// The sum of all values.
     Total(u128),
-    /// Not known: each value counts with the middle of its bucket.
+    /// The sum is unknown, and is estimated from the bucket midpoints.
     Middles,
 }
 
-/// The cells of a histogram, for encoders and the history.
+/// A view of a histogram's bucket counts, for encoders and the history.
 #[derive(Clone, Copy, Debug)]
 pub struct HistogramCells<'a>(pub(super) &'a Counts);
 
@@ -39,13 +40,13 @@ pub struct HistogramCells<'a>(pub(super) &'a Counts);
 const SHARED_COUNTS: usize = 2 * size_of::<usize>() + size_of::<Counts>();
 
 impl<'a> HistogramCells<'a> {
-    /// The octaves that have counts, ascending: the octave, and the counts of all of its buckets.
+    /// Returns the index and the bucket counts of each non-empty octave, in ascending order.
     #[inline]
     pub fn octaves(self) -> impl Iterator<Item = (usize, Cells<'a>)> {
         self.0.octaves().map(|octave| (octave.index, octave.cells))
     }
 
-    /// The number of buckets in those octaves, including empty ones.
+    /// Returns the number of buckets in the non-empty octaves, including empty buckets.
     pub fn stored_buckets(self) -> usize {
         self.0.octaves().map(|octave| octave.cells.len()).sum()
     }
@@ -55,7 +56,8 @@ impl<'a> HistogramCells<'a> {
         self.0.octaves().map(|octave| octave.sum)
     }
 
-    /// The buckets that have counts, by ordinal: 0 is that of the value zero, and each octave's follow the last's.
+    /// Returns the ordinal and count of each non-empty bucket. Ordinals number the buckets
+    /// consecutively across octaves, starting with 0 for the value zero.
     #[inline]
     pub fn ordinals(self) -> impl Iterator<Item = (usize, u64)> + 'a {
         self.0.octaves().flat_map(move |octave| {
@@ -64,7 +66,7 @@ impl<'a> HistogramCells<'a> {
         })
     }
 
-    /// Loads the totals of the octaves into the CPU cache. The result means nothing.
+    /// Loads the totals of the octaves into the CPU cache. The return value is meaningless.
     pub fn touch(self) -> u64 {
         self.0.octaves().fold(0, |bits, octave| bits ^ octave.count)
     }
@@ -102,13 +104,13 @@ impl Parts<'_> {
     }
 }
 
-/// How many ordinals a precision has.
+/// Returns the total number of buckets at `precision`.
 pub fn most_ordinals(precision: Precision) -> usize {
     let shape = precision.shape();
     shape.first_ordinal(shape.octaves())
 }
 
-/// How many octaves have values if these are all buckets.
+/// Returns the number of octaves that contain at least one of `buckets`.
 #[cfg(feature = "hdr-v2")]
 pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
     let octave = |ordinal| place(precision, ordinal).0;
