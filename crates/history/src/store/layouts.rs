@@ -148,10 +148,20 @@ impl Store {
             }
         }
         (self.ids, self.layout) = (ids, layout.clone());
+        let mut restarted = Vec::new();
         for &(entry, id) in &added {
-            if let Some(id) = id.filter(|id| *id != REFUSED) {
-                self.resume(id, entry);
+            match id.filter(|id| *id != REFUSED) {
+                Some(id) if self.continues(id, entry.1) => self.resume(id, entry, false),
+                Some(id) => restarted.push((id, entry)),
+                None => {}
             }
+        }
+        // A series can move to another key: a histogram's first duration and a counter's first fraction change its unit, and it
+        // loses the engine's labels while another series has them. What it had before is under the old key.
+        removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
+        let had_values = self.had_values(&removed);
+        for (id, entry) in restarted {
+            self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
         }
         // What has come back no longer leaves: before this, all tiers have shown what it was.
         let has_ended = |series: &[Option<Series>], id: u32| {
@@ -160,14 +170,11 @@ impl Store {
         self.leaving.retain(|&id| has_ended(&self.series, id));
         removed.retain(|&id| has_ended(&self.series, id));
         removed.iter().for_each(|&id| self.set_owns_labels(id, true));
-        let had_values = self.had_values(&removed);
         self.admission.has_ended |= !removed.is_empty();
         self.leaving.extend(removed);
 
         let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
         let origin_of = |one: &SeriesLayout, found: Option<u32>| {
-            // A histogram's first duration and a counter's first fraction change its unit, and so its key. What it had
-            // before is under the old key.
             let had_values = had_values.get(&one.identity()).copied();
             let was_refused = found.is_some() || had_refused && one.created < since;
             if had_values.unwrap_or(was_refused) || !one.starts_at_zero() {
@@ -190,16 +197,23 @@ impl Store {
         }
     }
 
-    /// Makes a known series that of the layout again.
-    fn resume(&mut self, id: u32, (definition, one): Entry<'_>) {
+    /// Whether `id` was this very series in the last snapshot.
+    fn continues(&self, id: u32, one: &SeriesLayout) -> bool {
+        self.get(id).is_some_and(|series| {
+            series.identity == one.identity() && series.seen + 1 == self.counts.generations
+        })
+    }
+
+    /// Makes a known series that of the layout again. If it `has_moved`, its values so far were counted under another key.
+    fn resume(&mut self, id: u32, (definition, one): Entry<'_>, has_moved: bool) {
+        let continues = self.continues(id, one);
         let Some(series) = &mut self.series[id as usize] else { return };
         let restart = if series.identity == Identity::NOBODY {
             // A log knows it, and the program may say more of it by now.
             series.key.definition = definition.clone();
             Some(self.anew)
         } else {
-            let was_absent = series.seen + 1 != self.counts.generations;
-            (was_absent || series.identity != one.identity()).then_some(Origin::New)
+            (!continues).then_some(Origin::New)
         };
         if series.key.definition.buckets != definition.buckets {
             series.key.definition = definition.clone();
@@ -213,7 +227,11 @@ impl Store {
         if let Some(origin) = restart {
             // What a scraped counter counted while it was absent is unknown.
             let is_unknown = !one.starts_at_zero() && definition.kind != Kind::Histogram;
-            self.restart(id, if is_unknown { Origin::Unknown } else { origin });
+            self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
+        }
+        if has_moved {
+            // A value below that of the key's previous series is not a reset.
+            self.values[id as usize] = 0;
         }
         self.set_owns_labels(id, false);
         self.enter(id, one);

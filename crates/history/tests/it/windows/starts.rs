@@ -191,6 +191,36 @@ fn a_histogram_that_is_split_into_its_samples_is_not_counted_again() {
 }
 
 #[test]
+fn a_series_that_loses_and_regains_the_engines_labels_is_not_counted_again() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
+    let engine = Engine::builder().registry(&registry).manual(&clock).label("node", "1");
+    let host = Host { engine: engine.start().unwrap(), registry, clock };
+    let history = host.history();
+    let record = |registry: &Registry, count: u64| {
+        registry.counter("jobs_total", "Jobs.").unwrap().add(count);
+        registry.histogram("size", "Sizes.").unwrap().record_n(7, count);
+        host.run(20);
+    };
+    let assert_total = |total: u64| {
+        let window = |name| history.window(name, &[], Duration::from_secs(600)).unwrap();
+        assert_eq!(window("jobs_total").increase().unwrap(), total);
+        assert_eq!(window("size").count().unwrap(), total);
+    };
+    host.run(1);
+    record(&host.registry, 10);
+    assert_total(10);
+
+    let scope = host.registry.scope([("node", "1")]).unwrap();
+    record(&scope, 100);
+    assert_total(110);
+
+    scope.unregister();
+    host.run(20);
+    record(&host.registry, 1);
+    assert_total(111);
+}
+
+#[test]
 fn a_scraped_counter_shows_no_spike() {
     let host = Host::new();
     let history = host.history();
