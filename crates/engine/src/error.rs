@@ -97,9 +97,8 @@ impl fmt::Display for Error {
             }
             Error::Conflict { existing, refused } => write!(
                 f,
-                "the metric is already registered with another definition:\n  registered: \
-                 {existing}\n  refused:    {refused}\nrename one of them, or make the definitions \
-                 identical"
+                "the metric is already registered with another definition (registered: {existing}; \
+                 refused: {refused}); rename one of them, or make the definitions identical"
             ),
             Error::TooMany { what, limit, advice } => {
                 write!(f, "too many {what}: the limit is {limit}; {advice}")

@@ -30,10 +30,13 @@ pub(super) fn post(client: &Client, body: &[u8], limit: Duration) -> Outcome {
         return Outcome::Arrived;
     }
     let asked = answer.header("retry-after").and_then(|value| retry_after(value, unix_now()));
-    let said = answer.message();
+    let message = answer.message();
+    let response = match message.is_empty() {
+        true => format!("{origin} responded with {status}"),
+        false => format!("{origin} responded with {status}: {message}"),
+    };
     if matches!(status, 408 | 429 | 500..=599) || answer.awaits_credentials() {
-        let said = format!("{origin} answers {status}: {said}");
-        return Outcome::Failed { why: Failure::Status, said, asked };
+        return Outcome::Failed { why: Failure::Status, said: response, asked };
     }
     let advice = match status {
         300..=399 => "redirects are not followed; configure the final URL",
@@ -41,7 +44,7 @@ pub(super) fn post(client: &Client, body: &[u8], limit: Duration) -> Outcome {
         404 | 405 => "check the path of the URL",
         _ => "the receiver rejected the message",
     };
-    let said = format!("{origin} answers {status} ({advice}): {said}");
+    let said = format!("{response}; {advice}");
     Outcome::Refused { said, apart: matches!(status, 400 | 413 | 422) }
 }
 

@@ -104,7 +104,7 @@ fn none_holds_up_another() {
     }
     assert_eq!(busy.requests().len(), 1, "it asked to be left alone");
     let said = wait_for_failure(&notifier, "failing");
-    assert!(said.contains("answers 500") && !said.contains('\x1b'), "{said}");
+    assert!(said.contains("responded with 500") && !said.contains('\x1b'), "{said}");
     wait_until("all calls of the one that panics", || {
         let status = notifier.status();
         let status = status.iter().find(|status| status.handler == "panicking").unwrap().clone();
