@@ -108,7 +108,9 @@ impl Chunk {
             (Body::Same(mine), Body::Same(next)) => mine == next,
             _ => {
                 let both = self.grown().zip(next.grown());
-                both.is_some_and(|(mine, next)| mine.rows.is_empty() && next.rows.is_empty())
+                // A histogram that restarted in the first block no longer has that block's base.
+                usize::from(self.runs.first.len) == self.runs.len()
+                    && both.is_some_and(|(mine, next)| mine.rows.is_empty() && next.rows.is_empty())
             }
         };
         // A whole block continues from the last row of the block before.

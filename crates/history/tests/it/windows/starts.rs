@@ -221,6 +221,24 @@ fn a_series_that_loses_and_regains_the_engines_labels_is_not_counted_again() {
 }
 
 #[test]
+fn an_idle_histogram_that_restarts_stays_empty_in_later_blocks() {
+    let host = Host::new();
+    let history = host.history();
+    let size = host.registry.histogram("size", "Sizes.").unwrap();
+    size.record_n(7, 3);
+    // Blocks have 240 rows. It restarts in the second one, and then stays empty for two more.
+    host.run(300);
+    size.unregister();
+    let _restarted = host.registry.histogram("size", "Sizes.").unwrap();
+    host.run(700);
+    for offset in (50..700).step_by(100) {
+        assert_eq!(host.ask(&history, &format!("size_count offset {offset}s")), Some(0.0));
+        let window = history.window("size", &[], Duration::from_secs(offset)).unwrap();
+        assert_eq!(window.count().unwrap(), 0);
+    }
+}
+
+#[test]
 fn a_scraped_counter_shows_no_spike() {
     let host = Host::new();
     let history = host.history();
