@@ -51,11 +51,14 @@ impl Requests<'_> {
                 );
             }
         }
+        let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
+        // Release 018ab02 accepted this header together with `backend_token`.
+        let header_conflicts = has_header && (self.prefix.is_empty() || self.user.is_some());
         let ways = [
             ("bearer_token", self.bearer_token.is_some()),
             ("token", token == Some(true)),
             ("user", self.user.is_some()),
-            ("headers", self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"))),
+            ("headers", header_conflicts),
         ];
         let mut ways = ways.into_iter().filter(|(_, is_set)| *is_set);
         if let (Some((first, _)), Some(_)) = (ways.next(), ways.next()) {
