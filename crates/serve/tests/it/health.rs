@@ -82,7 +82,7 @@ fn an_aggregator_that_is_late_is_not_healthy_until_it_is_back() {
     let answer = wait_for(&|answer| answer.status == 503);
     let (_, why) = answer.body.split_once("\"why\":\"the aggregator is ").expect("a reason");
     let seconds: f64 = why.split(' ').next().unwrap().parse().expect(why);
-    assert!(seconds >= 3.0 * interval.as_secs_f64(), "not before three intervals: {why}");
+    assert!(seconds >= (3 * interval).as_secs_f64(), "not before three intervals: {why}");
     assert_eq!(probe(address, "/health", "late"), 503);
     assert_eq!(probe(address, "/health/live", "late"), 503);
     // It answers without waiting for the engine, and so does this.
