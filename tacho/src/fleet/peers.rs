@@ -106,38 +106,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
-    use tachometer::query::{Distribution, Labels, Matcher, Series};
-
-    /// A classic bucket that gains one observation per second.
-    #[derive(Clone)]
-    struct Bucket(Labels);
-
-    impl Series for Bucket {
-        fn labels(&self) -> &Labels {
-            &self.0
-        }
-
-        fn floats(&self, _: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-            out.extend([(to_ms - 30_000, 70.0), (to_ms, 100.0)]);
-        }
-
-        fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
-    }
-
-    struct Buckets(Vec<Bucket>);
-
-    impl Source for Buckets {
-        fn select(
-            &self,
-            matchers: &[Matcher],
-            _: i64,
-            _: i64,
-        ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-            let all = self.0.iter().filter(|one| matchers.iter().all(|m| m.matches(&one.0)));
-            Ok(all.map(|one| Arc::new(one.clone()) as Arc<dyn Series>).collect())
-        }
-    }
+    use test_support::promql::memory::Memory;
 
     #[test]
     fn classic_histograms_are_ranked() {
@@ -145,11 +114,14 @@ mod tests {
             ("hotstuff_peer_latency_seconds_bucket", "peer", "peer_latency"),
             ("raft_log_append_duration_seconds_bucket", "node", "log_append"),
         ] {
-            let buckets = [("1", "0.25"), ("2", "1"), ("3", "0.25")].map(|(peer, bound)| {
-                [bound, "+Inf"]
-                    .map(|le| Bucket(Labels::new([("__name__", name), (label, peer), ("le", le)])))
-            });
-            let ranks = rank(&Buckets(buckets.concat()), 100_000, &Settings::default()).unwrap();
+            let mut source = Memory(Vec::new());
+            for (peer, bound) in [("1", "0.25"), ("2", "1"), ("3", "0.25")] {
+                for le in [bound, "+Inf"] {
+                    let labels = [("__name__", name), (label, peer), ("le", le)];
+                    source = source.with(&labels, &[(70_000, 70.0), (100_000, 100.0)]);
+                }
+            }
+            let ranks = rank(&source, 100_000, &Settings::default()).unwrap();
             assert_eq!((&*ranks[0].peer, ranks[0].measure, ranks[0].ratio), ("2", measure, 4.0));
         }
     }

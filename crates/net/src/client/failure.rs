@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io::{self, ErrorKind};
+use tachometer_input::text::truncate;
 use tachometer_limits::MAX_NOTIFY_MESSAGE_BYTES;
 
 /// Why a request got no response.
@@ -88,10 +89,7 @@ impl std::error::Error for Failure {}
 
 /// Shortens and escapes a server's text so that it fits on one line of a log.
 pub fn shown(text: &str) -> String {
-    let text = text.trim();
-    let end = (0..=MAX_NOTIFY_MESSAGE_BYTES).rfind(|end| text.is_char_boundary(*end));
-    let short = &text[..end.unwrap_or(0)];
-    short.escape_debug().to_string()
+    truncate(text.trim(), MAX_NOTIFY_MESSAGE_BYTES).escape_debug().to_string()
 }
 
 #[cfg(test)]
