@@ -60,8 +60,11 @@ use worker::{Event, Handover, Seen, Worker};
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
 /// Each [`Target`] has its own interval, timeout, retry backoff and bounded spool. A target cannot
-/// delay another target, the aggregator or a recording thread. The pusher sends the engine's latest
-/// snapshot, and does not send it again if the engine's interval is longer than the target's.
+/// delay the aggregator or a recording thread. Targets that share a server connect in turn, so one that
+/// cannot connect delays the next by up to two seconds.
+///
+/// The pusher sends the engine's latest snapshot, and does not send it again if the engine's
+/// interval is longer than the target's.
 ///
 /// # Shutdown
 ///
