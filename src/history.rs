@@ -67,6 +67,10 @@
 //! history is still loading.
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
+//! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk
+//! stores them. Its `refresh` therefore waits for the log thread, also for up to `HISTORY_PATIENCE`,
+//! instead of dropping rows.
+//!
 //! A restart appears as a gap. All series of the new process start from zero, so the increases
 //! before and after the restart add up. If a process starts a history again on the same registry,
 //! nothing is counted twice, and updates made in between are not part of any window.

@@ -143,7 +143,7 @@
 //! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
 //! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
 //! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
-//! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
+//! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. An engine with a manual clock waits instead. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
 //! | [`MAX_HISTORY_RECORD_BYTES`] per row | The row is not written. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="failed"}` |
 //! | [`MAX_HISTORY_DAMAGE`] reports of damage | Further damage is skipped without a report. | `tachometer_history_log_damaged_segments` |
 //!

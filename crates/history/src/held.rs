@@ -10,10 +10,14 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{Moment, Snapshot};
-use tachometer_limits::HISTORY_PATIENCE;
+use tachometer_limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 
 /// The part of a history's bytes (one in so many) that generations may take that wait for the past.
 const WAITING_PART: usize = 8;
+
+/// The number of waiting snapshots at which an engine with a manual clock waits for loading to finish. The log's thread queues their
+/// rows before it starts to write, so two such backlogs must fit into half of the queue.
+const MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 
 #[derive(Debug, Default)]
 pub(crate) struct Held {
@@ -96,11 +100,11 @@ impl Held {
                 8 * latest.columns().scalars.len() + 1_024 * latest.columns().histograms.len();
             waiting.generations() > (room / weight.max(1)).max(2)
         };
-        if store
-            .waiting
-            .as_ref()
-            .is_some_and(|waiting| waiting.engine.is_by_hand() && is_full(waiting))
-        {
+        let must_wait = |waiting: &Waiting| {
+            waiting.engine.is_by_hand()
+                && (waiting.generations() == MANUAL_BACKLOG || is_full(waiting))
+        };
+        if store.waiting.as_ref().is_some_and(must_wait) {
             // Its generations come as fast as they can.
             drop(store);
             store = self.whole(HISTORY_PATIENCE);

@@ -78,6 +78,8 @@ struct SharedStore {
     /// `None` if no engine adds to it.
     conditions: Option<Conditions>,
     log: OnceLock<OnDisk>,
+    /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are written.
+    is_manual: bool,
     /// What it may keep, and how often it takes a generation.
     claim: Claim,
     pace: Pace,
@@ -90,6 +92,9 @@ impl Subscriber for SharedStore {
         let is_left_out = || self.held.lock().layout.id == snapshot.columns().layout.id;
         if !self.pace.wait().is_zero() && is_left_out() {
             return;
+        }
+        if let Some(log) = self.log.get().filter(|_| self.is_manual) {
+            log.queue.wait_for_room(HISTORY_PATIENCE);
         }
         let (began, _working) = (Instant::now(), self.pace.begin());
         let (mut store, dropped) = self.held.published();
@@ -122,7 +127,9 @@ impl History {
     fn at_rest(store: Store, claim: Claim) -> History {
         let (held, own) = (Arc::new(Held::new(store)), OwnMetrics::default());
         let (log, pace) = (OnceLock::new(), Pace::new(Work::History));
-        History { shared: Arc::new(SharedStore { held, own, conditions: None, log, claim, pace }) }
+        let shared =
+            SharedStore { held, own, conditions: None, log, is_manual: false, claim, pace };
+        History { shared: Arc::new(shared) }
     }
 
     /// Returns a builder for a new history.

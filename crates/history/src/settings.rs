@@ -120,6 +120,7 @@ impl HistoryBuilder {
             held: Arc::new(Held::new(store)),
             own: OwnMetrics::register(engine.registry(), directory.is_some())?,
             log: OnceLock::new(),
+            is_manual: handle.is_by_hand(),
             claim,
             pace: Pace::new(Work::History),
         });

@@ -60,6 +60,8 @@ pub(super) struct QueueState {
     /// Whether the writer is at a job.
     pub(super) busy: bool,
     pub(super) stop: bool,
+    /// Whether [`Queue::wait_for_room`] has timed out since it last found the queue empty.
+    has_stalled: bool,
     /// Syncs that were asked for, and that were made.
     pub(super) asked: u64,
     pub(super) done: u64,
@@ -110,6 +112,20 @@ impl Queue {
             (false, false) => state.counts.dropped_waiting += 1,
         }
         admitted.then_some(begins)
+    }
+
+    /// Waits until the queue is less than half full, for at most `limit`.
+    ///
+    /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does not delay every snapshot.
+    pub(crate) fn wait_for_room(&self, limit: Duration) {
+        let is_crowded = |state: &mut QueueState| {
+            let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
+                || state.waiting > self.claim.limit() / 2;
+            is_half_full && !state.has_stalled
+        };
+        let waited = self.news.wait_timeout_while(self.lock(), limit, is_crowded);
+        let (mut state, result) = waited.unwrap_or_else(PoisonError::into_inner);
+        state.has_stalled = result.timed_out() || state.has_stalled && !state.jobs.is_empty();
     }
 
     pub(super) fn buffer(&self) -> Vec<u8> {
@@ -183,5 +199,30 @@ impl Queue {
         };
         let waited = self.news.wait_timeout_while(state, limit, is_at_work);
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fill_half(queue: &Queue) {
+        for _ in 0..MAX_HISTORY_QUEUE_ROWS / 2 {
+            queue.push(Job { tier: 0, time: 0, begins: false, record: Vec::new() });
+        }
+    }
+
+    #[test]
+    fn a_stalled_writer_is_waited_for_once_until_it_catches_up() {
+        let queue = Queue::new(1);
+        fill_half(&queue);
+        queue.wait_for_room(Duration::from_millis(1));
+        assert!(queue.lock().has_stalled);
+        // This would never return if it waited again.
+        queue.wait_for_room(Duration::MAX);
+        assert!(queue.lock().has_stalled);
+        queue.lock().jobs.clear();
+        queue.wait_for_room(Duration::MAX);
+        assert!(!queue.lock().has_stalled);
     }
 }

@@ -16,12 +16,12 @@ fn what_was_kept_is_there_after_a_long_gap() {
     let folder = Folder::new();
     let mut life = Life::begin(0);
     let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.logged_steps(3_300, &history);
+    life.steps(3_300);
     let kept = history.kept().unwrap();
     assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "from the first step on");
     // Both clocks go on: the machine sleeps.
     life.clock.advance(seconds(DAYS));
-    life.logged_steps(100, &history);
+    life.steps(100);
     history.sync(PATIENCE).unwrap();
     assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(DAYS + 100)));
     assert_eq!(counted(&history, 2 * DAYS), 3_400 * 3_401 / 2);
@@ -37,9 +37,9 @@ fn rows_age_by_what_was_recorded_since() {
     let folder = Folder::new();
     let mut life = Life::begin(0);
     let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.logged_steps(1_300, &history);
+    life.steps(1_300);
     life.clock.advance(seconds(DAYS));
-    life.logged_steps(5_000, &history);
+    life.steps(5_000);
     history.sync(PATIENCE).unwrap();
     let oldest = history.kept().unwrap().0.as_secs();
     assert!(oldest > START + DAYS, "an hour, and a block of twenty minutes");
@@ -52,7 +52,7 @@ fn rows_in_the_future_of_a_process_neither_hide_now_nor_vanish() {
     let life = |second: u64, steps: u64| {
         let mut life = Life::begin(second);
         let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.logged_steps(steps, &history);
+        life.steps(steps);
         (history, life)
     };
     drop(life(0, 50));
@@ -92,6 +92,6 @@ fn a_clock_that_is_mended_later_costs_nothing() {
     life.steps(10);
     assert_eq!(history.kept(), Some((seconds(START + 411), seconds(START + 470))));
     life.clock.set_wall(seconds(START + 4_070));
-    life.logged_steps(400, &history);
+    life.steps(400);
     assert_eq!(history.kept(), Some((seconds(START + 4_004), seconds(START + 4_470))));
 }

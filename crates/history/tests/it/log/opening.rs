@@ -1,7 +1,8 @@
 //! What a host sees while the past of its history is still being read, or cannot be.
 
-use crate::log::stand::{Folder, Life, START, builder, keep_up, points, seconds, segments};
+use crate::log::stand::{Folder, Life, START, builder, points, seconds, segments};
 use std::time::Duration;
+use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
 use tachometer::{Counter, History};
 use test_support::disks::with_disks;
@@ -14,11 +15,10 @@ fn large(folder: &Folder) -> usize {
         |at: usize| life.engine.registry().metric("many_total", "M.").label("at", at.to_string());
     let many: Vec<Counter> = (0..500).map(|at| metric(at).counter().unwrap()).collect();
     let history = builder(&folder.log()).start(&life.engine).unwrap();
-    for step in 1..=3_000 {
+    for _ in 0..3_000 {
         many.iter().zip(1..).for_each(|(one, by)| one.add(by));
         life.clock.advance(seconds(1));
         life.engine.refresh();
-        keep_up(&history, step);
     }
     history.sync(PATIENCE).unwrap();
     segments(&folder.log()).len()
@@ -81,6 +81,18 @@ fn what_came_while_it_was_read_is_written_though_the_history_ends() {
     let history = builder(&folder.log()).start(&life.engine).unwrap();
     let known = points(&history, "level").into_iter().filter(|point| point.0 > 3_000);
     assert_eq!(known.count(), 5);
+}
+
+#[test]
+fn a_manual_clock_does_not_outrun_the_disk() {
+    let folder = Folder::new();
+    let (mut life, history) = reading(&folder);
+    let steps = 20 * MAX_HISTORY_QUEUE_ROWS as u64;
+    life.steps(steps);
+    history.flush(PATIENCE).unwrap();
+    let persistence = history.persistence().unwrap();
+    assert_eq!(persistence.dropped_rows, 0);
+    assert!(persistence.written_rows >= steps, "{persistence:?}");
 }
 
 #[test]

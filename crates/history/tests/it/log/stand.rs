@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tachometer::history::HistoryBuilder;
-use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry};
 use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
@@ -96,21 +95,6 @@ impl Life {
 
     pub fn steps(&mut self, many: u64) {
         (0..many).for_each(|_| self.step());
-    }
-
-    /// Like [`Life::steps`], but waits for the log often enough that its queue never overflows and drops rows.
-    pub fn logged_steps(&mut self, many: u64, history: &History) {
-        for done in 1..=many {
-            self.step();
-            keep_up(history, done);
-        }
-    }
-}
-
-/// Waits for the log after some of the `steps`. A manual clock can add rows faster than they are written.
-pub fn keep_up(history: &History, steps: u64) {
-    if steps.is_multiple_of(MAX_HISTORY_QUEUE_ROWS as u64 / 4) {
-        flush(history);
     }
 }
 
