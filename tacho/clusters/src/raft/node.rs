@@ -97,7 +97,7 @@ impl Node {
             };
             let raft = hooks.follow(raft);
 
-            let (proposals, lanes) = Lanes::start(&raft);
+            let (proposals, lanes) = Lanes::start(&raft, &router);
             let compaction = Compaction { config, raft: raft.clone(), log: log_handle.clone() };
             let compaction = tokio::spawn(compaction.run());
             router.connect(Endpoint { node: id, raft: raft.clone(), proposals, probe });

@@ -15,6 +15,7 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::config::COMMANDS_PER_ENTRY;
+use super::router::Router;
 use super::types::{Command, Raft};
 
 /// Entries that a node proposes at the same time.
@@ -62,12 +63,12 @@ pub struct Lanes {
 
 impl Lanes {
     /// Starts the lanes of the node that `raft` is the handle of.
-    pub fn start(raft: &Raft) -> (ProposalSender, Self) {
+    pub fn start(raft: &Raft, router: &Arc<Router>) -> (ProposalSender, Self) {
         let (sender, receiver) = mpsc::unbounded_channel();
         let queue: Queue = Arc::new(Mutex::new(receiver));
         let mut tasks = JoinSet::new();
         for _ in 0..LANES {
-            tasks.spawn(run_lane(raft.clone(), queue.clone()));
+            tasks.spawn(run_lane(raft.clone(), queue.clone(), router.clone()));
         }
         (ProposalSender(sender), Self { tasks })
     }
@@ -78,11 +79,14 @@ impl Lanes {
     }
 }
 
-async fn run_lane(raft: Raft, queue: Queue) {
+async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
     let mut waiting = Vec::with_capacity(COMMANDS_PER_ENTRY);
     loop {
         if !take_waiting(&queue, &mut waiting).await {
             return;
+        }
+        if let Some(delay) = router.proposal_delay() {
+            tokio::time::sleep(delay).await;
         }
         let batch = waiting.iter().map(|proposal| proposal.command).collect();
         let answer = match raft.client_write(batch).await {

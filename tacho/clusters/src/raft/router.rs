@@ -7,6 +7,7 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use openraft::error::Unreachable;
 use parking_lot::RwLock;
@@ -54,6 +55,7 @@ pub struct Router {
     /// Term and node of the last leader that any node has heard of, packed so that a later leader
     /// is a larger number: see [`pack`].
     leader: AtomicU64,
+    proposal_delay_ms: AtomicU64,
 }
 
 impl fmt::Debug for Router {
@@ -66,7 +68,7 @@ impl Router {
     /// Ports for nodes 1 to `nodes`, none of them running.
     pub fn new(nodes: u64) -> Self {
         let ports = (0..=nodes).map(|_| Port::default()).collect();
-        Self { ports, leader: AtomicU64::new(0) }
+        Self { ports, leader: AtomicU64::new(0), proposal_delay_ms: AtomicU64::new(0) }
     }
 
     pub fn connect(&self, endpoint: Endpoint) {
@@ -87,6 +89,20 @@ impl Router {
             // Relaxed: a switch that publishes nothing; the next calls see it.
             port.is_isolated.store(is_isolated, Ordering::Relaxed);
         }
+    }
+
+    /// Makes every node hold each batch of proposals for `delay` before it appends them.
+    pub fn delay_proposals(&self, delay: Duration) {
+        let millis = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+        // Relaxed: see `set_isolated`.
+        self.proposal_delay_ms.store(millis, Ordering::Relaxed);
+    }
+
+    /// Returns the delay set by [`Router::delay_proposals`], if there is one.
+    pub fn proposal_delay(&self) -> Option<Duration> {
+        // Relaxed: see `set_isolated`.
+        let millis = self.proposal_delay_ms.load(Ordering::Relaxed);
+        (millis > 0).then(|| Duration::from_millis(millis))
     }
 
     /// `to`, as its peer `from` reaches it.

@@ -1,5 +1,5 @@
 //! Real clusters that a real Prometheus scrapes, and whose rules it evaluates: every query of every panel returns data, and every
-//! alert fires on a fault that the commands inject. What does neither is listed by name, with the reason, and a list that is
+//! alert fires on an injected fault. What does neither is listed by name, with the reason, and a list that is
 //! wrong fails.
 
 mod hotstuff;

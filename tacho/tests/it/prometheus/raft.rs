@@ -1,4 +1,6 @@
-//! Three Raft nodes: a follower that is cut off, leaders that die, more clients than they can serve.
+//! Three Raft nodes: a follower that is cut off, leaders that die, slow commits.
+
+use std::time::Duration;
 
 use tacho::load::Load;
 use tacho::raft::cluster::Cluster;
@@ -18,8 +20,8 @@ const SNAPSHOT_AFTER: u64 = 12_000;
 /// The shortest window of a rule, in a hurry, has two and a half of these.
 const INTERVAL: &str = "1s";
 
-/// More than are served within a quarter of a second.
-const CROWD: usize = 30_000;
+/// Above the alert's threshold of 250 ms, and well below the time after which a client retries.
+const PROPOSAL_DELAY: Duration = Duration::from_millis(300);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Prometheus"]
@@ -58,11 +60,10 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     }
     fire(server, &["RaftLeaderFlapping"]).await;
     panels_return_data(server, &bundles, &[]).await;
-    load.stop().await;
 
-    let crowd = Load::start(&cluster, CROWD);
+    cluster.router().delay_proposals(PROPOSAL_DELAY);
     fire(server, &["RaftCommitLatencyHigh"]).await;
-    crowd.stop().await;
+    load.stop().await;
     cluster.shutdown().await.expect("the cluster stops");
     monitor.finish(&[]);
     absence_fires(server, "RaftDataAbsent").await;
