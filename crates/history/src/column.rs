@@ -46,8 +46,15 @@ impl Run {
 #[derive(Clone, Debug)]
 pub(crate) struct Runs {
     pub(crate) first: Run,
-    #[expect(clippy::box_collection, reason = "one word in each chunk instead of three")]
-    more: Option<Box<Vec<Run>>>,
+    more: Option<Box<Later>>,
+}
+
+/// The runs after the first.
+#[derive(Clone, Debug, Default)]
+struct Later {
+    runs: Vec<Run>,
+    /// The value of a histogram in the first row of each run of unknown origin. It does not follow from the gains before it.
+    bases: Vec<(u16, Base)>,
 }
 
 impl Runs {
@@ -60,7 +67,7 @@ impl Runs {
     }
 
     fn last(&mut self) -> &mut Run {
-        self.more.as_mut().and_then(|more| more.last_mut()).unwrap_or(&mut self.first)
+        self.more.as_mut().and_then(|more| more.runs.last_mut()).unwrap_or(&mut self.first)
     }
 
     fn push(&mut self, row: u16, origin: Origin) {
@@ -72,8 +79,20 @@ impl Runs {
         } else {
             // What comes back after rows without it began anew.
             let origin = if origin == Origin::Continues { Origin::New } else { origin };
-            self.more.get_or_insert_default().push(Run { start: row, len: 1, origin });
+            self.more.get_or_insert_default().runs.push(Run { start: row, len: 1, origin });
         }
+    }
+
+    /// Sets the value of a histogram in `row`, in which a run other than the first starts.
+    fn push_base(&mut self, row: u16, base: Base) {
+        self.more.get_or_insert_default().bases.push((row, base.packed()));
+    }
+
+    /// The value that [`Runs::push_base`] has set for `row`.
+    #[cfg(feature = "promql")]
+    fn base(&self, row: usize) -> Option<&Base> {
+        let mut bases = self.more.as_ref()?.bases.iter();
+        bases.find(|(start, _)| usize::from(*start) == row).map(|(_, base)| base)
     }
 
     /// Adds so many rows, each of which continues.
@@ -84,7 +103,7 @@ impl Runs {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Run> + '_ {
         let first = (self.first.len > 0).then_some(self.first);
-        first.into_iter().chain(self.more.iter().flat_map(|more| more.iter().copied()))
+        first.into_iter().chain(self.more.iter().flat_map(|more| more.runs.iter().copied()))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -92,14 +111,18 @@ impl Runs {
     }
 
     pub(crate) fn heap(&self) -> usize {
-        let more = self.more.as_ref();
-        more.map_or(0, |more| 24 + 2 * ALLOCATION + more.capacity() * size_of::<Run>())
+        let Some(Later { runs, bases }) = self.more.as_deref() else { return 0 };
+        let lists =
+            runs.capacity() * size_of::<Run>() + bases.capacity() * size_of::<(u16, Base)>();
+        let packed: usize = bases.iter().map(|(_, base)| base.heap()).sum();
+        size_of::<Later>() + 3 * ALLOCATION + lists + packed
     }
 
     /// No run is added any more.
     pub(crate) fn settle(&mut self) {
         if let Some(more) = &mut self.more {
-            more.shrink_to_fit();
+            more.runs.shrink_to_fit();
+            more.bases.shrink_to_fit();
         }
     }
 

@@ -163,12 +163,10 @@ impl Reading {
         let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
         let Some((part, Some(chunk))) = self.parts().nth(at) else { return 0 };
         let row = part.times.partition_point(|&one| one < time);
-        let began = |run: &Run| run.origin == Origin::New && usize::from(run.start) <= row;
-        let began = chunk.runs(part.block, part.times.len()).filter(began).last();
-        let precision = self.key.definition.precision;
-        let base = chunk.base(precision).filter(|_| began.is_none());
-        let mut total = base.map_or(0, |base| count(&base));
-        let mut next = began.map_or(0, |run| usize::from(run.start));
+        let runs = chunk.runs(part.block, part.times.len());
+        let Some(run) = runs.filter(|run| usize::from(run.start) <= row).last() else { return 0 };
+        let (mut next, precision) = (usize::from(run.start), self.key.definition.precision);
+        let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
         // Mostly the first few rows have enough.
         let mut many = 4;
         while next <= row && (total == 0 || total < enough) {
@@ -278,17 +276,18 @@ impl Reading {
         for (part, chunk) in self.parts().skip(first) {
             let Some(chunk) = chunk else { continue };
             let mut total = T::default();
-            chunk.base(precision).iter().for_each(|base| add(&mut total, base));
             let rows = |run: Run| {
                 let rows = usize::from(run.start)..run.end().min(part.hi);
-                rows.map(move |row| (row, origin(run, row)))
+                rows.map(move |row| (row, run))
             };
             let mut rows = chunk.runs(part.block, part.times.len()).flat_map(rows).peekable();
             // Goes on to a row, the last of which `gain` is.
             let mut go_on = |to: usize, gain: Option<&Gain>| {
-                while let Some((row, origin)) = rows.next_if(|(row, _)| *row <= to) {
-                    if origin == Origin::New {
+                while let Some((row, run)) = rows.next_if(|(row, _)| *row <= to) {
+                    if row == usize::from(run.start) {
                         total = T::default();
+                        let base = chunk.base_at(row, run.origin, precision);
+                        base.iter().for_each(|base| add(&mut total, base));
                     }
                     gain.iter().filter(|_| row == to).for_each(|gain| add(&mut total, gain));
                     if row >= part.lo {

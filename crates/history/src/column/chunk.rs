@@ -234,6 +234,16 @@ impl Chunk {
         }
     }
 
+    /// What a histogram had before the gain of `row`, in which a run with this origin starts.
+    #[cfg(feature = "promql")]
+    pub(crate) fn base_at(&self, row: usize, origin: Origin, precision: Precision) -> Option<Gain> {
+        match (origin, self.runs.base(row)) {
+            (Origin::New, _) => None,
+            (_, Some(base)) => base.gain(),
+            (_, None) => self.base(precision),
+        }
+    }
+
     /// Calls `each` with these rows of `block` in which a histogram gained something; some as one, if they may be `joined`.
     pub(crate) fn gained(
         &self,

@@ -133,7 +133,8 @@ impl Head {
         self.runs.extend(row, rows);
     }
 
-    /// A row of a histogram: `gain` since the row before, or all that it has if it is new. `before` is what it had.
+    /// A row of a histogram: `gain` since the row before, or all that it has if it is new. `before` is what it had, or what
+    /// it has now if its origin is unknown.
     pub(crate) fn push_histogram(
         &mut self,
         (block, row): (u32, u16),
@@ -144,6 +145,8 @@ impl Head {
         if self.is_empty() {
             let base = if origin == Origin::New { Base::None } else { before() };
             self.body = Open::Gains { base, rows: Vec::new(), last: 0 };
+        } else if origin == Origin::Unknown {
+            self.runs.push_base(row, before());
         }
         if let Open::Gains { rows, last, .. } = &mut self.body
             && !gain.is_empty()

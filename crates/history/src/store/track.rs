@@ -209,7 +209,7 @@ impl Track {
         })
     }
 
-    /// Like [`Track::push_histogram`], for a row from a log. `base` is called if the row begins a column.
+    /// Like [`Track::push_histogram`], for a row from a log. `base` is called if the row begins a column or has an unknown origin.
     pub(crate) fn push_logged_histogram(
         &mut self,
         (tier, row): (&Tier, RowPlace),
