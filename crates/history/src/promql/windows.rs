@@ -27,6 +27,8 @@ struct Remembered {
     bytes: usize,
     /// The end of a window for which there was no room though old ones were dropped.
     full_at: Option<i64>,
+    /// The number of windows that were left when old ones were last dropped.
+    left: usize,
 }
 
 /// The rows of a window, and what they came to.
@@ -88,15 +90,24 @@ impl Remembered {
     fn keep(&mut self, id: (u64, i64), window: Window, most: usize) {
         let more = window.bytes();
         if self.bytes + more > most && self.full_at != Some(window.to) {
-            self.windows.retain(|_, known| known.to >= window.to - OLD);
-            self.bytes = self.windows.values().map(Window::bytes).sum();
+            self.drop_old(window.to);
             self.full_at = Some(window.to);
+        } else if self.windows.len() > 2 * self.left {
+            // The windows of series that have ended must not pile up until the cache is full.
+            self.drop_old(window.to);
         }
         if self.bytes + more <= most {
             self.bytes += more;
             let before = self.windows.insert(id, window);
             self.bytes -= before.map_or(0, |before| before.bytes());
         }
+    }
+
+    fn drop_old(&mut self, now: i64) {
+        self.windows.retain(|_, known| known.to >= now - OLD);
+        self.bytes = self.windows.values().map(Window::bytes).sum();
+        self.left = self.windows.len();
+        self.windows.shrink_to(2 * self.left);
     }
 }
 
@@ -188,5 +199,24 @@ impl Reading {
             }
         }
         Some(gained)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_windows_of_series_that_ended_are_dropped_before_the_cache_is_full() {
+        let mut all = Remembered::default();
+        // In each second, one series is read for the last time.
+        let recent = OLD as usize / 1_000 + 1;
+        for serial in 0..10_000 {
+            let window = Window { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
+            all.keep((serial as u64, 60_000), window, usize::MAX);
+            assert!(all.windows.len() <= 2 * recent, "{} windows", all.windows.len());
+        }
+        assert!((9_940..10_000).all(|serial| all.windows.contains_key(&(serial, 60_000))));
+        assert_eq!(all.bytes, all.windows.values().map(Window::bytes).sum::<usize>());
     }
 }
