@@ -4,7 +4,7 @@
 //! they would have been, and it takes the store's place. Whoever reads the history waits for that.
 
 use crate::column::Origin;
-use crate::log::Opened;
+use crate::log::{Log, Opened};
 use crate::store::{Store, Zero};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -128,12 +128,13 @@ impl Held {
         let _ = self.opened.set(opened);
         let beginning = self.lock().waiting.as_ref().map(|waiting| waiting.beginning.clone());
         let Some(beginning) = beginning else {
-            self.lock().log = past.log.take();
+            self.lock().log = past.log.take().map(Log::for_another_store);
             return;
         };
         #[cfg(feature = "promql")]
         (past.admission.interests = self.lock().admission.interests.for_another_store());
         past.begin(&beginning);
+        past.fit();
         loop {
             let mut store = self.lock();
             let waiting = store.waiting.as_mut();

@@ -109,7 +109,7 @@ pub(crate) struct Store {
     pub(crate) max_bytes: usize,
     /// Bytes of series that they take as long as they are here.
     pub(crate) fixed: usize,
-    /// Bytes of definitions that came from a log.
+    /// Bytes of the definitions of series that the engine does not have.
     pub(crate) definitions: usize,
     /// Bytes of columns.
     pub(crate) columns: usize,
@@ -180,7 +180,8 @@ impl Store {
             self.pack();
         }
         self.limit_ended();
-        self.let_go(time);
+        self.expire(time);
+        self.fit();
         self.axis.forget(self.kept().map_or(time, |kept| kept.0));
     }
 

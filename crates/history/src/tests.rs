@@ -1,6 +1,9 @@
 //! What only the inside shows: that bytes and chunks are counted right, whatever happens.
 
+use crate::History;
 use crate::column::Origin;
+use crate::held::Held;
+use crate::log::{Directory, OnDisk, Place, Queue};
 use crate::reading::Rows;
 use crate::store::Store;
 use std::sync::Arc;
@@ -8,6 +11,7 @@ use std::time::Duration;
 use tachometer_engine::{
     Counter, Engine, Family, Gauge, Histogram, ManualClock, MetricBuilder, Registry, Snapshot,
 };
+use test_support::loopback::wait_until;
 
 /// An engine that is driven by hand.
 struct Host {
@@ -253,7 +257,7 @@ fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
     }
     // The limit falls just as the block has closed.
     store.max_bytes = store.bytes() - 1;
-    store.let_go(store.axis.last().unwrap());
+    store.fit();
     assert_eq!(store.kept(), None);
     store.max_bytes = 64 << 20;
     for _ in 0..70 {
@@ -265,4 +269,31 @@ fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
         store.read(series, &rows).unwrap().scalars(|_, value| found.push(value));
         assert_eq!(found, [Some(239f64.to_bits()); 70]);
     }
+}
+
+/// A full or read-only disk delays opening the directory until the store already has rows.
+#[test]
+fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
+    let path = std::env::temp_dir().join(format!("tachometer-history-late-{}", std::process::id()));
+    for (start, increment) in [(0, 100), (60, 1)] {
+        let host = Host::new();
+        host.clock.advance(Duration::from_secs(start));
+        let work = host.metric("work_total", 0).counter().unwrap();
+        let held = Arc::new(Held::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
+        let step = || {
+            work.add(increment);
+            host.append(&mut held.lock());
+        };
+        step();
+        let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));
+        let place = Place { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
+        let _log = OnDisk::start(held.clone(), place, directory).unwrap();
+        wait_until("the store has a log", || held.lock().log.is_some());
+        (0..3).for_each(|_| step());
+    }
+    let history = History::builder().directory(&path).open().unwrap();
+    std::fs::remove_dir_all(&path).unwrap();
+    // The first row of each process is the value from which it counts.
+    let window = history.window("work_total", &[], Duration::from_secs(300)).unwrap();
+    assert_eq!(window.increase().unwrap(), 2 * 100 + 2);
 }

@@ -76,8 +76,6 @@ pub(super) struct Row {
 #[derive(Debug, Default)]
 pub(super) struct Names {
     definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,
-    /// The memory of all definitions.
-    pub(super) definition_bytes: usize,
     /// By their encoding.
     labels: HashMap<Box<[u8]>, Labels, foldhash::fast::RandomState>,
 }
@@ -88,8 +86,6 @@ impl Names {
         {
             return known.clone();
         }
-        let texts = definition.name.len() + definition.help.len();
-        self.definition_bytes += size_of::<Definition>() + texts + 64;
         let definition = Arc::new(definition);
         self.definitions.insert(definition.name.clone(), definition.clone());
         definition

@@ -176,12 +176,11 @@ impl Encoder {
         before: Option<Origin>,
     ) {
         let origin = before.unwrap_or(Origin::Continues);
-        if self.places.len() <= id as usize {
-            self.places.resize(id as usize + 1, SeriesInLog::NONE);
-        }
+        self.make_room(id);
         let place = &mut self.places[id as usize];
-        if origin != Origin::Continues {
-            (place.began, place.unknown) = (self.time, origin == Origin::Unknown);
+        // A series that is older than the log does not continue what an earlier process wrote.
+        if origin != Origin::Continues || place.began == SeriesInLog::NONE.began {
+            (place.began, place.unknown) = (self.time, origin != Origin::New);
         }
         if !self.recording {
             return;
@@ -226,7 +225,6 @@ impl Encoder {
             } else {
                 self.came.number(place.number);
             }
-            // Before any time there is: a series whose beginning no log has.
             put(&mut self.came.bytes, self.time.saturating_sub(place.began) as u64);
             match value {
                 Value::Scalar(value, _) => {
@@ -263,7 +261,17 @@ impl Encoder {
             self.key_bytes = self.bytes;
         }
         self.gone.clear();
+        if begins {
+            // This row named all series, so it is much larger than the next ones.
+            self.came = Lines::default();
+        }
         begins
+    }
+
+    /// Frees the buffers of the last row.
+    pub(super) fn release_buffers(&mut self) {
+        (self.came, self.changed) = Default::default();
+        self.gone.bytes.shrink_to_fit();
     }
 
     /// The series of a number is no more; the number may be another's.
@@ -276,10 +284,20 @@ impl Encoder {
 
     /// When a series began, of which a log that was read tells.
     pub(super) fn remember(&mut self, id: u32, began: i64, unknown: bool) {
-        if self.places.len() <= id as usize {
-            self.places.resize(id as usize + 1, SeriesInLog::NONE);
-        }
+        self.make_room(id);
         self.places[id as usize] = SeriesInLog { began, unknown, ..SeriesInLog::NONE };
+    }
+
+    /// Extends the table of series up to `id`. It grows in small steps, because all of it counts towards the memory limit.
+    #[inline]
+    fn make_room(&mut self, id: u32) {
+        let length = id as usize + 1;
+        if self.places.len() < length {
+            if self.places.capacity() < length {
+                self.places.reserve_exact(length + length / 8 - self.places.len());
+            }
+            self.places.resize(length, SeriesInLog::NONE);
+        }
     }
 
     pub(super) fn heap(&self) -> usize {

@@ -89,6 +89,17 @@ impl Log {
         self.encoders.iter_mut().for_each(|encoder| encoder.forget(id));
     }
 
+    /// Forgets the series that were loaded, so that a store with other IDs and values can write to the log.
+    pub(super) fn for_another_store(mut self) -> Log {
+        self.encoders.fill_with(Encoder::default);
+        self
+    }
+
+    /// Frees the buffers that are kept between rows.
+    pub(super) fn release_buffers(&mut self) {
+        self.encoders.iter_mut().for_each(Encoder::release_buffers);
+    }
+
     /// Bytes of memory that it takes, but for rows that wait to be written.
     pub(super) fn heap(&self) -> usize {
         self.encoders.iter().map(Encoder::heap).sum()

@@ -182,6 +182,7 @@ pub(super) fn read_pieces(
     }
     let rows = replay.rows;
     replay.finish();
+    store.fit();
     progress(total, total);
     rows
 }

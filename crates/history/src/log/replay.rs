@@ -14,8 +14,10 @@ use crate::store::staged::State;
 use crate::store::tier::RowPlace;
 use crate::store::track::Class;
 use crate::store::{BATCH, Store};
+use std::collections::HashSet;
 use std::hint::black_box;
 use std::sync::Arc;
+use tachometer_engine::Definition;
 use tachometer_engine::columns::Gain;
 
 /// The state of a series in the last row of a tier that was read.
@@ -37,6 +39,8 @@ struct Memory {
 pub(super) struct Replay<'a> {
     store: &'a mut Store,
     pub(super) names: Names,
+    /// The definitions that [`Store::definitions`] includes.
+    definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
     /// By tier and ID.
     memories: Vec<Vec<Memory>>,
     /// The time of each tier's last row.
@@ -59,6 +63,7 @@ impl<'a> Replay<'a> {
         Replay {
             store,
             names: Names::default(),
+            definitions: HashSet::default(),
             memories: vec![Vec::new(); tiers],
             last: vec![None; tiers],
             shown: vec![0; tiers],
@@ -120,7 +125,6 @@ impl<'a> Replay<'a> {
     /// Finds or admits the series that a row names.
     fn admit(&mut self, ids: &mut Vec<u32>, row: &mut Row) {
         let store = &mut *self.store;
-        store.definitions = self.names.definition_bytes;
         for key in row.named.drain(..) {
             // Segments name their series in mostly the same order.
             let next = ids.last().and_then(|id| store.get(id.checked_add(1)?));
@@ -132,6 +136,9 @@ impl<'a> Replay<'a> {
             {
                 // This keeps it in the store until all rows are read.
                 series.live = true;
+                if self.definitions.insert(Arc::as_ptr(&series.key.definition)) {
+                    store.definitions += series.key.definition_bytes();
+                }
             }
             ids.push(id);
         }
@@ -270,7 +277,8 @@ impl<'a> Replay<'a> {
             store.close(tier);
         }
         store.pack();
-        store.let_go(time);
+        store.expire(time);
+        store.fit_rows(time);
     }
 
     /// Ends all series in the tier that was being read.

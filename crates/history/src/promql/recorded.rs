@@ -54,8 +54,9 @@ impl Recorded {
         self.retry = true;
     }
 
+    /// The memory for the series that are stored. The number of refused ones depends on the rules alone.
     pub(crate) fn heap(&self) -> usize {
-        self.places.len() * 2 * size_of::<(Labels, Place)>()
+        (self.places.len() - self.refused) * 2 * size_of::<(Labels, Place)>()
     }
 
     /// What a series is to the store; `None` if none of the engine's could be called so.
@@ -94,6 +95,7 @@ impl Store {
                 None => {}
             }
         }
+        self.fit();
     }
 
     fn record(&mut self, labels: &Labels, value: f64) {

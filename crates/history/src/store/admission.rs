@@ -125,7 +125,7 @@ impl Store {
     /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = Series::shared_cost(self.tiers.len()) + key.label_bytes();
-        if self.fixed + cost > self.series_limit(false) {
+        if self.fixed + self.definitions + cost > self.series_limit(false) {
             self.counts.refused += 1;
             return REFUSED;
         }

@@ -6,16 +6,20 @@
 //! 1. The oldest closed block of the coarsest tier goes, unless it is a block of the finest tier that rules read.
 //! 2. If there are rules: the open blocks of the coarser tiers go; then each series loses the blocks that no rule reads of it;
 //!    then series that no rule reads are evicted.
-//! 3. The remaining closed blocks go, and finally all rows. The store then begins again with the next generation.
+//! 3. The remaining closed blocks go, and then all rows. The store begins again with the next generation.
+//! 4. Series are evicted.
 
 use crate::column::chunk::DensePacking;
 use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
 use crate::log::Log;
 use crate::store::Store;
 use crate::store::admission::Eviction;
+use crate::store::series::Key;
 use crate::store::tier::Tier;
 use crate::store::track::{Class, Grown};
-use tachometer_engine::columns::Gains;
+use std::collections::HashSet;
+use std::sync::Arc;
+use tachometer_engine::columns::{Gain, Gains};
 
 /// While there are rules, series are evicted rather than retained for less than this many milliseconds.
 const SHORTEST_RETENTION: i64 = 60_000;
@@ -32,8 +36,8 @@ impl Store {
         self.fixed + self.definitions + self.columns + times + packing + log + kept
     }
 
-    /// Lets go what is too old or too much at `now`.
-    pub(crate) fn let_go(&mut self, now: i64) {
+    /// Drops the blocks that are too old at `now`.
+    pub(crate) fn expire(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
             let kept = self.axis.recorded(now).saturating_sub(self.tiers[tier].span);
             let is_past = |last| self.axis.recorded(last) < kept;
@@ -44,10 +48,44 @@ impl Store {
             let most = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
             self.counts.aged += self.age(tier, most);
         }
-        if self.bytes() <= self.max_bytes {
+    }
+
+    /// Drops rows and series until the store is within its memory limit. Call it after anything that takes memory.
+    pub(crate) fn fit(&mut self) {
+        if self.fits() {
             return;
         }
-        // What is half done is done first.
+        // The limit can shrink with the memory budget.
+        if self.fixed > self.max_bytes / 4 * 3 {
+            self.shed(self.series_limit(true), Eviction::All);
+        }
+        let now = self.axis.last().max(self.replayed).unwrap_or_default();
+        self.drop_rows(now);
+        if self.bytes() > self.max_bytes {
+            self.axis.forget(now);
+            self.release_buffers();
+        }
+        let overhead = |store: &Store| store.bytes() - store.fixed - store.definitions;
+        while self.bytes() > self.max_bytes
+            && overhead(self) < self.max_bytes
+            && self.shed(self.fixed / 8 * 7, Eviction::All)
+        {
+            self.count_definitions();
+        }
+    }
+
+    /// Like [`Store::fit`], but keeps all series and their IDs. For a store that is being loaded.
+    pub(crate) fn fit_rows(&mut self, now: i64) {
+        if !self.fits() {
+            self.drop_rows(now);
+        }
+    }
+
+    /// Whether the store is within its memory limit, if necessary after freeing all that costs no data.
+    fn fits(&mut self) -> bool {
+        if self.bytes() <= self.max_bytes {
+            return true;
+        }
         for tier in 0..self.tiers.len() {
             self.counts.aged += self.age(tier, usize::MAX);
         }
@@ -56,10 +94,18 @@ impl Store {
                 self.pack_next(at, usize::MAX);
             }
         }
-        // The limit can shrink with the memory budget.
-        if self.fixed > self.max_bytes / 4 * 3 {
-            self.shed(self.series_limit(true), Eviction::All);
-        }
+        self.release_buffers();
+        self.bytes() <= self.max_bytes
+    }
+
+    /// Frees the buffers that are only kept for the next row.
+    fn release_buffers(&mut self) {
+        self.gain = Gain::default();
+        self.log.iter_mut().for_each(Log::release_buffers);
+    }
+
+    /// Takes steps 1 to 3 of the [module](self).
+    fn drop_rows(&mut self, now: i64) {
         let read_from = self.longest_reach().map(|reach| now - reach.max(SHORTEST_RETENTION));
         let has_rules = read_from.is_some();
         while self.bytes() > self.max_bytes {
@@ -248,6 +294,15 @@ impl Store {
             }
         }
         self.leaving.retain(|&id| self.series[id as usize].is_some());
+        self.count_definitions();
+    }
+
+    /// Updates [`Store::definitions`] after series have ended or were removed.
+    fn count_definitions(&mut self) {
+        let mut counted = HashSet::<_, foldhash::fast::RandomState>::default();
+        let keys = self.series.iter().flatten().filter(|one| one.owns_labels).map(|one| &one.key);
+        let distinct = keys.filter(|key| counted.insert(Arc::as_ptr(&key.definition)));
+        self.definitions = distinct.map(Key::definition_bytes).sum();
     }
 
     /// [`Store::bytes`] and the number of chunks, with all columns and series counted anew.

@@ -2,7 +2,7 @@
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
-use crate::column::{ALLOCATION, Base, Origin};
+use crate::column::{ALLOCATION, Base, Origin, SHARED};
 use crate::store::staged::State;
 use crate::store::tier::Tier;
 use crate::store::track::{Class, Track, lacking_end};
@@ -63,6 +63,12 @@ impl Key {
     pub(crate) fn label_bytes(&self) -> usize {
         let one = |(name, value): &(String, String)| 48 + 2 * ALLOCATION + name.len() + value.len();
         ALLOCATION + self.labels.iter().map(one).sum::<usize>()
+    }
+
+    /// The memory that its definition takes, which the series of a metric share.
+    pub(crate) fn definition_bytes(&self) -> usize {
+        let Definition { name, help, .. } = &*self.definition;
+        size_of::<Definition>() + SHARED + 2 * ALLOCATION + name.len() + help.len()
     }
 
     pub(crate) fn label(&self, name: &str) -> Option<&str> {

@@ -7,6 +7,7 @@ mod clock;
 mod damage;
 mod disk;
 mod kill;
+mod limited;
 mod looking;
 mod opening;
 mod refused;

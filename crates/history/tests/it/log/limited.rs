@@ -1,0 +1,249 @@
+//! A history with little memory may drop data, but stays within its limit and returns only values that were recorded.
+
+use crate::log::stand::{Folder, Life, START, builder, flush, seconds};
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
+use std::time::Duration;
+use tachometer::query::{Answer, Labels, Query, Sample, Settings};
+use tachometer::{
+    Counter, Family, Gauge, Histogram, HistogramSnapshot, History, ManualClock, Registry, Snapshot,
+    Value,
+};
+use test_support::by_hand_with;
+use test_support::loopback::PATIENCE;
+
+/// Returns the samples of each series of a metric, with times in seconds since [`START`]. A histogram's value is its count.
+fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
+    let Some((from, to)) = history.kept() else { return Vec::new() };
+    let mut all = Vec::new();
+    // A query reads only the finest tier that covers its range.
+    for span in [seconds(30), to - from + seconds(1)] {
+        let query = Query::parse(&format!("{name}[{}s]", span.as_secs())).unwrap();
+        let answer = query.instant(history, to.as_millis() as i64, &Settings::default());
+        let Ok(Answer::Matrix(matrix)) = answer else { panic!("{answer:?}") };
+        for series in matrix.iter() {
+            let counts = series.histograms.iter().map(|(time, value)| (*time, value.count()));
+            let points = series.floats.iter().copied().chain(counts);
+            let points = points.map(|(time, value)| (time as u64 / 1_000 - START, value));
+            all.push((series.labels.clone(), points.collect()));
+        }
+    }
+    all
+}
+
+#[test]
+fn a_histogram_has_its_own_counts_after_snapshots_that_the_history_missed() {
+    let folder = Folder::new();
+    let mut life = Life::begin(0);
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    life.steps(3);
+    drop(history);
+    life.steps(3);
+    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    life.steps(2);
+    flush(&history);
+
+    let counts = [(1, 1.0), (2, 3.0), (3, 6.0), (6, 21.0), (7, 28.0), (8, 36.0)];
+    let sums = [(1, 1.0), (2, 5.0), (3, 14.0), (6, 91.0), (7, 140.0), (8, 204.0)];
+    for history in [history, builder(&folder.log()).open().unwrap()] {
+        for (name, expected) in [("size", counts), ("size_count", counts), ("size_sum", sums)] {
+            assert_eq!(samples(&history, name)[0].1, expected, "{name}");
+        }
+        // What was observed while the history was not running is in no window.
+        let window = history.window("size", &[], seconds(60)).unwrap();
+        assert_eq!(window.count().unwrap(), (1 + 2 + 3) + (7 + 8));
+    }
+}
+
+#[test]
+fn the_definitions_in_a_directory_stay_within_the_limit() {
+    const LIMIT: usize = 64 << 10;
+    let folder = Folder::new();
+    let registry = Registry::new();
+    let help = "A long description. ".repeat(20);
+    for at in 0..300 {
+        registry.gauge(&format!("level_{at:03}"), &help).unwrap().set(at.into());
+    }
+    let engine = by_hand_with(&registry, &ManualClock::at(seconds(START)));
+    let history = builder(&folder.log()).start(&engine).unwrap();
+    engine.refresh();
+    flush(&history);
+    drop((history, engine));
+
+    let opened = builder(&folder.log()).max_bytes(LIMIT).open().unwrap();
+    assert!(opened.bytes() <= LIMIT, "{} bytes", opened.bytes());
+    assert_eq!(samples(&opened, "level_007")[0].1, [(0, 7.0)]);
+
+    let mut life = Life::begin(10);
+    let history = builder(&folder.log()).max_bytes(LIMIT).start(&life.engine).unwrap();
+    history.loaded(PATIENCE).unwrap();
+    life.steps(3);
+    assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
+    assert_eq!(samples(&history, "work_total")[0].1, [(11, 1.0), (12, 3.0), (13, 6.0)]);
+}
+
+#[test]
+fn series_that_rules_record_stay_within_the_limit() {
+    const LIMIT: usize = 64 << 10;
+    let mut life = Life::begin(0);
+    let history = History::builder().max_bytes(LIMIT).start(&life.engine).unwrap();
+    while history.bytes() < LIMIT / 8 * 7 {
+        (0..50).for_each(|at| life.size.record(history.bytes() as u64 * at));
+        life.step();
+    }
+    let record = |at: usize| {
+        let labels = Labels::new([("__name__", "recorded"), ("at", &*at.to_string())]);
+        (labels, 0, Sample::Float(1.0))
+    };
+    let records: Vec<_> = (0..2_000).map(record).collect();
+    for _ in 0..3 {
+        tachometer_history::rules::record(&history, &records);
+        assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
+        life.step();
+    }
+    assert_eq!(history.window("level", &[], seconds(2)).unwrap().delta().unwrap(), 20.0);
+}
+
+/// A generator of numbers that are the same in every run.
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, end: u64) -> u64 {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.0 >> 33) % end
+    }
+}
+
+/// The value of a series in one snapshot. That of a histogram is its count.
+#[derive(Clone, Copy)]
+struct Published {
+    value: u64,
+    created: Duration,
+    /// The sum of its increases since the test began.
+    total: u64,
+}
+
+/// The values in all snapshots, by metric name, key and second.
+#[derive(Default)]
+struct Model {
+    series: HashMap<(String, String), BTreeMap<u64, Published>>,
+    /// The number of samples that were compared with it.
+    checked: usize,
+}
+
+impl Model {
+    fn add(&mut self, snapshot: &Snapshot) {
+        for series in snapshot.series() {
+            let values = match series.value {
+                Value::Counter(value) => vec![("", value)],
+                Value::Gauge(value) => vec![("", value as u64)],
+                Value::Histogram(all) => {
+                    vec![("", all.count()), ("_count", all.count()), ("_sum", all.sum() as u64)]
+                }
+                other => panic!("{other:?}"),
+            };
+            for (suffix, value) in values {
+                let name = format!("{}{suffix}", series.definition.name);
+                let all = self.series.entry((name, series.labels[0].1.clone())).or_default();
+                let (last, created) = (all.values().next_back(), series.created);
+                let before =
+                    last.filter(|last| last.created == created).map_or(0, |last| last.value);
+                let total = last.map_or(0, |last| last.total) + value - before;
+                all.insert(
+                    snapshot.unix_time().as_secs() - START,
+                    Published { value, created, total },
+                );
+            }
+        }
+    }
+
+    fn of(&self, name: &str, key: Option<&str>) -> &BTreeMap<u64, Published> {
+        &self.series[&(name.to_owned(), key.unwrap().to_owned())]
+    }
+
+    fn check(&mut self, history: &History, limit: usize, context: &str) {
+        assert!(history.bytes() <= limit, "{context}: {} bytes", history.bytes());
+        for name in ["work_total", "level", "size", "size_count", "size_sum"] {
+            for (labels, points) in samples(history, name) {
+                self.checked += points.len();
+                let published = self.of(name, labels.get("key"));
+                for (second, value) in points {
+                    // A row of the coarse tier has the last values of the series that ended in its step.
+                    let last = published.range(second - second % 5..=second).next_back();
+                    let expected = last.map(|(_, one)| one.value as f64);
+                    assert_eq!(Some(value), expected, "{context}: {labels} at {second}");
+                }
+            }
+        }
+        for (name, span) in ["work_total", "size"].map(|name| [(name, 20), (name, 200)]).concat() {
+            let Ok(window) = history.window(name, &[], seconds(span)) else { continue };
+            let (from, to) = window.bounds();
+            let [mut from, to] = [from, to].map(|time| time.as_secs() - START);
+            if to - from < span {
+                // The oldest row includes the first values of the series that started in its step.
+                from = from.saturating_sub(5);
+            }
+            for series in window.series() {
+                let (key, count) = (series.label("key"), |all: HistogramSnapshot| all.count());
+                let found = series.increase().or_else(|_| series.histogram().map(count)).unwrap();
+                let until = |second| self.of(name, key).range(..=second).next_back();
+                let [before, after] = [from, to].map(|at| until(at).map_or(0, |one| one.1.total));
+                assert!(found <= after - before, "{context}: {name} of {key:?}, {from} to {to}");
+            }
+        }
+    }
+}
+
+/// Runs a process from second `start` on, and returns its last second. Its series come and go in bursts that exceed `limit`.
+fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &mut Model) -> u64 {
+    let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + start)));
+    let engine = by_hand_with(&registry, &clock);
+    let history = builder(directory).max_bytes(limit).start(&engine).unwrap();
+    history.loaded(PATIENCE).unwrap();
+    let work: Family<Counter, 1> = registry.metric("work_total", "Work.").family(["key"]).unwrap();
+    let level: Family<Gauge, 1> = registry.metric("level", "Level.").family(["key"]).unwrap();
+    let size: Family<Histogram, 1> = registry.metric("size", "Size.").family(["key"]).unwrap();
+    let key = |number: u64| format!("{number:0>40}");
+    let (keys, end) = (limit as u64 / 1_200, start + 300);
+    for second in start + 1..=end {
+        let (updates, among) = if random.below(15) == 0 { (keys / 2, keys) } else { (3, 8) };
+        for _ in 0..updates {
+            let key = key(random.below(among));
+            work.at([&key]).inc();
+            level.at([&key]).set(second as f64);
+            size.at([&key]).record(random.below(1 << 20));
+        }
+        clock.advance(seconds(1));
+        model.add(&engine.refresh());
+        flush(&history);
+        assert!(history.bytes() <= limit, "{} of {limit} bytes at {second}", history.bytes());
+        match random.below(100) {
+            0..10 => {
+                for key in (0..keys).filter(|_| random.below(3) > 0).map(key) {
+                    work.remove([&key]);
+                    level.remove([&key]);
+                    size.remove([&key]);
+                }
+            }
+            10..12 => model.check(&history, limit, &format!("running at {second}")),
+            _ => {}
+        }
+    }
+    end
+}
+
+#[test]
+fn samples_are_right_while_series_are_refused_and_rows_are_dropped() {
+    for (seed, kib) in [(0, 64), (1, 100), (2, 160)] {
+        let (folder, limit) = (Folder::new(), kib << 10);
+        let (mut random, mut model, mut second) = (Random(seed), Model::default(), 0);
+        for _ in 0..2 {
+            second = run(&folder.log(), limit, second + 2, &mut random, &mut model);
+            for limit in [64 << 10, limit, 64 << 20] {
+                let opened = builder(&folder.log()).max_bytes(limit).open().unwrap();
+                model.check(&opened, limit, &format!("seed {seed}, opened with {limit} bytes"));
+            }
+        }
+        assert!(model.checked > 10_000, "only {} samples were checked", model.checked);
+    }
+}
