@@ -178,7 +178,7 @@ fn with_scalar(
         }
         points.truncate(kept);
         if kept > 0 && !keeps && !is_trimmed {
-            *labels = labels.without_name();
+            labels.drop_name();
         }
     }
     Ok(lines)
@@ -267,9 +267,9 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
     let mut result = many.clone();
     let keeps_name = expr.op.is_comparison() || matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
     if !keeps_name || expr.return_bool {
-        result = result.without_name();
+        result.drop_name();
     }
-    if *side == ManySide::None {
+    if *side == ManySide::None && !matches!(labels, Grouping::Without(names) if names.is_empty()) {
         // Unlike the labels by which series are matched, these may have the metric's name.
         result = result.filtered(|name| labels.takes(name));
     }
@@ -277,7 +277,10 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
         result = result.with(name, one.get(name).unwrap_or_default());
     }
     // `group_left(__name__)` brings a name back, which `bool` takes away for good.
-    if expr.return_bool { result.without_name() } else { result }
+    if expr.return_bool {
+        result.drop_name();
+    }
+    result
 }
 
 fn vectors(

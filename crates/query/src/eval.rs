@@ -207,7 +207,7 @@ impl<'a> Evaluation<'a> {
             }
             Value::Vector(mut lines) => {
                 for line in &mut lines {
-                    line.labels = line.labels.without_name();
+                    line.labels.drop_name();
                     for point in &mut line.points {
                         match &mut point.value {
                             Sample::Float(value) => *value = -*value,

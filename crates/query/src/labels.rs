@@ -34,6 +34,8 @@ struct Pair {
     name: Arc<str>,
     value: Arc<str>,
     hash: u64,
+    /// See [`is_of_metric`].
+    is_of_metric: bool,
 }
 
 impl SharedLabel {
@@ -41,7 +43,8 @@ impl SharedLabel {
     pub fn new(name: Arc<str>, value: Arc<str>) -> SharedLabel {
         static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::default);
         let hash = HASHER.hash_one((&name, &value));
-        SharedLabel(Arc::new(Pair { name, value, hash }))
+        let is_of_metric = is_of_metric(&name);
+        SharedLabel(Arc::new(Pair { name, value, hash, is_of_metric }))
     }
 
     /// Returns the label's name.
@@ -120,9 +123,28 @@ pub struct Labels {
     pairs: Arc<[SharedLabel]>,
     /// The number of labels at the start of `pairs` that are not part of the set. The metric name usually comes first, so
     /// dropping it needs no copy.
-    skipped: u32,
+    skipped: u16,
+    naming: Naming,
     text_bytes: u32,
     hash: u64,
+}
+
+/// Which labels of a set [describe the metric](is_of_metric). Most operations drop them, and this spares them the search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Naming {
+    None,
+    OnlyFirst,
+    Other,
+}
+
+impl Naming {
+    fn of(pairs: &[SharedLabel]) -> Naming {
+        match pairs.iter().rposition(|label| label.0.is_of_metric) {
+            None => Naming::None,
+            Some(0) => Naming::OnlyFirst,
+            Some(_) => Naming::Other,
+        }
+    }
 }
 
 impl PartialEq for Labels {
@@ -183,7 +205,7 @@ impl Labels {
 
     fn of_sorted(pairs: Arc<[SharedLabel]>) -> Self {
         let (hash, text_bytes) = summary(&*pairs);
-        Labels { pairs, skipped: 0, text_bytes, hash }
+        Labels { naming: Naming::of(&pairs), pairs, skipped: 0, text_bytes, hash }
     }
 
     fn pairs(&self) -> &[SharedLabel] {
@@ -229,12 +251,13 @@ impl Labels {
         let (gone, rest) = pairs.split_at(first);
         let kept = rest.iter().filter(|label| keep(label.name()));
         let count = kept.clone().count();
-        match u32::try_from(self.skipped as usize + first) {
+        match u16::try_from(self.skipped as usize + first) {
             Ok(skipped) if count == rest.len() => {
                 let (hash, bytes) = summary(gone);
                 Labels {
                     pairs: self.pairs.clone(),
                     skipped,
+                    naming: Naming::of(rest),
                     text_bytes: self.text_bytes.saturating_sub(bytes),
                     hash: self.hash.wrapping_sub(hash),
                 }
@@ -266,7 +289,32 @@ impl Labels {
 
     /// Returns the labels without the metric's name, type and unit.
     pub fn without_name(&self) -> Self {
-        self.filtered(|name| !is_of_metric(name))
+        let mut labels = self.clone();
+        labels.drop_name();
+        labels
+    }
+
+    /// Like [`Labels::without_name`], but in place.
+    pub(crate) fn drop_name(&mut self) {
+        match (self.naming, self.skipped.checked_add(1)) {
+            (Naming::None, _) => {}
+            (Naming::OnlyFirst, Some(skipped)) => {
+                let (hash, bytes) = summary(&self.pairs()[..1]);
+                self.hash = self.hash.wrapping_sub(hash);
+                self.text_bytes = self.text_bytes.saturating_sub(bytes);
+                (self.skipped, self.naming) = (skipped, Naming::None);
+            }
+            _ => *self = self.filtered(|name| !is_of_metric(name)),
+        }
+    }
+
+    /// Whether both sets certainly lose the same labels with their name, and therefore keep their order and stay distinct.
+    pub(crate) fn is_named_like(&self, other: &Labels) -> bool {
+        match (self.naming, other.naming) {
+            (Naming::None, Naming::None) => true,
+            (Naming::OnlyFirst, Naming::OnlyFirst) => self.pairs()[0].equals(&other.pairs()[0]),
+            _ => false,
+        }
     }
 
     /// Returns the labels with `name` set to `value`. An empty value removes the label.
@@ -311,7 +359,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const NAMES: [&str; 5] = ["A", METRIC_NAME, "a", "b", "c"];
+    const NAMES: [&str; 5] = ["A", METRIC_NAME, "__type__", "b", "c"];
 
     /// A value of zero leaves the label out.
     fn labels(values: [u8; 5]) -> Labels {
@@ -331,6 +379,12 @@ mod tests {
             prop_assert!(subset.iter().eq(direct(a).iter()));
             prop_assert_eq!(&subset, &direct(a));
             prop_assert_eq!(subset.bytes(), direct(a).bytes());
+            let unnamed = Labels::new(subset.iter().filter(|(name, _)| !is_of_metric(name)));
+            prop_assert_eq!(&subset.without_name(), &unnamed);
+            prop_assert_eq!(subset.without_name().bytes(), unnamed.bytes());
+            if subset.is_named_like(&labels(b)) {
+                prop_assert_eq!(unnamed.cmp(&labels(b).without_name()), subset.cmp(&labels(b)));
+            }
             prop_assert_eq!(labels(a).filtered_hash(keep), direct(a).hash);
             prop_assert_eq!(subset.cmp(&direct(b)), direct(a).iter().cmp(direct(b).iter()));
             prop_assert_eq!(labels(a).agrees_with(&labels(b), keep), direct(a).iter().eq(direct(b).iter()));

@@ -24,6 +24,8 @@ pub struct Request {
     bytes: Cell<usize>,
     /// Its part of the memory budget for all requests.
     room: RefCell<Room>,
+    /// The most bytes that `room` has been asked for. It never shrinks.
+    reserved: Cell<usize>,
     /// Whether memory was refused, so that data may be missing from what was read.
     is_over: Cell<bool>,
     /// During [`Request::without_waiting`]: whether a source has left data out.
@@ -41,6 +43,7 @@ impl Request {
             samples: Cell::new(0),
             bytes: Cell::new(0),
             room: RefCell::default(),
+            reserved: Cell::new(0),
             is_over: Cell::new(false),
             is_incomplete: Cell::new(None),
         })
@@ -91,16 +94,28 @@ impl Request {
 
     /// Counts `bytes` towards the memory limit. After one call has failed, all calls fail until the
     /// next [`Request::forgive`].
+    #[inline]
     pub fn take(&self, bytes: usize) -> Result<()> {
         self.settle(self.bytes(), bytes)
     }
 
     /// Releases the memory counted since [`Request::bytes`] was `before`, except for `kept` bytes.
+    #[inline]
     pub fn settle(&self, before: usize, kept: usize) -> Result<()> {
-        self.bytes.set(before.saturating_add(kept));
+        let bytes = before.saturating_add(kept);
+        self.bytes.set(bytes);
+        if !self.is_over.get() && bytes <= self.reserved.get().min(self.max_bytes.get()) {
+            return Ok(());
+        }
+        self.reserve()
+    }
+
+    fn reserve(&self) -> Result<()> {
         if !self.is_over.get() && self.bytes() <= self.max_bytes.get() {
             let held = self.hold(&mut self.room.borrow_mut(), self.bytes());
-            return held.inspect_err(|_| self.is_over.set(true));
+            held.inspect_err(|_| self.is_over.set(true))?;
+            self.reserved.set(self.bytes());
+            return Ok(());
         }
         self.is_over.set(true);
         Err(QueryError::TooMany {

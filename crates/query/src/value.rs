@@ -92,12 +92,15 @@ impl Line {
     /// What it takes of memory, with its part of the tables in which lines are found. Of neighbours that share a histogram, one counts.
     pub(crate) fn bytes(&self) -> usize {
         const FOUND: usize = 128;
+        let own = FOUND + self.labels.bytes() + self.points.capacity() * size_of::<Point>();
+        if let [point] = &self.points[..] {
+            return own + point.value.bytes();
+        }
         let mut last = None;
         let histograms = self.points.iter().filter_map(|point| point.value.as_histogram());
         let distinct =
             histograms.filter(|one| last.replace(Arc::as_ptr(one)) != Some(Arc::as_ptr(one)));
-        let histograms: usize = distinct.map(|histogram| histogram.bytes()).sum();
-        FOUND + self.labels.bytes() + self.points.capacity() * size_of::<Point>() + histograms
+        own + distinct.map(|histogram| histogram.bytes()).sum::<usize>()
     }
 
     /// Its samples with their times: numbers, and histograms.

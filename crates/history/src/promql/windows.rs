@@ -71,7 +71,13 @@ impl Windows {
         let mut rows = of.counted(after, to);
         let moved = known.and_then(|known| of.moved(known, &mut rows));
         let gained = moved.unwrap_or_else(|| of.gained(after, to).to_gain());
-        let counted = gained.buckets.iter().map(|&(ordinal, count)| (ordinal as usize, count));
+        // Leaves out the empty buckets without a branch, which would often be mispredicted.
+        let (mut filled, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
+        for &(ordinal, count) in &gained.buckets {
+            filled[len] = (ordinal as usize, count);
+            len += usize::from(count > 0);
+        }
+        let counted = filled[..len].iter().copied();
         let distribution = distribution(counted, gained.sum, &of.key.definition);
         self.with(|all| all.keep(id, Window { rows, gained, to }, bytes));
         distribution

@@ -73,7 +73,16 @@ impl Distribution {
     /// Overlapping buckets are merged. Empty buckets and buckets whose bounds are out of order are
     /// dropped.
     pub fn new(count: f64, sum: f64, mut buckets: Vec<Bucket>) -> Self {
-        buckets.retain(|bucket| bucket.lower <= bucket.upper && bucket.count != 0.0);
+        let is_kept = |bucket: &Bucket| (bucket.lower <= bucket.upper) & (bucket.count != 0.0);
+        // Sources usually pass buckets that need no work, which one pass without branches confirms.
+        let (is_clean, _) =
+            buckets.iter().fold((true, f64::NEG_INFINITY), |(is_clean, end), one| {
+                (is_clean & is_kept(one) & (end < one.lower), one.upper)
+            });
+        if is_clean {
+            return Distribution { count, sum, buckets, ..Distribution::default() };
+        }
+        buckets.retain(is_kept);
         let ascending =
             |a: &Bucket, b: &Bucket| a.upper < b.lower || before(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {

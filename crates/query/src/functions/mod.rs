@@ -316,7 +316,7 @@ fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>
             lines
         }
     };
-    lines.iter_mut().for_each(|line| line.labels = line.labels.without_name());
+    lines.iter_mut().for_each(|line| line.labels.drop_name());
     assemble(lines)
 }
 

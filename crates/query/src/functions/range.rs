@@ -184,8 +184,11 @@ impl RangeFunction {
     }
 
     /// The labels of what it makes of a series.
-    fn labels(&self, of: &Labels) -> Labels {
-        if self.keeps_name { of.clone() } else { of.without_name() }
+    fn labels(&self, mut of: Labels) -> Labels {
+        if !self.keeps_name {
+            of.drop_name();
+        }
+        of
     }
 }
 
@@ -206,7 +209,7 @@ pub(crate) fn call(
     let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
     let selecting = Scope { from_zero, ..Scope::current() }.enter();
     if let Some(lines) = at_once(evaluation, function, matrix, &place)? {
-        return assemble(lines);
+        return Ok(lines);
     }
     let ends = match matrix.bare() {
         Node::Matrix(selector, _) => selector.ends,
@@ -250,7 +253,7 @@ pub(crate) fn call(
                 &place,
             );
         }
-        Ok(Line { labels: function.labels(series.labels()), points })
+        Ok(Line { labels: function.labels(series.labels().clone()), points })
     })?;
     assemble(lines)
 }
@@ -284,7 +287,10 @@ fn at_once(
     {
         return Ok(None);
     }
-    by_labels(&mut all, |(labels, _)| labels);
+    let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.is_named_like(b) && a < b);
+    if !stays_distinct {
+        by_labels(&mut all, |(labels, _)| labels);
+    }
     let (mut lines, is_noted) = (Vec::with_capacity(all.len()), evaluation.notes.is_open());
     for (labels, ends) in all {
         evaluation.read(ends.samples as usize)?;
@@ -293,10 +299,10 @@ fn at_once(
                 function.check_name(evaluation.notes, &labels, place);
             }
             let points = Points::from_buf([Point::float(0, value)]);
-            evaluation.keep(&mut lines, Line { labels: function.labels(&labels), points })?;
+            evaluation.keep(&mut lines, Line { labels: function.labels(labels), points })?;
         }
     }
-    Ok(Some(lines))
+    Ok(Some(if stays_distinct { lines } else { assemble(lines)? }))
 }
 
 /// `absent_over_time`
