@@ -30,7 +30,6 @@ mod matcher;
 mod notes;
 pub mod number;
 mod parse;
-#[allow(missing_docs, reason = "the nodes mirror the grammar of PromQL")]
 mod plan;
 mod request;
 mod results;

@@ -1,5 +1,9 @@
 //! The expression tree that is evaluated: types checked, names resolved, regular expressions compiled.
 
+mod op;
+
+pub use op::Op;
+
 use super::functions::Function;
 use super::labels::{Labels, is_of_metric};
 use super::matcher::Matcher;
@@ -8,16 +12,23 @@ use std::sync::Arc;
 /// An expression.
 #[derive(Clone, Debug)]
 pub enum Node {
+    /// A number literal.
     Number(f64),
+    /// A string literal.
     Text(String),
+    /// An instant selector, such as `up`.
     Selector(Selector),
-    /// A range of samples for each series.
+    /// A range selector, such as `up[5m]`, and its range in milliseconds.
     Matrix(Selector, i64),
+    /// A subquery, such as `up[1h:1m]`.
     Subquery(Box<Subquery>),
     /// An expression in parentheses. [`Node::bare`] returns the inner expression.
     Paren(Box<Node>),
+    /// A unary minus.
     Negate(Box<Node>),
+    /// An operator and its two operands.
     Binary(Box<Binary>),
+    /// An aggregation, such as `sum(up)`.
     Aggregate(Box<Aggregate>),
     /// A function by its name, and its arguments.
     Call(String, Function, Vec<Node>),
@@ -26,9 +37,13 @@ pub enum Node {
 /// What an expression evaluates to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
+    /// A number.
     Scalar,
+    /// A string.
     Text,
+    /// An instant vector.
     Vector,
+    /// A range vector.
     Matrix,
 }
 
@@ -54,6 +69,7 @@ impl Type {
 }
 
 impl Node {
+    /// Returns the type of the expression's value.
     pub fn returns(&self) -> Type {
         match self {
             Node::Number(_) => Type::Scalar,
@@ -173,13 +189,16 @@ impl Node {
 /// An instant vector selector, or the selector of a range vector.
 #[derive(Clone, Debug, Default)]
 pub struct Selector {
+    /// The matchers that a series must satisfy.
     pub matchers: Arc<[Matcher]>,
     /// The alternative matcher lists that follow each `or` in the braces. Each includes the metric
     /// name.
     pub others: Vec<Arc<[Matcher]>>,
     /// Whether the first matcher is a metric name that was written before the braces.
     pub is_named: bool,
+    /// The `offset` and `@` modifiers.
     pub shift: Shift,
+    /// The `anchored` or `smoothed` modifier.
     pub ends: Ends,
     /// The selector's byte offset in the query.
     pub at: u32,
@@ -219,7 +238,9 @@ impl Ends {
 /// `offset` and `@`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Shift {
+    /// The offset into the past, in milliseconds.
     pub offset_ms: i64,
+    /// The time that replaces the evaluation time.
     pub at: Option<At>,
 }
 
@@ -230,10 +251,14 @@ impl Shift {
     }
 }
 
+/// The argument of an `@` modifier.
 #[derive(Clone, Copy, Debug)]
 pub enum At {
+    /// `@ start()`
     Start,
+    /// `@ end()`
     End,
+    /// A time in milliseconds since the Unix epoch.
     Time(i64),
 }
 
@@ -245,97 +270,21 @@ pub struct Subquery {
     pub shift: Shift,
 }
 
+/// A binary operation.
 #[derive(Clone, Debug)]
 pub struct Binary {
+    /// The operator.
     pub op: Op,
+    /// The left operand.
     pub lhs: Node,
+    /// The right operand.
     pub rhs: Node,
     /// A comparison gives 0 or 1 rather than filtering.
     pub return_bool: bool,
+    /// How the series of two vectors are paired.
     pub matching: Matching,
     /// The operator's first byte in the query.
     pub at: u32,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Op {
-    Add,
-    Sub,
-    Mul,
-    Div,
-    Mod,
-    Pow,
-    Atan2,
-    Equal,
-    NotEqual,
-    Greater,
-    Less,
-    GreaterEqual,
-    LessEqual,
-    /// `</`
-    TrimAbove,
-    /// `>/`
-    TrimBelow,
-    And,
-    Or,
-    Unless,
-}
-
-/// Operators as they are written, and how tightly they bind.
-const OPS: [(&str, Op, u8); 18] = [
-    ("or", Op::Or, 1),
-    ("and", Op::And, 2),
-    ("unless", Op::Unless, 2),
-    ("==", Op::Equal, 3),
-    ("!=", Op::NotEqual, 3),
-    (">", Op::Greater, 3),
-    ("<", Op::Less, 3),
-    (">=", Op::GreaterEqual, 3),
-    ("<=", Op::LessEqual, 3),
-    ("</", Op::TrimAbove, 3),
-    (">/", Op::TrimBelow, 3),
-    ("+", Op::Add, 4),
-    ("-", Op::Sub, 4),
-    ("*", Op::Mul, 5),
-    ("/", Op::Div, 5),
-    ("%", Op::Mod, 5),
-    ("atan2", Op::Atan2, 5),
-    ("^", Op::Pow, 6),
-];
-
-impl Op {
-    /// The operator that is written so, in any case, and how tightly it binds.
-    pub(crate) fn named(text: &str) -> Option<(Op, u8)> {
-        let found = OPS.iter().find(|(name, ..)| name.eq_ignore_ascii_case(text));
-        found.map(|(_, op, binds)| (*op, *binds))
-    }
-
-    /// Returns the operator as it is written in PromQL.
-    pub fn name(self) -> &'static str {
-        OPS.iter().find(|(_, op, _)| *op == self).map_or("", |(name, ..)| name)
-    }
-
-    pub(crate) fn is_comparison(self) -> bool {
-        use Op::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
-        matches!(self, Equal | NotEqual | Greater | Less | GreaterEqual | LessEqual)
-    }
-
-    /// A comparison as it is written, and with its sides swapped.
-    fn comparison(self) -> Option<(&'static str, &'static str)> {
-        let swapped = match self {
-            Op::Equal | Op::NotEqual => self,
-            Op::Greater => Op::Less,
-            Op::Less => Op::Greater,
-            Op::GreaterEqual => Op::LessEqual,
-            Op::LessEqual => Op::GreaterEqual,
-            _ => return None,
-        };
-        Some((self.name(), swapped.name()))
-    }
-
-    pub(crate) fn is_set(self) -> bool {
-        matches!(self, Op::And | Op::Or | Op::Unless)
-    }
 }
 
 /// How the series of two vectors are matched.
@@ -356,8 +305,10 @@ impl Matching {
     }
 }
 
+/// The operand of which several series may match one series of the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ManySide {
+    /// Series are matched one to one.
     None,
     /// `group_left`
     Left,
