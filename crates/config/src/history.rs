@@ -1,7 +1,7 @@
 //! The section `[history]`, with the backend that can answer queries in its place.
 
 use super::error::Problem;
-use super::http::Requests;
+use super::http::{Requests, Table};
 use super::tables::{Table as _, settings};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -171,7 +171,7 @@ impl HistoryConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.requests().check(None, &["history"])?;
+        self.requests().check(Table::Backend, &["history"])?;
         let of_backend = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = of_backend.filter(|_| self.backend.is_none()) {
             return Err(Problem::at(&["history", key], "this key requires `backend`"));

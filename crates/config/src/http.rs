@@ -22,6 +22,18 @@ pub(super) struct Requests<'a> {
     pub(super) connection: Connection,
 }
 
+/// The kind of table that has the keys. It determines which credentials conflict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Table {
+    /// A push target, which also has the key `token`.
+    Target {
+        has_token: bool,
+    },
+    /// The history's backend. Release 018ab02 accepted an Authorization header together with its token.
+    Backend,
+    Other,
+}
+
 impl Requests<'_> {
     /// The name of a key in its table. A prefix replaces the first word of `bearer_token`.
     fn key(&self, name: &str) -> String {
@@ -32,8 +44,7 @@ impl Requests<'_> {
     }
 
     /// Checks that the table at `path` has at most one kind of credentials, and no half of a pair.
-    /// `token` is whether the key `token` is set, if the table has such a key.
-    pub(super) fn check(&self, token: Option<bool>, path: &[&str]) -> Result<(), Problem> {
+    pub(super) fn check(&self, table: Table, path: &[&str]) -> Result<(), Problem> {
         let wrong = |key: &str, reason| Err(Problem::at(&[path, &[key]].concat(), reason));
         let Connection { client_certificate, client_key, .. } = &self.connection;
         for (pair, is_whole) in [
@@ -52,11 +63,10 @@ impl Requests<'_> {
             }
         }
         let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
-        // Release 018ab02 accepted this header together with `backend_token`.
-        let header_conflicts = has_header && (self.prefix.is_empty() || self.user.is_some());
+        let header_conflicts = has_header && (table != Table::Backend || self.user.is_some());
         let ways = [
             ("bearer_token", self.bearer_token.is_some()),
-            ("token", token == Some(true)),
+            ("token", table == Table::Target { has_token: true }),
             ("user", self.user.is_some()),
             ("headers", header_conflicts),
         ];
@@ -64,7 +74,7 @@ impl Requests<'_> {
         if let (Some((first, _)), Some(_)) = (ways.next(), ways.next()) {
             let [user, password, bearer] =
                 ["user", "password", "bearer_token"].map(|name| self.key(name));
-            let token = if token.is_some() { " `token`," } else { "" };
+            let token = if matches!(table, Table::Target { .. }) { " `token`," } else { "" };
             let reason = format!(
                 "the credentials conflict; expected one of `{user}` with `{password}`, `{bearer}`,{token} or an \
                  Authorization header"

@@ -1,7 +1,7 @@
 //! The sections `[notify.NAME]`: handlers of alerts.
 
 use super::error::Problem;
-use super::http::Requests;
+use super::http::{Requests, Table};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -107,7 +107,7 @@ impl NotifyConfig {
             let reason = "a webhook has one URL; add a separate handler for each";
             return Err(Problem::at(&["notify", name, "urls"], reason));
         }
-        self.requests().check(None, &["notify", name])?;
+        self.requests().check(Table::Other, &["notify", name])?;
         #[cfg(feature = "notify")]
         check_settings(&self.assemble(name, Secrets::Assumed)?)
             .map_err(|error| blamed(name, error))?;

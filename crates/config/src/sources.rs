@@ -1,7 +1,7 @@
 //! The sections `[sources.NAME]`: what is read from elsewhere.
 
 use super::error::Problem;
-use super::http::Requests;
+use super::http::{Requests, Table};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -168,7 +168,7 @@ impl SourceConfig {
             let reason = "has no `metrics`, which type \"json\" needs";
             return Err(Problem::at(&["sources", name], reason));
         }
-        self.requests().check(None, &["sources", name])?;
+        self.requests().check(Table::Other, &["sources", name])?;
         #[cfg(feature = "source")]
         {
             // Certificate files are read when the source is created.

@@ -1,7 +1,7 @@
 //! The sections `[push]` and `[targets.NAME]`: the keys of push targets, and which types take which.
 
 use super::error::Problem;
-use super::http::Requests;
+use super::http::{Requests, Table};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -239,7 +239,8 @@ impl TargetConfig {
         let needed =
             if matches!(self.kind, Some(Otlp | OtlpJson | OtlpGrpc)) { &[] } else { NEEDED };
         check_type(&["targets", name], (self, self.kind), KEYS, needed, misplaced)?;
-        self.requests().check(Some(self.token.is_some()), &["targets", name])?;
+        self.requests()
+            .check(Table::Target { has_token: self.token.is_some() }, &["targets", name])?;
         #[cfg(feature = "push")]
         self.check_target(name)?;
         Ok(())
