@@ -4,6 +4,7 @@ use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Word};
 use super::own::Manager;
 use super::state_file::StateFile;
+use super::times::Times;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
 use crate::recorded::Recorded;
@@ -136,17 +137,15 @@ impl Evaluator {
 
     /// The thread.
     fn run(&self) {
-        let mut overdue_ms: Option<i64> = None;
+        let mut times = Times::default();
         loop {
             match self.mailbox.take() {
                 Word::Generation(generation, now_ms) => {
-                    // A slow snapshot is older than the evaluation that did not wait for it. That is not a change of the clock.
-                    let now_ms = overdue_ms.take().map_or(now_ms, |last| now_ms.max(last + 1));
-                    self.evaluate(Some(generation), now_ms);
+                    self.evaluate(Some(generation), times.of_snapshot(now_ms));
                 }
                 Word::Overdue => {
                     self.count(|own| &own.overdue);
-                    self.evaluate(None, *overdue_ms.insert(self.clock_ms()));
+                    self.evaluate(None, times.without_snapshot(self.clock_ms()));
                 }
                 Word::Stop => return self.save(),
             }

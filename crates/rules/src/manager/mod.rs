@@ -9,6 +9,7 @@ mod evaluator;
 mod mailbox;
 mod own;
 mod state_file;
+mod times;
 
 pub use builder::RuleManagerBuilder;
 pub use evaluator::{Evaluator, Follower, Round};

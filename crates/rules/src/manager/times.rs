@@ -1,0 +1,49 @@
+//! Chooses the time of each evaluation on the rules' thread.
+//!
+//! While a snapshot is overdue, rules are evaluated at the current time. The snapshot then arrives with the earlier time at which it
+//! began. Evaluating at that time would look like a clock that stepped back, which shifts the times of all alerts.
+
+use crate::evaluate::millis;
+use tachometer_limits::HISTORY_GAP;
+
+#[derive(Debug, Default)]
+pub(super) struct Times {
+    /// The time of the last evaluation, while that is ahead of the snapshots.
+    ahead_ms: Option<i64>,
+}
+
+impl Times {
+    /// Returns the time of an evaluation that did not wait for a snapshot.
+    pub(super) fn without_snapshot(&mut self, now_ms: i64) -> i64 {
+        *self.ahead_ms.insert(now_ms)
+    }
+
+    /// Returns the time at which to evaluate a snapshot of `time_ms`.
+    pub(super) fn of_snapshot(&mut self, time_ms: i64) -> i64 {
+        // A snapshot that is further behind follows a real change of the clock.
+        let is_late = |last: &i64| (0..millis(HISTORY_GAP)).contains(&last.saturating_sub(time_ms));
+        self.ahead_ms = self.ahead_ms.filter(is_late).map(|last| last + 1);
+        self.ahead_ms.unwrap_or(time_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn late_snapshots_do_not_turn_time_back() {
+        let mut times = Times::default();
+        assert_eq!(times.of_snapshot(1_000), 1_000);
+        assert_eq!(times.without_snapshot(5_000), 5_000);
+        let evaluated = [2_000, 4_990, 6_000, 5_900].map(|time| times.of_snapshot(time));
+        assert_eq!(evaluated, [5_001, 5_002, 6_000, 5_900]);
+    }
+
+    #[test]
+    fn a_change_of_the_clock_is_followed() {
+        let mut times = Times::default();
+        times.without_snapshot(1_000 + millis(HISTORY_GAP));
+        assert_eq!([1_000, 2_000].map(|time| times.of_snapshot(time)), [1_000, 2_000]);
+    }
+}
