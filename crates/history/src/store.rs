@@ -163,8 +163,9 @@ impl Store {
         self.counts.generations += 1;
         self.first = Origin::New;
         if let Some(relayout) = relayout {
+            // Adopting the layout can give these an ID, or reset their values.
+            changed.extend(relayout.added_scalars());
             self.adopt(&columns.layout, relayout, origin);
-            changed = self.changed_scalars(&self.ids, snapshot);
         }
         (self.anew, self.last_unix) = (Origin::New, snapshot.unix_time());
         self.take(snapshot, &changed);
@@ -198,11 +199,14 @@ impl Store {
         value < self.values[id as usize] && self.classes[id as usize] == Class::Counter
     }
 
-    /// Makes the values of a snapshot the current ones. `changed` is the result of [`Store::changed_scalars`].
+    /// Makes the values of a snapshot the current ones. `changed` has at least the indices of the numbers that differ.
     fn take(&mut self, snapshot: &Snapshot, changed: &[u32]) {
         let columns = snapshot.columns();
         for &at in changed {
             let (id, value) = (self.ids.scalars[at as usize], columns.scalars[at as usize]);
+            if id == REFUSED {
+                continue;
+            }
             if self.falls(id, value) {
                 self.restart(id, Origin::New);
             }

@@ -62,6 +62,15 @@ pub(super) struct Relayout<'a> {
     removed: Vec<u32>,
 }
 
+impl Relayout<'_> {
+    /// The indices in a snapshot of the added series that are not histograms.
+    pub(super) fn added_scalars(&self) -> impl Iterator<Item = u32> {
+        let all = self.added.iter().map(|(entry, _)| entry);
+        let scalars = all.filter(|(definition, _)| definition.kind != Kind::Histogram);
+        scalars.map(|(_, series)| series.value as u32)
+    }
+}
+
 impl Store {
     /// Finds the series of a layout. If it `readmits`, refused series are tried again.
     pub(super) fn find<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
