@@ -17,7 +17,7 @@ pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
     varint(out, rows.into());
     let start = out.len();
     out.push(0);
-    put(out, ROW, gain);
+    put::<ROW>(out, gain);
     let length = out.len() - start - 1;
     if length < 0x80 {
         out[start] = length as u8;
@@ -80,14 +80,15 @@ pub(crate) fn take(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
 /// What a histogram had before its rows.
 pub(crate) fn whole(gain: &Gain) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 + 2 * gain.buckets.len());
-    put(&mut out, WHOLE, gain);
+    put::<WHOLE>(&mut out, gain);
     out.shrink_to_fit();
     out
 }
 
 /// Reads what [`whole`] wrote.
 pub(crate) fn take_whole(bytes: &[u8]) -> Gain {
-    let mut gain = Gain::default();
+    // A bucket mostly takes two bytes.
+    let mut gain = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
     take_gain(bytes, WHOLE, &mut gain);
     gain
 }
@@ -102,33 +103,37 @@ fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
 }
 
 /// The sum, and the buckets to the end: in one number how many lie between a bucket and the one before, and its count less
-/// one, if that is less than all ones of `bits`; else what it is more follows.
-fn put(out: &mut Vec<u8>, bits: u32, gain: &Gain) {
+/// one, if that is less than all ones of `BITS`; else what it is more follows.
+fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     varint(out, gain.sum);
-    let (mut next, most) = (0, (1 << bits) - 1);
-    // One code for numbers of one byte and of two: a branch would be mispredicted half of the time.
-    let (mut some, mut used) = ([0; SOME], 0);
-    for &(ordinal, count) in &gain.buckets {
-        let (gap, more) = (u64::from(ordinal - next), count - 1);
-        next = ordinal + 1;
-        let both = gap << bits | more.min(most);
-        if used + 2 > SOME || more >= most || both >= 1 << 14 {
-            out.extend_from_slice(&some[..used]);
-            used = 0;
+    let (mut next, most) = (0, (1 << BITS) - 1);
+    let mut rest = gain.buckets.as_slice();
+    while !rest.is_empty() {
+        // One code for numbers of one byte and of two: a branch would be mispredicted half of the time.
+        let (mut some, mut used, mut done) = ([0; SOME + 1], 0, 0);
+        for &(ordinal, count) in rest.iter().take(SOME / 2) {
+            let (gap, more) = (ordinal - next, count - 1);
+            if more >= most || gap >= 1 << (14 - BITS) {
+                break;
+            }
+            let both = gap << BITS | more as u32;
+            let longer = u32::from(both >= 0x80);
+            let bytes = (both + (both & !0x7f) + (longer << 7)) as u16;
+            // The remainder has no effect, but saves the bounds check.
+            some[used % SOME..][..2].copy_from_slice(&bytes.to_le_bytes());
+            (used, done, next) = (used + 1 + longer as usize, done + 1, ordinal + 1);
         }
-        if more >= most || both >= 1 << 14 {
-            varint(out, both.into());
+        out.extend_from_slice(&some[..used]);
+        if let Some(&(ordinal, count)) = rest.get(done).filter(|_| done < SOME / 2) {
+            let (gap, more) = (u64::from(ordinal - next), count - 1);
+            varint(out, (gap << BITS | more.min(most)).into());
             if more >= most {
                 varint(out, (more - most).into());
             }
-            continue;
+            (done, next) = (done + 1, ordinal + 1);
         }
-        let longer = both >= 0x80;
-        let bytes = both as u16 & 0x7f | u16::from(longer) << 7 | (both as u16 >> 7) << 8;
-        some[used..used + 2].copy_from_slice(&bytes.to_le_bytes());
-        used += 1 + usize::from(longer);
+        rest = &rest[done..];
     }
-    out.extend_from_slice(&some[..used]);
 }
 
 fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
