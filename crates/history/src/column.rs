@@ -133,9 +133,10 @@ impl Runs {
 }
 
 /// What a histogram had before the first row of a block.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) enum Base {
     /// It had not begun.
+    #[default]
     None,
     Live(Arc<HistogramSnapshot>),
     Packed(Arc<[u8]>),

@@ -66,9 +66,10 @@ impl Total {
     }
 
     /// The same, with the buckets that have counts alone.
-    #[cfg(feature = "promql")]
     pub(crate) fn to_gain(&self) -> Gain {
-        let buckets = self.counted().map(|(ordinal, count)| (ordinal as u32, count)).collect();
+        let mut buckets = Vec::new();
+        // `collect` would advance the nested iterators one item at a time, which is several times slower.
+        self.counted().for_each(|(ordinal, count)| buckets.push((ordinal as u32, count)));
         Gain { buckets, sum: self.sum }
     }
 
@@ -102,17 +103,7 @@ impl Total {
 
     /// As a histogram. Its minimum and maximum are those of its buckets.
     pub(crate) fn histogram(&self, of: &Definition) -> HistogramSnapshot {
-        from_buckets(&self.counted().collect::<Vec<_>>(), self.sum, of)
+        let (buckets, sums) = (&self.counted().collect::<Vec<_>>(), Sums::Total(self.sum));
+        Parts { precision: of.precision, unit: of.unit, buckets, sums, extremes: None }.assemble()
     }
-}
-
-/// Like [`Total::histogram`], for a single gain.
-pub(crate) fn histogram(all: &Gain, of: &Definition) -> HistogramSnapshot {
-    let buckets = all.buckets.iter().map(|&(ordinal, count)| (ordinal as usize, count));
-    from_buckets(&buckets.collect::<Vec<_>>(), all.sum, of)
-}
-
-fn from_buckets(buckets: &[(usize, u64)], sum: u128, of: &Definition) -> HistogramSnapshot {
-    let (precision, unit, sums) = (of.precision, of.unit, Sums::Total(sum));
-    Parts { precision, unit, buckets, sums, extremes: None }.assemble()
 }

@@ -148,6 +148,14 @@ impl Head {
         } else if origin == Origin::Unknown {
             self.runs.push_base(row, before());
         }
+        self.set_gain(row, gain, stagger);
+        self.block = block;
+        self.runs.push(row, origin);
+    }
+
+    /// Sets what a histogram gained in `row`, which must come after all rows that have a gain.
+    #[inline]
+    pub(crate) fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let Open::Gains { rows, last, .. } = &mut self.body
             && !gain.is_empty()
         {
@@ -161,8 +169,6 @@ impl Head {
             plain::push(rows, u32::from(row - *last), gain);
             *last = row;
         }
-        self.block = block;
-        self.runs.push(row, origin);
     }
 
     /// Looks at where a histogram's next row goes.

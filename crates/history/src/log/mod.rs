@@ -8,20 +8,20 @@
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens the directory and reads it, then writes.
 //! - [`queue`], [`writer`]: from the aggregator to the disk, and the bound of bytes.
-//! - [`directory`], [`reading`], [`replay`]: from a directory back into the store; [`looking`]: the same of one that is not ours.
+//! - [`directory`], [`reading`], [`replay`], [`histogram`]: from a directory back into the store; [`looking`]: the same of one that is not ours.
 
 mod codec;
 mod decode;
 mod directory;
 mod encode;
 mod format;
+mod histogram;
 mod looking;
 mod queue;
 mod reading;
 mod replay;
 mod status;
 mod thread;
-mod total;
 mod writer;
 
 pub use status::{Damage, Persistence};

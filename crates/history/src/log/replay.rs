@@ -7,12 +7,13 @@
 //! Behind missing rows (damaged, dropped, deleted) a series goes on if the log says that it began before the gap: the next
 //! row has what it counted in between. If it began within the gap, it begins anew.
 
+use super::codec::Input;
 use super::decode::{Came, Content, Names, Row};
-use super::total::{Adder, Total, decode, difference};
+use super::histogram::{Histogram, decode, difference};
 use crate::column::{Base, Origin};
 use crate::store::staged::State;
 use crate::store::tier::RowPlace;
-use crate::store::track::Class;
+use crate::store::track::{Class, Grown};
 use crate::store::{BATCH, Store};
 use std::collections::HashSet;
 use std::hint::black_box;
@@ -23,8 +24,9 @@ use tachometer_engine::columns::Gain;
 /// The state of a series in the last row of a tier that was read.
 #[derive(Clone, Debug, Default)]
 struct Memory {
-    /// All counts of a histogram.
-    total: Total,
+    histogram: Histogram,
+    /// The number of the row after the last one that gave a histogram a value or a gain.
+    given: u64,
     began: i64,
     unknown: bool,
     /// Whether the last row has it.
@@ -53,7 +55,6 @@ pub(super) struct Replay<'a> {
     segment: u32,
     /// What the histogram that is being read gained in its row.
     gain: Gain,
-    adder: Adder,
     pub(super) rows: u64,
 }
 
@@ -70,7 +71,6 @@ impl<'a> Replay<'a> {
             tier: 0,
             segment: 0,
             gain: Gain::default(),
-            adder: Adder::default(),
             rows: 0,
         }
     }
@@ -109,7 +109,9 @@ impl<'a> Replay<'a> {
             self.scalar(place, ids[number], Origin::Continues, value);
         }
         for gains in row.gains.chunks(BATCH) {
-            black_box(gains.iter().fold(0, |bits, gain| bits ^ self.touch(ids[gain.0])));
+            let memories =
+                gains.iter().filter_map(|gain| self.memories[tier].get(ids[gain.0] as usize));
+            black_box(memories.fold(0, |bits, memory| bits ^ memory.histogram.touch()));
             for (number, bytes) in gains {
                 self.gained(place, ids[*number], &payload[bytes.clone()]);
             }
@@ -150,6 +152,7 @@ impl<'a> Replay<'a> {
         let Some(memory) = self.memories[self.tier].get_mut(id as usize) else { return };
         if std::mem::take(&mut memory.is_there) {
             memory.end = self.store.tiers[self.tier].staged.end;
+            self.flush(id);
             self.store.stop(self.tier, id);
         }
     }
@@ -180,20 +183,20 @@ impl<'a> Replay<'a> {
                 return;
             }
             Content::Scalar(value) => return self.scalar(row, id, origin, *value),
-            Content::Histogram(bytes) if continues && memory.total.is(&payload[bytes.clone()]) => {
-                return;
-            }
             Content::Histogram(bytes) => &payload[bytes.clone()],
         };
-        decode(bytes, &mut self.gain);
+        self.flush(id);
+        decode(&mut Input(bytes), &mut self.gain);
+        let counts = &mut self.memories[tier][id as usize].histogram.counts;
+        let before = std::mem::replace(counts, Base::pack(&self.gain));
         if origin == Origin::Continues {
-            match difference(&self.gain, &memory.total.get(&mut self.adder)) {
+            match difference(&self.gain, &before.gain().unwrap_or_default()) {
+                Some(gain) if continues && gain.is_empty() => return,
                 Some(gain) => self.gain = gain,
                 None => origin = Origin::New,
             }
         }
-        memory.total.set(bytes);
-        self.push(row, id, origin);
+        self.push(row, id, origin, before);
     }
 
     #[inline]
@@ -201,23 +204,43 @@ impl<'a> Replay<'a> {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
         *current = value;
         if origin != Origin::Continues || !self.store.stage(self.tier, id, value) {
-            self.push(row, id, origin);
+            self.push(row, id, origin, Base::None);
         }
-    }
-
-    /// Loads the places where a histogram's next gain goes. The result means nothing.
-    fn touch(&self, id: u32) -> u64 {
-        let Some(series) = self.store.get(id) else { return 0 };
-        series.tracks[self.tier].touch(true) ^ self.memories[self.tier][id as usize].total.touch()
     }
 
     /// Adds the encoded gain of a histogram.
+    #[inline]
     fn gained(&mut self, row: RowPlace, id: u32, bytes: &[u8]) {
-        if let Some(memory) = self.memories[self.tier].get_mut(id as usize) {
-            memory.total.add(bytes, &mut self.adder);
-            decode(bytes, &mut self.gain);
-            self.push(row, id, Origin::Continues);
+        let memory = self.memories[self.tier].get_mut(id as usize);
+        // Only a damaged row has a series twice.
+        let Some(memory) = memory.filter(|memory| memory.given <= row.number) else { return };
+        memory.given = row.number + 1;
+        if row.index == 0 || !memory.is_there {
+            decode(&mut Input(bytes), &mut self.gain);
+            let before = memory.histogram.counts.clone();
+            memory.histogram.add(&self.gain);
+            return self.push(row, id, Origin::Continues, before);
         }
+        if memory.histogram.is_full() {
+            self.flush(id);
+        }
+        let bytes = self.memories[self.tier][id as usize].histogram.defer(row.index, bytes);
+        self.store.appended(self.tier, Grown { bytes: bytes as isize, chunks: 0 });
+    }
+
+    /// Adds the pending gains of a histogram to its column. That must happen before its block is closed or dropped.
+    fn flush(&mut self, id: u32) {
+        let histogram = &mut self.memories[self.tier][id as usize].histogram;
+        if histogram.pending_bytes() == 0 {
+            return;
+        }
+        self.store.catch_up(self.tier, id);
+        let Some(series) = &mut self.store.series[id as usize] else { return };
+        let head = &mut series.tracks[self.tier].head;
+        let before = head.heap() + histogram.pending_bytes();
+        histogram.flush(|row, gain| head.set_gain(row, gain, id as usize));
+        let bytes = head.heap() as isize - before as isize;
+        self.store.appended(self.tier, Grown { bytes, chunks: 0 });
     }
 
     /// Adds the first row of a block to the histograms, whose columns need their totals, and to the numbers whose rows the
@@ -229,31 +252,31 @@ impl<'a> Replay<'a> {
             if self.memories[self.tier][id as usize].is_there
                 && (is_stopped || self.store.classes[id as usize] == Class::Histogram)
             {
-                self.push(row, id, Origin::Continues);
+                let before = self.memories[self.tier][id as usize].histogram.counts.clone();
+                self.push(row, id, Origin::Continues, before);
             }
         }
     }
 
-    /// Adds a row directly to the column of a series, with its current number or with [`Replay::gain`].
-    fn push(&mut self, row: RowPlace, id: u32, origin: Origin) {
-        let Replay { store, tier, gain, adder, .. } = self;
+    /// Adds a row directly to the column of a series, with its current number or with [`Replay::gain`]. `before` is what a
+    /// histogram had in the previous row.
+    fn push(&mut self, row: RowPlace, id: u32, origin: Origin, before: Base) {
+        let Replay { store, tier, gain, .. } = self;
         store.stop(*tier, id);
         let Some(series) = &mut store.series[id as usize] else { return };
         let (track, memory) = (&mut series.tracks[*tier], &mut self.memories[*tier][id as usize]);
-        memory.is_there = true;
+        (memory.is_there, memory.given) = (true, row.number + 1);
         store.tiers[*tier].staged.set_follows(id, true);
         if track.has_row(row.number + 1) {
             return;
         }
         let (origin, place) = (track.take_logged_origin(origin), (&store.tiers[*tier], row));
         let grown = if series.class == Class::Histogram {
+            let mut base = before;
             if origin == Origin::Unknown {
                 gain.clear();
+                base = memory.histogram.counts.clone();
             }
-            let base = || {
-                let total = memory.total.get(adder);
-                Base::pack(&difference(&total, gain).unwrap_or(total))
-            };
             track.push_logged_histogram(place, origin, (gain, id as usize), base)
         } else {
             track.push_scalar(place, origin, store.values[id as usize], series.class)
@@ -274,11 +297,19 @@ impl<'a> Replay<'a> {
             }
         }
         if store.tiers[tier].is_full(store.max_bytes) {
-            store.close(tier);
+            self.flush_all();
+            self.store.close(tier);
         }
-        store.pack();
-        store.expire(time);
-        store.fit_rows(time);
+        self.store.pack();
+        self.store.expire(time);
+        if self.store.bytes() > self.store.max_bytes {
+            self.flush_all();
+            self.store.fit_rows(time);
+        }
+    }
+
+    fn flush_all(&mut self) {
+        (0..self.memories[self.tier].len() as u32).for_each(|id| self.flush(id));
     }
 
     /// Ends all series in the tier that was being read.
@@ -307,14 +338,13 @@ impl<'a> Replay<'a> {
     /// and when that began.
     pub(super) fn resume(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
         self.finish();
-        let Replay { store, memories, shown, mut adder, .. } = self;
+        let Replay { store, memories, shown, .. } = self;
         let least = shown.iter().copied().min().unwrap_or_default();
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.place, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
-            let mut histogram = |memory: &Memory| {
-                Arc::new(crate::total::histogram(&memory.total.get(&mut adder), definition))
-            };
+            let histogram =
+                |memory: &Memory| Arc::new(memory.histogram.total().histogram(definition));
             for (tier, memories) in memories.iter().enumerate() {
                 let Some(memory) = memories.get(id as usize).filter(|memory| memory.end > 0) else {
                     continue;

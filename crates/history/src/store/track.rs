@@ -209,16 +209,16 @@ impl Track {
         })
     }
 
-    /// Like [`Track::push_histogram`], for a row from a log. `base` is called if the row begins a column or has an unknown origin.
+    /// Like [`Track::push_histogram`], for a row from a log. `base` is used if the row begins a column or has an unknown origin.
     pub(crate) fn push_logged_histogram(
         &mut self,
         (tier, row): (&Tier, RowPlace),
         origin: Origin,
         (gain, stagger): (&Gain, usize),
-        base: impl FnOnce() -> Base,
+        base: Base,
     ) -> Grown {
         self.append(tier, row.block, row.number + 1, |track| {
-            track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
+            track.head.push_histogram((row.block, row.index), (gain, stagger), origin, || base);
         })
     }
 
