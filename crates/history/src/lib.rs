@@ -59,7 +59,7 @@ use store::axis::{millis, since_1970};
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
 use tachometer_engine::runtime::Subscriber;
-use tachometer_engine::{Definition, Error, Snapshot};
+use tachometer_engine::{Definition, Error, Kind, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 
 /// The stored snapshots of an engine. See the documentation of `tachometer::history`.
@@ -219,8 +219,8 @@ impl History {
         {
             let mut of = last.key.definition.clone();
             found.retain(|(series, _)| series.key.definition.kind == of.kind);
-            // After a restart a histogram is in whole units until its first duration. Earlier durations must keep their fractions.
-            if of.kind == tachometer_engine::Kind::Histogram {
+            // A histogram or counter is in whole units until its first duration or fraction. Earlier fractions must not be lost.
+            if matches!(of.kind, Kind::Histogram | Kind::Counter) {
                 let mut all = found.iter().map(|(series, _)| &series.key.definition);
                 if let Some(finer) = all.find(|other| other.unit.divisor() > of.unit.divisor()) {
                     Arc::make_mut(&mut of).unit = finer.unit;

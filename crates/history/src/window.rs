@@ -114,11 +114,22 @@ impl Window {
     /// Returns the counter's increase over the window, summed across all series. A series that was
     /// reset counts from zero.
     ///
+    /// A float counter is stored in billionths from its first fraction on. If any series of the
+    /// window has that [unit](WindowSeries::definition), so has the result.
+    ///
     /// # Errors
     ///
     /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
-        self.series().try_fold(0u64, |sum, series| Ok(sum.wrapping_add(series.increase()?)))
+        self.increase_after(self.rows.after)
+    }
+
+    fn increase_after(&self, after: i64) -> Result<u64, Error> {
+        self.series().try_fold(0u64, |sum, series| {
+            series.check("counter", |kind| kind == Kind::Counter)?;
+            let factor = self.of.unit.divisor() / series.definition().unit.divisor();
+            Ok(sum.wrapping_add(series.0.increase(after).saturating_mul(factor)))
+        })
     }
 
     /// Returns the counter's increase per second between the [`Window::bounds`], or 0 if no time
@@ -132,8 +143,7 @@ impl Window {
     /// Returns an error if the metric is not a counter.
     pub fn rate(&self) -> Result<f64, Error> {
         let (from, seconds) = (self.times().next().unwrap_or_default(), self.span().as_secs_f64());
-        self.increase()?;
-        let rose = self.series.iter().fold(0u64, |sum, one| sum.wrapping_add(one.increase(from)));
+        let rose = self.increase_after(from)?;
         Ok(if seconds > 0.0 { rose as f64 / seconds } else { 0.0 })
     }
 

@@ -177,6 +177,25 @@ fn a_counter_that_gets_a_fraction_is_not_counted_again() {
 }
 
 #[test]
+fn a_window_adds_whole_units_and_billionths_in_one_unit() {
+    let host = Host::new();
+    let history = host.history();
+    let work = |part: &str| {
+        let scope = host.registry.scope([("part", part)]).unwrap();
+        scope.metric("work_total", "Work.").float_counter().unwrap()
+    };
+    let whole = work("a");
+    host.run(1);
+    whole.add(2.0);
+    host.run(5);
+    work("b").add(0.5);
+    host.run(5);
+    let window = history.window("work_total", &[], Duration::from_secs(60)).unwrap();
+    assert_eq!(window.increase().unwrap(), 2_500_000_000);
+    assert_eq!(window.rate().unwrap(), 250_000_000.0);
+}
+
+#[test]
 fn a_histogram_that_is_split_into_its_samples_is_not_counted_again() {
     let host = Host::new();
     let history = host.history();
