@@ -201,3 +201,28 @@ fn it_counts_what_it_does() {
     }
     assert!(now.gauge("tachometer_history_log_replay_seconds").is_ok());
 }
+
+/// Loading collects the gains of a histogram, and adds them to its column at a size limit and at the end of a block.
+#[test]
+fn a_busy_histogram_is_loaded_as_it_was_recorded() {
+    let folder = Folder::new();
+    let mut life = Life::begin(0);
+    let builder = || History::builder().directory(folder.log()).tier(seconds(1), seconds(3600));
+    let history = builder().start(&life.engine).unwrap();
+    let values = |second: u64| (0..second % 7 * 10).map(move |at| second * at * at % 100_003);
+    for second in 1..=500 {
+        values(second).for_each(|value| life.size.record(value));
+        life.step();
+    }
+    flush(&history);
+    let opened = builder().open().unwrap();
+    for (from, to) in (1..500).step_by(13).flat_map(|from| [(from, from + 1), (from, 500)]) {
+        let [recorded, loaded] = [&history, &opened].map(|history| {
+            let window = history.between("size", &[], seconds(START + from), seconds(START + to));
+            window.unwrap().histogram().unwrap()
+        });
+        let sum: u64 = (from + 1..=to).map(|at| at * at + values(at).sum::<u64>()).sum();
+        assert_eq!(loaded.sum(), sum.into(), "{from} to {to}");
+        assert!(loaded.buckets().eq(recorded.buckets()), "{from} to {to}");
+    }
+}
