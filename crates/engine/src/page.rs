@@ -13,6 +13,9 @@ pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source adds to its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
+/// The value of [`Foreign::read`] until a snapshot has read the series. It is not a version, and as a number it is an unusual NaN.
+pub(crate) const UNREAD: u64 = u64::MAX;
+
 /// Storage for the values of external series, which are replaced all at once.
 #[derive(Default)]
 pub struct Page {
@@ -63,7 +66,7 @@ impl Page {
 
     /// The page that has the value of a series.
     pub(crate) fn of(foreign: &Foreign) -> &Page {
-        foreign.page.downcast_ref().expect("registered by `exchange`")
+        foreign.last_page.get().unwrap_or(&foreign.page)
     }
 
     /// Returns the current values.
@@ -77,7 +80,32 @@ impl Page {
     }
 }
 
+// Relaxed: a stale `read` only keeps a series for one more snapshot, and is exact under the cutter's lock.
 impl Foreign {
+    /// A number that differs between two values of the series.
+    fn state_in(&self, values: &Values) -> u64 {
+        match self.place {
+            Place::Scalar(at) => values.scalars[at].to_bits(),
+            Place::Histogram(at) => values.histograms[at].version,
+        }
+    }
+
+    /// Whether any snapshot has had the series.
+    pub(crate) fn was_read(&self) -> bool {
+        self.read.load(Ordering::Relaxed) != UNREAD
+    }
+
+    /// If no snapshot has had the current value, keeps it regardless of later changes to the page, and returns `true`.
+    pub(crate) fn freeze_if_unread(&self) -> bool {
+        let values = self.page.values();
+        let is_unread = self.read.load(Ordering::Relaxed) != self.state_in(&values);
+        if is_unread {
+            let last = || Box::new(Page { values: ArcSwap::new(values), is_scraped: false });
+            self.last_page.get_or_init(last);
+        }
+        is_unread
+    }
+
     /// Adds the value of `other` to that of this series. Both have ended, so nothing else sets their pages.
     pub(crate) fn add(&self, other: &Foreign) {
         let (page, more) = (Page::of(self), Page::of(other).values());
@@ -104,7 +132,9 @@ impl PageReader {
     /// The values of the page that has the series.
     pub(crate) fn values(&mut self, foreign: &Foreign) -> &Values {
         let page = Page::of(foreign);
-        self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values())
+        let values = self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());
+        foreign.read.store(foreign.state_in(values), Ordering::Relaxed);
+        values
     }
 }
 
@@ -122,7 +152,7 @@ pub fn exchange(
     gone: Vec<Placed>,
     come: Vec<Newcomer>,
 ) -> Vec<Result<Placed, Error>> {
-    registry.replace_foreign(&(page.clone() as _), |_| false, (gone, come), || (), &[])
+    registry.replace_foreign(page, |_| false, (gone, come), || (), &[])
 }
 
 /// Like [`exchange`], but also replaces the page's `values`, so that no snapshot has the new values
@@ -138,5 +168,5 @@ pub fn exchange_scraped(
     series: (Vec<Placed>, Vec<Newcomer>),
     counters: &[String],
 ) -> Vec<Result<Placed, Error>> {
-    registry.replace_foreign(&(page.clone() as _), |_| false, series, || page.set(values), counters)
+    registry.replace_foreign(page, |_| false, series, || page.set(values), counters)
 }

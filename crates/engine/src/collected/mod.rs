@@ -7,7 +7,7 @@ use crate::limits::MAX_HELP_BYTES;
 use crate::registry::definition::canonical_bound;
 use crate::{Buckets, Definition, Error, Kind, Registry, Unit};
 use std::collections::HashMap;
-use table::{Table, Update};
+use table::{Table, Unread, Update};
 
 /// A label set, in any order.
 pub type LabelPairs = Vec<(String, String)>;
@@ -63,8 +63,10 @@ pub fn is_summary(definition: &Definition) -> bool {
 #[derive(Debug)]
 pub struct Collected {
     table: Table,
-    /// The families that need more than the default form.
+    /// The form of each counter, and of the other families that need more than the default form.
     forms: HashMap<String, Form>,
+    /// The [version](Registry::fractions_version) as of which `forms` agree with the other scopes of the registry.
+    fractions_version: u64,
     /// Whether a summary whose name ends in `sum` or `count` has that sample under its own name, as in
     /// `metrics-exporter-prometheus`.
     pub(crate) omits_repeated_suffixes: bool,
@@ -87,6 +89,7 @@ impl Collected {
         Collected {
             table: Table::new(registry),
             forms: HashMap::new(),
+            fractions_version: 0,
             omits_repeated_suffixes: false,
         }
     }
@@ -96,6 +99,18 @@ impl Collected {
     /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A [`Sweep`](crate::adapter::Sweep) must
     /// not call it.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Error> {
+        self.replace(families, Unread::Discard)
+    }
+
+    /// Like [`Collected::update`], but a series that is removed or reset stays until a snapshot has its last value.
+    pub(crate) fn advance(&mut self, families: &[CollectedFamily]) -> Vec<Error> {
+        self.replace(families, Unread::Show)
+    }
+
+    fn replace(&mut self, families: &[CollectedFamily], unread: Unread) -> Vec<Error> {
+        let registry = self.table.registry();
+        let version = registry.as_ref().map_or(0, Registry::fractions_version);
+        let is_stale = std::mem::replace(&mut self.fractions_version, version) != version;
         let mut update = self.table.begin();
         let known = std::mem::take(&mut self.forms);
         for family in families {
@@ -109,24 +124,26 @@ impl Collected {
                 }
                 Some((_, CollectedValue::Counter(_))) if least == Form::Native => {
                     // Another scope may have the same metric.
-                    let is_shared = |it: Registry| it.has_fractional_counter(&family.name);
-                    let has_fractions = update.registry().is_some_and(is_shared);
+                    let is_shared = |it: &Registry| it.has_fractional_counter(&family.name);
+                    let has_fractions = (is_stale || !known.contains_key(&family.name))
+                        && registry.as_ref().is_some_and(is_shared);
                     counter_form(family, if has_fractions { Form::Fractional } else { least })
                 }
                 _ => counter_form(family, least),
             };
             put_scalars(&mut update, family, form, self.omits_repeated_suffixes);
-            if form != Form::Native {
+            let is_counter = matches!(family.series.first(), Some((_, CollectedValue::Counter(_))));
+            if form != Form::Native || is_counter {
                 self.forms.insert(family.name.clone(), form);
             }
         }
-        update.finish()
+        update.finish(unread)
     }
 
     /// Publishes the states that `read` returns, in order, and unregisters all series. Does nothing if the registry is gone.
     pub(crate) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
         if let Some(registry) = self.table.registry() {
-            read().into_iter().for_each(|state| _ = self.update(&[state]));
+            read().into_iter().for_each(|state| _ = self.advance(&[state]));
             self.table.end(&registry);
         }
     }
@@ -200,5 +217,47 @@ fn put_scalars(update: &mut Update<'_>, family: &CollectedFamily, form: Form, om
                 put_totals(update, *sum, *count);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use test_support::loopback::wait_until;
+
+    fn counter(name: &str, value: f64) -> CollectedFamily {
+        let series = vec![(Vec::new(), CollectedValue::Counter(value))];
+        CollectedFamily { name: name.to_owned(), help: "Help.".to_owned(), series }
+    }
+
+    #[test]
+    fn updating_known_series_does_not_lock_the_registry() {
+        let registry = Registry::new();
+        let mut collected = Collected::new(&registry);
+        let mut update = |n: f64| {
+            let (buckets, count) = (vec![(1.0, n as u64)], n as u64);
+            let series = vec![(Vec::new(), CollectedValue::Histogram { buckets, sum: n, count })];
+            let histogram = CollectedFamily { series, ..counter("size", 0.0) };
+            collected.update(&[counter("whole", n), counter("part", n + 0.5), histogram])
+        };
+        assert!(update(1.0).is_empty() && update(2.0).is_empty());
+        std::thread::scope(|scope| {
+            let _locked = registry.inner.lock();
+            let updater = scope.spawn(|| assert!(update(3.0).is_empty()));
+            wait_until("the update has finished", || updater.is_finished());
+        });
+    }
+
+    #[test]
+    fn a_whole_counter_can_add_a_series_after_another_scope_has_had_a_fraction() {
+        let registry = Registry::new();
+        let [mut whole, mut fractional] =
+            ["a", "b"].map(|group| Collected::new(&registry.scope([("group", group)]).unwrap()));
+        let mut family = counter("spent_total", 1.0);
+        assert!(whole.update(std::slice::from_ref(&family)).is_empty());
+        assert!(fractional.update(&[counter("spent_total", 0.5)]).is_empty());
+        let labels = vec![("shop".to_owned(), "x".to_owned())];
+        family.series.push((labels, CollectedValue::Counter(2.0)));
+        assert!(whole.update(&[family]).is_empty());
     }
 }

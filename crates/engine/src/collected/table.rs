@@ -1,7 +1,7 @@
 //! Keeps track of which collected series exist and where their values are on the page.
 
 use crate::page::{Page, Values, Versioned};
-use crate::registry::outside::{Newcomer, Place, Placed};
+use crate::registry::outside::{Foreign, Newcomer, Place, Placed};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,6 +26,24 @@ struct Entry {
     placed: Option<Placed>,
     /// Whether the update in progress has given it a value.
     is_current: bool,
+    /// Whether that update has moved its value to series of another form.
+    is_converted: bool,
+}
+
+impl Entry {
+    /// Notes that other series take over its value, and returns its source.
+    fn convert(&mut self) -> Option<Arc<Foreign>> {
+        self.is_converted = true;
+        self.placed.as_ref().map(Placed::foreign)
+    }
+}
+
+/// What happens to a series that is removed before a snapshot has had its last value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unread {
+    Discard,
+    /// It [ends](crate::Registry::unregister) like an unregistered series.
+    Show,
 }
 
 /// An update in progress. The series that it does not mention end.
@@ -33,10 +51,10 @@ pub(super) struct Update<'a> {
     table: &'a mut Table,
     values: Values,
     come: Vec<(String, Newcomer)>,
-    /// For each of them, whether its values were shown before in another form.
-    converted: Vec<bool>,
-    /// Whether the series that start now are the samples of a histogram that was shown as a whole.
-    is_splitting: bool,
+    /// For each of them, the series that had its values before, in another form.
+    converted: Vec<Option<Arc<Foreign>>>,
+    /// The histogram whose samples are the series that start now.
+    splitting: Option<Arc<Foreign>>,
     gone: Vec<Entry>,
     errors: Vec<Error>,
 }
@@ -65,7 +83,7 @@ impl Table {
         self.series.values_mut().for_each(|entry| entry.is_current = false);
         let values = Values::clone(&self.page.values());
         let (come, converted, gone, errors) = Default::default();
-        Update { table: self, values, come, converted, is_splitting: false, gone, errors }
+        Update { table: self, values, come, converted, splitting: None, gone, errors }
     }
 
     pub(super) fn registry(&self) -> Option<Registry> {
@@ -89,7 +107,7 @@ impl Table {
 impl Drop for Table {
     fn drop(&mut self) {
         if !self.series.is_empty() {
-            self.begin().finish();
+            self.begin().finish(Unread::Discard);
         }
     }
 }
@@ -114,10 +132,11 @@ impl Update<'_> {
 
     /// Calls `put` to set the samples of the histogram `name` as separate series.
     pub(super) fn split(&mut self, name: &str, labels: &Pairs, put: impl FnOnce(&mut Self)) {
-        let whole = self.table.series.get(&key(name, labels));
-        self.is_splitting = whole.is_some_and(|entry| entry.definition.kind == Kind::Histogram);
+        let whole = self.table.series.get_mut(&key(name, labels));
+        let whole = whole.filter(|entry| entry.definition.kind == Kind::Histogram);
+        self.splitting = whole.and_then(Entry::convert);
         put(self);
-        self.is_splitting = false;
+        self.splitting = None;
     }
 
     /// The last value of a histogram, if it has the same definition.
@@ -175,26 +194,45 @@ impl Update<'_> {
     }
 
     fn start(&mut self, key: String, definition: &Definition, labels: &Pairs, place: Place) {
-        let entry = Entry { definition: definition.clone(), place, placed: None, is_current: true };
-        let replaced = self.table.series.insert(key.clone(), entry);
-        let is_redefined = replaced.as_ref().is_some_and(|old| old.definition != *definition);
-        self.converted.push(is_redefined || self.is_splitting);
+        let entry = Entry {
+            definition: definition.clone(),
+            place,
+            placed: None,
+            is_current: true,
+            is_converted: false,
+        };
+        let mut replaced = self.table.series.insert(key.clone(), entry);
+        let redefined = replaced.as_mut().filter(|old| old.definition != *definition);
+        self.converted.push(redefined.and_then(Entry::convert).or_else(|| self.splitting.clone()));
         self.gone.extend(replaced);
         let (definition, labels) = (definition.clone(), labels.to_vec());
         self.come.push((key, Newcomer { definition, labels, place }));
     }
 
     /// Publishes the values, and returns an error for each series that was left out.
-    pub(super) fn finish(self) -> Vec<Error> {
+    pub(super) fn finish(self, unread: Unread) -> Vec<Error> {
         let Update { table, values, come, converted, mut gone, mut errors, .. } = self;
         gone.extend(table.series.extract_if(|_, entry| !entry.is_current).map(|(_, entry)| entry));
         table.page.set(values);
         let has_changed = !(gone.is_empty() && come.is_empty());
         if has_changed && let Some(registry) = table.registry.upgrade() {
             let (keys, newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();
-            let ended = gone.iter_mut().filter_map(|entry| entry.placed.take()).collect();
-            let (page, is_new) = (table.page.clone() as _, |at: usize| !converted[at]);
-            let results = registry.replace_foreign(&page, is_new, (ended, newcomers), || (), &[]);
+            let (mut ended, mut removed) = (Vec::new(), Vec::new());
+            for entry in &mut gone {
+                let Some(placed) = entry.placed.take() else { continue };
+                let may_stay =
+                    unread == Unread::Show && !entry.is_converted && !placed.is_evicted();
+                match may_stay && placed.foreign().freeze_if_unread() {
+                    true => ended.push(placed),
+                    false => removed.push(placed),
+                }
+            }
+            if !ended.is_empty() {
+                registry.end_foreign(&ended);
+            }
+            let is_new = |at: usize| converted[at].as_ref().is_none_or(|old| !old.was_read());
+            let results =
+                registry.replace_foreign(&table.page, is_new, (removed, newcomers), || (), &[]);
             for (key, result) in keys.into_iter().zip(results) {
                 match (result, table.series.get_mut(&key)) {
                     (Ok(placed), Some(entry)) => entry.placed = Some(placed),

@@ -13,10 +13,11 @@ use super::{
     Buckets, Definition, Family, Kind, Life, Registry, Series, Tables, Unit, checked_labels,
 };
 use crate::Error;
-use crate::page::Page;
+use crate::page::{Page, UNREAD};
 use crate::registry::layout::{Labels, ValueSource};
-use std::any::Any;
+use once_cell::race::OnceBox;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::locks;
 
 /// The position of a value in a page.
@@ -31,8 +32,11 @@ pub enum Place {
 /// Where the value of a series from outside is.
 #[derive(Debug)]
 pub(crate) struct Foreign {
-    /// The registry only stores it.
-    pub(crate) page: Arc<dyn Any + Send + Sync>,
+    pub(crate) page: Arc<Page>,
+    /// Takes the place of `page` if the series has ended while that page is still being set.
+    pub(crate) last_page: OnceBox<Page>,
+    /// The bits of the number, or the version of the histogram, that the latest snapshot has read; [`UNREAD`] before the first.
+    pub(crate) read: AtomicU64,
     pub(crate) place: Place,
     /// Whether this process has counted it from zero.
     pub(crate) starts_at_zero: bool,
@@ -63,6 +67,14 @@ impl Placed {
     pub fn is_evicted(&self) -> bool {
         Arc::strong_count(&self.life) == 1
     }
+
+    /// Where the value of the series is.
+    pub(crate) fn foreign(&self) -> Arc<Foreign> {
+        match self.life.source(0) {
+            ValueSource::Outside(foreign) => foreign,
+            _ => unreachable!("only external series are placed"),
+        }
+    }
 }
 
 impl Registry {
@@ -72,7 +84,7 @@ impl Registry {
     /// tells by its index whether a newcomer has counted all of its values in this process since it was last absent or reset.
     pub(crate) fn replace_foreign(
         &self,
-        page: &Arc<dyn Any + Send + Sync>,
+        page: &Arc<Page>,
         is_new: impl Fn(usize) -> bool,
         (gone, come): (Vec<Placed>, Vec<Newcomer>),
         set_values: impl FnOnce(),
@@ -98,17 +110,35 @@ impl Registry {
                 let (definition, labels, place) = checked?;
                 let starts_at_zero =
                     is_new(at) && matches!(definition.kind, Kind::Counter | Kind::Histogram);
-                let foreign = Foreign { page: page.clone(), place, starts_at_zero };
-                self.inner.lock().enter(definition, labels, foreign)
+                let foreign = Foreign {
+                    page: page.clone(),
+                    last_page: OnceBox::new(),
+                    read: AtomicU64::new(UNREAD),
+                    place,
+                    starts_at_zero,
+                };
+                let has_fractions = definition.counts_fractions();
+                let placed = self.inner.lock().enter(definition, labels, foreign)?;
+                self.inner.fractions_version.fetch_add(has_fractions.into(), Ordering::Relaxed);
+                Ok(placed)
             })
             .collect();
-        counters.iter().for_each(|name| self.inner.lock().fit_counter(name));
+        for name in counters {
+            let has_changed = self.inner.lock().fit_counter(name);
+            self.inner.fractions_version.fetch_add(has_changed.into(), Ordering::Relaxed);
+        }
         placed
     }
 
     /// [Ends](super::end) series whose page has their final values, and is not set again.
     pub(crate) fn end_foreign(&self, all: &[Placed]) {
         self.inner.unregister(|tables, _| all.iter().for_each(|one| tables.push_ended(&one.life)));
+    }
+
+    /// Returns a number that changes whenever [`Registry::has_fractional_counter`] may have become `true` for a name. Takes no lock.
+    pub(crate) fn fractions_version(&self) -> u64 {
+        // Relaxed: a caller that misses a change gets a conflict for a new series, and tries again with its next update.
+        self.inner.fractions_version.load(Ordering::Relaxed)
     }
 
     /// Returns `true` if `name` is a counter from outside that is stored in billionths.

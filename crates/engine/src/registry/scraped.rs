@@ -44,14 +44,14 @@ impl Foreign {
 }
 
 impl Tables {
-    /// Changes the form of the counter `name` so that it holds all its scraped values.
+    /// Changes the form of the counter `name` so that it holds all its scraped values. Returns `true` if it had to.
     ///
     /// The application's own metrics keep their definition, so scraped series that do not fit one are evicted.
-    pub(super) fn fit_counter(&mut self, name: &str) {
-        let Some(family) = self.families.get_mut(name) else { return };
+    pub(super) fn fit_counter(&mut self, name: &str) -> bool {
+        let Some(family) = self.families.get_mut(name) else { return false };
         let known = family.definition.clone();
         if known.kind != Kind::Counter {
-            return;
+            return false;
         }
         let is_widened = is_scraped_counter(&known);
         let scraped = family.series.values().filter_map(|series| match series.source() {
@@ -63,13 +63,13 @@ impl Tables {
         let scraped: Vec<_> = scraped.collect();
         let all_fit = |unit| scraped.iter().all(|(_, value)| counter_holds(unit, *value));
         if all_fit(known.unit) {
-            return;
+            return false;
         }
         if !is_widened {
             let misfits = scraped.iter().filter(|(_, value)| !counter_holds(known.unit, *value));
             let labels: Vec<_> = misfits.map(|(series, _)| series.labels().clone()).collect();
             labels.iter().for_each(|labels| self.evict(name, labels));
-            return;
+            return false;
         }
         let (kind, unit) = match known.unit {
             Unit::Nanoseconds => (Kind::Gauge, Unit::Seconds),
@@ -78,5 +78,6 @@ impl Tables {
         };
         family.definition = Arc::new(Definition { kind, unit, ..(*known).clone() });
         self.edits.stop();
+        true
     }
 }

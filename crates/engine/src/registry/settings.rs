@@ -2,7 +2,7 @@
 //! may have.
 //!
 //! Made before the first histogram or family asks, and final from then on: a handle that recorded with one shape must
-//! never meet another. Whatever asks does so under the registry's lock, so that no answer can differ from an earlier one.
+//! never meet another. The first to ask does so under the registry's lock, so that no answer can differ from an earlier one.
 
 use super::definition::check_metric_name;
 use super::{Buckets, Kind, Precision, Registry};
@@ -188,10 +188,13 @@ impl Registry {
         if kind != Kind::Histogram {
             return given.unwrap_or(Precision::Two);
         }
-        let _setup = locks::setup();
-        let mut state = self.inner.lock();
-        state.settings.settle(name);
-        state.settings.made.of(name, given)
+        let settle = || {
+            let _setup = locks::setup();
+            let mut state = self.inner.lock();
+            state.settings.settle(name);
+            Box::new(state.settings.made.clone())
+        };
+        self.inner.final_settings.get_or_init(settle).of(name, given)
     }
 }
 

@@ -10,10 +10,12 @@ use super::scan::List;
 use super::scope::Scopes;
 use super::{Definition, Kind, Rejected, expiry, settings};
 use crate::error::Error;
+use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::collections::btree_map::Entry;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::{Held, lock};
@@ -24,6 +26,10 @@ pub(crate) struct Inner {
     /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a waiting one.
     turnstile: Mutex<()>,
     pub(super) created: Created,
+    /// See [`Registry::fractions_version`](super::Registry::fractions_version).
+    pub(super) fractions_version: AtomicU64,
+    /// A copy of the settings that can be read without the lock, once a histogram has made them final.
+    pub(super) final_settings: OnceBox<settings::RegistrySettings>,
 }
 
 /// When a registry was created.

@@ -201,7 +201,7 @@ impl Distributions {
             && let Some(error) = self.publish(&mut state)
         {
             state.series.remove(&labels);
-            self.publish(&mut state);
+            state.collected.update(&[]);
             return Err(error);
         }
         Ok(Some((Summary(recorded), true)))
@@ -283,7 +283,7 @@ impl Distributions {
 
     /// Returns the first error, if a series was left out. It is tried again before the next snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
-        let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();
+        let error = state.collected.advance(&[self.read(&state.series)]).into_iter().next();
         state.is_stale = error.is_some();
         error
     }

@@ -200,3 +200,57 @@ fn a_removed_float_series_shows_its_final_value_once() {
     assert_totals(5.25, 4);
     assert!(engine.refresh().is_empty());
 }
+
+#[test]
+fn a_float_series_that_is_removed_while_it_waits_shows_its_final_value() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let scope = registry.scope([("group", "a")]).unwrap();
+    let record = |value: f64, is_removed: bool| {
+        let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
+        let scores =
+            scope.metric("score", "Scores.").float_histogram_family(&["shop"], &[1.0]).unwrap();
+        spent.at(&["x"]).add(value);
+        scores.at(&["x"]).record(value);
+        assert!(!is_removed || spent.remove(&["x"]) && scores.remove(&["x"]));
+    };
+    let assert_totals = |sum: f64| {
+        let totals = [("spent_total", sum), ("score_sum", sum), ("score_count", 1.0)];
+        let lines = totals.map(|(name, value)| format!("{name}{{group=\"a\",shop=\"x\"}} {value}"));
+        assert_shows(&engine, &lines.each_ref().map(String::as_str));
+    };
+    record(0.25, false);
+    scope.unregister();
+    record(0.5, true);
+    assert_totals(0.25);
+    assert_totals(0.5);
+    assert!(engine.refresh().is_empty());
+
+    // Each successor waits for its turn, and reuses the storage of the one before.
+    record(0.25, false);
+    scope.unregister();
+    record(1.25, true);
+    assert_totals(0.25);
+    for value in [2.25, 3.25, 4.25] {
+        record(value, true);
+        assert_totals(value - 1.0);
+    }
+    assert_totals(4.25);
+    assert!(engine.refresh().is_empty());
+}
+
+#[test]
+fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let scope = registry.scope([("group", "a")]).unwrap();
+    let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
+    spent.at(&["x"]).add(0.25);
+    engine.refresh();
+    spent.at(&["x"]).add(0.5);
+    spent.remove(&["x"]);
+    // This runs after the collector of the family.
+    registry.before_snapshots(move || scope.unregister());
+    assert_shows(&engine, &[r#"spent_total{group="a",shop="x"} 0.75"#]);
+    assert!(engine.refresh().is_empty());
+}

@@ -20,7 +20,7 @@ impl Publisher {
     /// Replaces all series by those of `families`.
     pub fn publish(&self, families: &[CollectedFamily]) {
         let (collected, logged) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for error in collected.update(families).into_iter().filter(|error| !is_expected(error)) {
+        for error in collected.advance(families).into_iter().filter(|error| !is_expected(error)) {
             if logged.len() < MAX_REJECTED && logged.insert(error.to_string()) {
                 tell(Level::Warn, format_args!("a series is omitted from snapshots: {error}"));
             }
