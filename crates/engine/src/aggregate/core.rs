@@ -128,6 +128,7 @@ impl Core {
             sources: Default::default(),
             base,
             spare: None,
+            is_spare_current: false,
             tells: false,
         };
         Ok(Core {

@@ -35,6 +35,8 @@ pub(super) struct Generations {
     pub(super) base: Option<Arc<Snapshot>>,
     /// The complete snapshot before that: the next one reuses its columns, if it has no readers by then.
     pub(super) spare: Option<Arc<Snapshot>>,
+    /// Whether the columns of `spare` have caught up with those of `base`.
+    pub(super) is_spare_current: bool,
     /// Whether snapshots tell what histograms gained: from the first subscriber on.
     pub(super) tells: bool,
 }
@@ -52,8 +54,11 @@ impl Generations {
     pub(super) fn next(&mut self, clock: &dyn Clock, last: &Snapshot) -> Generation {
         let failed = self.callbacks.collect(self.registry.inner.collectors());
         let spare = self.spare.take().and_then(Arc::into_inner);
+        let is_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
         let mut columns = spare.map_or_else(Columns::default, |spare| spare.columns);
-        self.base.iter().for_each(|base| columns.catch_up(&base.columns));
+        if let Some(base) = self.base.as_ref().filter(|_| !is_current) {
+            columns.catch_up(&base.columns);
+        }
         let moment = clock.now();
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
@@ -97,6 +102,7 @@ impl Generations {
         if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
         {
             spare.columns.catch_up(&base.columns);
+            self.is_spare_current = true;
         }
     }
 

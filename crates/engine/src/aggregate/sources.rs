@@ -2,6 +2,7 @@
 
 use crate::Kind;
 use crate::registry::layout::{Changes, Layout, Position, SeriesLayout, ValueSource};
+use crate::snapshot::columns::grow;
 use std::sync::Arc;
 use tachometer_kernel::cut::Cutter;
 
@@ -139,12 +140,4 @@ fn column(layout: &Layout, Position { family, at }: Position) -> Column {
         Kind::Histogram => Column::Histogram(family.series[at].value as u32),
         _ => Column::Scalar(family.series[at].value as u32),
     }
-}
-
-/// Lengthens `column` to at least `len`. It gets less spare capacity than a `Vec` would take.
-fn grow<T>(column: &mut Vec<T>, len: usize, fill: impl FnMut() -> T) {
-    if column.capacity() < len {
-        column.reserve_exact(len + len / 8 - column.len());
-    }
-    column.resize_with(len.max(column.len()), fill);
 }

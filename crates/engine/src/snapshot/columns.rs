@@ -2,8 +2,8 @@
 
 use super::HistogramSnapshot;
 use super::gain::Gains;
-use crate::Exemplar;
-use crate::registry::layout::Layout;
+use crate::registry::layout::{Layout, Position};
+use crate::{Exemplar, Kind};
 use std::sync::Arc;
 use tachometer_kernel::histogram::Extremes;
 
@@ -76,15 +76,12 @@ impl Columns {
         self.exemplars[at] = row.exemplars;
     }
 
-    /// Takes over the layout and the histograms of `newer`. The scalars stay as old as they are, unless the layout changes.
+    /// Takes over the layout and the histograms of `newer`. The scalars of the series in both layouts may stay as old as they are.
     pub(crate) fn catch_up(&mut self, newer: &Columns) {
         if self.histograms.len() > newer.histograms.len() || self.turn == 0 {
             *self = Columns::with_room_for(newer.layout.clone());
         }
-        if self.layout.id != newer.layout.id || self.turn == 0 {
-            self.scalars.clone_from(&newer.scalars);
-            (self.layout, self.turn) = (newer.layout.clone(), newer.turn);
-        }
+        self.follow_layout(newer);
         for at in 0..self.histograms.len() {
             let is_same = self.versions[at] == newer.versions[at]
                 && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at])
@@ -98,6 +95,30 @@ impl Columns {
         self.gains = Gains::default();
     }
 
+    /// Takes over the layout of `newer`, and at least the scalars whose indices have gained or lost a series.
+    fn follow_layout(&mut self, newer: &Columns) {
+        let old = std::mem::replace(&mut self.layout, newer.layout.clone());
+        match &newer.layout.changes {
+            _ if self.turn > 0 && old.id == newer.layout.id => {}
+            Some(changes) if self.turn > 0 && old.id == changes.since => {
+                grow(&mut self.scalars, newer.scalars.len(), || 0);
+                for (layout, all) in [(&old, &changes.removed), (&newer.layout, &changes.added)] {
+                    for &Position { family, at } in all {
+                        let family = &layout.families[family];
+                        if family.definition.kind != Kind::Histogram {
+                            let index = family.series[at].value;
+                            self.scalars[index] = newer.scalars[index];
+                        }
+                    }
+                }
+            }
+            _ => {
+                self.scalars.clone_from(&newer.scalars);
+                self.turn = newer.turn;
+            }
+        }
+    }
+
     pub(crate) fn histogram(&self, at: usize) -> HistogramRow {
         HistogramRow {
             histogram: self.histograms[at].clone(),
@@ -107,4 +128,12 @@ impl Columns {
             exemplars: self.exemplars[at].clone(),
         }
     }
+}
+
+/// Lengthens `column` to at least `len`. It gets less spare capacity than a `Vec` would take.
+pub(crate) fn grow<T>(column: &mut Vec<T>, len: usize, fill: impl FnMut() -> T) {
+    if column.capacity() < len {
+        column.reserve_exact(len + len / 8 - column.len());
+    }
+    column.resize_with(len.max(column.len()), fill);
 }

@@ -2,27 +2,107 @@
 
 use super::SeriesLayout;
 use std::cmp::Ordering;
+use std::iter::Peekable;
 use std::ops::Index;
 use std::sync::Arc;
 
-/// The most series in a chunk.
-const CHUNK: usize = if cfg!(test) { 4 } else { 128 };
+/// The most items in a chunk.
+const CHUNK: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A list of series, sorted by their labels.
 ///
-/// It is stored in chunks, and a list that is derived from it shares those that have not changed.
+/// It is a tree of three levels, and a list that is derived from it shares the parts that have not changed.
 #[derive(Clone, Debug, Default)]
 pub struct SeriesList {
-    /// None is empty.
-    chunks: Vec<Chunk>,
+    branches: Vec<Branch>,
     len: usize,
 }
 
+/// Neighbouring series, or neighbouring chunks of them. It is never empty.
 #[derive(Clone, Debug)]
-struct Chunk {
-    /// The index of its first series in the list.
-    start: usize,
-    series: Arc<[SeriesLayout]>,
+struct Chunk<T> {
+    /// The number of series before it in its parent.
+    start: u32,
+    /// The number of its series.
+    len: u32,
+    items: Arc<[T]>,
+}
+
+type Leaf = Chunk<SeriesLayout>;
+type Branch = Chunk<Leaf>;
+
+/// The edits that have not been applied yet, in ascending order of their indices.
+struct Edits<'a> {
+    removed: Peekable<std::slice::Iter<'a, usize>>,
+    added: Peekable<std::vec::IntoIter<(usize, SeriesLayout)>>,
+}
+
+/// What a chunk consists of.
+trait Item: Clone {
+    /// Tells `items` their positions in one parent, and returns the number of their series.
+    fn number(items: &mut [Self]) -> usize;
+
+    /// Appends the edited `items`, whose first series has the index `start`, to `out`.
+    fn edit(items: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>);
+}
+
+impl Item for SeriesLayout {
+    fn number(series: &mut [Self]) -> usize {
+        series.len()
+    }
+
+    fn edit(series: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
+        out.reserve(series.len() + 1);
+        for (at, one) in (start..).zip(series.iter().map(Some).chain([None])) {
+            out.extend(std::iter::from_fn(|| edits.added.next_if(|it| it.0 == at)).map(|it| it.1));
+            out.extend(one.filter(|_| edits.removed.next_if_eq(&&at).is_none()).cloned());
+        }
+    }
+}
+
+impl<T: Item> Item for Chunk<T> {
+    fn number(chunks: &mut [Self]) -> usize {
+        chunks.iter_mut().fold(0, |start, chunk| {
+            chunk.start = start as u32;
+            start + chunk.len as usize
+        })
+    }
+
+    fn edit(chunks: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
+        out.reserve(chunks.len() + 1);
+        // Copied from the chunks that have changed, and not yet in `out`.
+        let mut copied = Vec::new();
+        for chunk in chunks {
+            let start = start + chunk.start as usize;
+            let end = start + chunk.len as usize;
+            let has_changed = edits.removed.peek().is_some_and(|at| **at < end)
+                || edits.added.peek().is_some_and(|(at, _)| *at <= end);
+            // A short rest joins the next chunk.
+            if has_changed || (1..=CHUNK / 4).contains(&copied.len()) {
+                T::edit(&chunk.items, start, edits, &mut copied);
+            } else {
+                pack(&mut copied, out);
+                out.push(chunk.clone());
+            }
+        }
+        pack(&mut copied, out);
+    }
+}
+
+/// Moves `items` to the end of `out`, in chunks of about equal length.
+fn pack<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
+    let mut rest = items.drain(..);
+    for chunks in (1..=rest.len().div_ceil(CHUNK)).rev() {
+        let next = (0..rest.len() / chunks).map(|_| rest.next().expect("it has that many"));
+        let mut items: Arc<[T]> = next.collect();
+        let len = T::number(Arc::get_mut(&mut items).expect("it is new")) as u32;
+        out.push(Chunk { start: 0, len, items });
+    }
+}
+
+/// The last of `chunks` that `is_reached`.
+fn last_where<T>(chunks: &[T], is_reached: impl FnMut(&T) -> bool) -> Option<&T> {
+    chunks[..chunks.partition_point(is_reached)].last()
 }
 
 impl SeriesList {
@@ -39,7 +119,8 @@ impl SeriesList {
     /// Returns the series in order.
     #[inline]
     pub fn iter(&self) -> SeriesIter<'_> {
-        SeriesIter { current: [].iter(), chunks: self.chunks.iter() }
+        let branches = self.branches.iter();
+        SeriesIter { current: [].iter(), leaves: [].iter(), branches, later: self.len }
     }
 
     /// Like [`slice::binary_search_by`].
@@ -47,63 +128,33 @@ impl SeriesList {
         &self,
         mut compare: impl FnMut(&SeriesLayout) -> Ordering,
     ) -> Result<usize, usize> {
-        let after = self.chunks.partition_point(|chunk| compare(&chunk.series[0]).is_le());
-        let Some(Chunk { start, series }) = self.chunks[..after].last() else { return Err(0) };
-        series.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
+        let mut is_reached = |leaf: &Leaf| compare(&leaf.items[0]).is_le();
+        let branch = last_where(&self.branches, |it| is_reached(&it.items[0])).ok_or(0_usize)?;
+        let leaf = last_where(&branch.items[1..], is_reached).unwrap_or(&branch.items[0]);
+        let start = (branch.start + leaf.start) as usize;
+        leaf.items.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
     }
 
     /// Returns this list without the series at the indices `removed`, and with each series of `added` before its index. Both are
     /// in ascending order.
     pub(super) fn edited(&self, removed: &[usize], added: Vec<(usize, SeriesLayout)>) -> Self {
-        let mut list = SeriesList { chunks: Vec::with_capacity(self.chunks.len() + 1), len: 0 };
-        let (mut removed, mut added) = (removed.iter().peekable(), added.into_iter().peekable());
-        // Copied from the chunks that have changed, and not yet in the list.
-        let mut copied = Vec::new();
-        for Chunk { start, series } in &self.chunks {
-            let end = start + series.len();
-            let has_changed = removed.peek().is_some_and(|at| **at < end)
-                || added.peek().is_some_and(|(at, _)| *at <= end);
-            // A short rest joins the next chunk.
-            if !has_changed && !(1..=CHUNK / 4).contains(&copied.len()) {
-                list.append(&mut copied);
-                list.push(series.clone());
-                continue;
-            }
-            copied.reserve(series.len() + 1);
-            for at in *start..=end {
-                copied.extend(std::iter::from_fn(|| added.next_if(|it| it.0 == at)).map(|it| it.1));
-                if at < end && removed.next_if_eq(&&at).is_none() {
-                    copied.push(series[at - start].clone());
-                }
-            }
+        if self.is_empty() {
+            return Vec::from_iter(added.into_iter().map(|(_, one)| one)).into();
         }
-        copied.extend(added.map(|(_, one)| one));
-        list.append(&mut copied);
-        list
-    }
-
-    /// Moves `series` to the end of the list, in chunks of about equal length.
-    fn append(&mut self, series: &mut Vec<SeriesLayout>) {
-        let mut rest = series.drain(..);
-        for chunks in (1..=rest.len().div_ceil(CHUNK)).rev() {
-            let next = (0..rest.len() / chunks).map(|_| rest.next().expect("it has that many"));
-            self.push(next.collect());
-        }
-    }
-
-    fn push(&mut self, series: Arc<[SeriesLayout]>) {
-        let start = self.len;
-        self.len += series.len();
-        self.chunks.push(Chunk { start, series });
+        let (removed, added) = (removed.iter().peekable(), added.into_iter().peekable());
+        let mut branches = Vec::new();
+        Branch::edit(&self.branches, 0, &mut Edits { removed, added }, &mut branches);
+        SeriesList { len: Branch::number(&mut branches), branches }
     }
 }
 
 impl From<Vec<SeriesLayout>> for SeriesList {
     fn from(mut sorted: Vec<SeriesLayout>) -> SeriesList {
-        let mut list = SeriesList::default();
-        list.chunks.reserve_exact(sorted.len().div_ceil(CHUNK));
-        list.append(&mut sorted);
-        list
+        let mut leaves = Vec::with_capacity(sorted.len().div_ceil(CHUNK));
+        pack(&mut sorted, &mut leaves);
+        let mut branches = Vec::with_capacity(leaves.len().div_ceil(CHUNK));
+        pack(&mut leaves, &mut branches);
+        SeriesList { len: Branch::number(&mut branches), branches }
     }
 }
 
@@ -111,8 +162,12 @@ impl Index<usize> for SeriesList {
     type Output = SeriesLayout;
 
     fn index(&self, at: usize) -> &SeriesLayout {
-        let chunk = &self.chunks[self.chunks.partition_point(|chunk| chunk.start <= at) - 1];
-        &chunk.series[at - chunk.start]
+        let branch = last_where(&self.branches, |it| it.start as usize <= at);
+        let branch = branch.expect("the list is not empty");
+        let at = at - branch.start as usize;
+        let leaf = last_where(&branch.items, |it| it.start as usize <= at);
+        let leaf = leaf.expect("the first one starts at zero");
+        &leaf.items[at - leaf.start as usize]
     }
 }
 
@@ -130,7 +185,10 @@ impl<'a> IntoIterator for &'a SeriesList {
 #[derive(Clone, Debug)]
 pub struct SeriesIter<'a> {
     current: std::slice::Iter<'a, SeriesLayout>,
-    chunks: std::slice::Iter<'a, Chunk>,
+    leaves: std::slice::Iter<'a, Leaf>,
+    branches: std::slice::Iter<'a, Branch>,
+    /// The number of series after `current`.
+    later: usize,
 }
 
 impl<'a> Iterator for SeriesIter<'a> {
@@ -139,17 +197,72 @@ impl<'a> Iterator for SeriesIter<'a> {
     #[inline]
     fn next(&mut self) -> Option<&'a SeriesLayout> {
         self.current.next().or_else(|| {
-            self.current = self.chunks.next()?.series.iter();
+            if self.leaves.len() == 0 {
+                self.leaves = self.branches.next()?.items.iter();
+            }
+            self.current = self.leaves.next()?.items.iter();
+            self.later -= self.current.len();
             self.current.next()
         })
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        let chunks = self.chunks.as_slice();
-        let ends = chunks.first().zip(chunks.last());
-        let later = ends.map_or(0, |(first, last)| last.start + last.series.len() - first.start);
-        (self.current.len() + later, Some(self.current.len() + later))
+        (self.current.len() + self.later, Some(self.current.len() + self.later))
     }
 }
 
 impl ExactSizeIterator for SeriesIter<'_> {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::registry::layout::{Labels, ValueSource};
+    use proptest::prelude::*;
+    use std::collections::BTreeSet;
+
+    fn series(value: usize) -> SeriesLayout {
+        let (labels, source) = (Labels::default(), ValueSource::One);
+        SeriesLayout { labels, source, life: 1, created: Default::default(), value }
+    }
+
+    #[test]
+    fn an_addition_copies_one_path_of_the_tree() {
+        let old = SeriesList::from(Vec::from_iter((0..CHUNK.pow(3)).map(series)));
+        let new = old.edited(&[], vec![(1, series(0))]);
+        let leaves = new.branches.iter().flat_map(|branch| branch.items.iter());
+        let new_branches = new.branches.iter().filter(|it| Arc::strong_count(&it.items) == 1);
+        let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|it| it.items.iter()));
+        let is_new =
+            |leaf: &&Leaf| old_leaves.iter().all(|it| !Arc::ptr_eq(&it.items, &leaf.items));
+        // Both were full, and are split.
+        assert_eq!((new_branches.count(), leaves.filter(is_new).count()), (2, 2));
+    }
+
+    proptest! {
+        #[test]
+        fn an_edited_list_behaves_like_a_sorted_slice(
+            states in prop::collection::vec(prop::collection::btree_set(0..150_usize, 0..100), 1..6),
+            toggles in prop::collection::vec(0..150_usize, 0..30),
+        ) {
+            let (mut list, mut model) = (SeriesList::default(), Vec::new());
+            for toggled in states.into_iter().chain(toggles.into_iter().map(|one| [one].into())) {
+                let places = toggled.iter().map(|&value| (model.binary_search(&value), value));
+                let removed = Vec::from_iter(places.clone().filter_map(|(at, _)| at.ok()));
+                let added = places.filter_map(|(at, value)| Some((at.err()?, series(value))));
+                list = list.edited(&removed, added.collect());
+                model = Vec::from_iter(&BTreeSet::from_iter(model) ^ &toggled);
+
+                let mut all = list.iter();
+                for (at, &value) in model.iter().enumerate() {
+                    prop_assert_eq!(all.len(), model.len() - at);
+                    prop_assert_eq!((all.next().unwrap().value, list[at].value), (value, value));
+                }
+                prop_assert_eq!((all.next().is_none(), list.len()), (true, model.len()));
+                for value in 0..150 {
+                    let found = list.binary_search_by(|one| one.value.cmp(&value));
+                    prop_assert_eq!(found, model.binary_search(&value));
+                }
+            }
+        }
+    }
+}
