@@ -142,7 +142,7 @@ impl Cutter {
             }
         }
         self.trimmer.trim(self.histograms.version);
-        self.histograms.version += 1;
+        self.histograms.finish_cut();
         cut
     }
 

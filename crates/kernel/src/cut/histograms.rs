@@ -12,19 +12,38 @@ use std::time::Duration;
 const BIN: usize = 64;
 /// A list is sorted into its histograms when it has this many values, and at each cut.
 const BIN_VALUES: usize = 8_192;
+/// Larger counts are not kept as a [spare](Histogram::spare): copying them costs more than allocating.
+const MOST_SPARE_BYTES: usize = 2 << 10;
 
 #[derive(Debug, Default)]
 struct Histogram {
     counts: Option<Arc<Counts>>,
+    /// The counts before those, while the histogram changes in every cut. The next copy goes there if no snapshot has them any more.
+    spare: Option<Arc<Counts>>,
     /// The extremes since the histogram's engine last asked.
     recent: Extremes,
     version: u64,
     exemplars: Option<Box<Exemplars>>,
 }
 
+impl Histogram {
+    /// Replaces the counts, which a snapshot shares, by a copy.
+    fn unshare(&mut self) {
+        let Some(shared) = self.counts.take() else { return };
+        let reused = self.spare.take().and_then(|mut spare| {
+            Arc::get_mut(&mut spare)?.copy_from(&shared);
+            Some(spare)
+        });
+        self.counts = Some(reused.unwrap_or_else(|| Arc::new(Counts::clone(&shared))));
+        self.spare = (shared.heap() <= MOST_SPARE_BYTES).then_some(shared);
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Histograms {
     all: Vec<Histogram>,
+    /// The slots that have a spare, and perhaps a few that no longer do.
+    with_spare: Vec<u32>,
     /// Each element is a value times [`BIN`], plus the position of its histogram in the bin.
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
@@ -38,6 +57,7 @@ impl Histograms {
     pub(super) const fn new(version: u64) -> Self {
         Histograms {
             all: Vec::new(),
+            with_spare: Vec::new(),
             bins: Vec::new(),
             scratch: Vec::new(),
             provisional: Vec::new(),
@@ -54,12 +74,27 @@ impl Histograms {
 
     /// The counts of a histogram that is about to get values within `extremes`.
     fn change(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
-        let version = self.version;
-        let histogram = self.get(slot);
-        histogram.version = version;
-        histogram.recent.widen(extremes);
+        self.get(slot).recent.widen(extremes);
+        let histogram = &mut self.all[slot];
+        histogram.version = self.version;
+        if histogram.counts.as_ref().is_some_and(|counts| Arc::strong_count(counts) > 1) {
+            let is_listed = histogram.spare.is_some();
+            histogram.unshare();
+            self.with_spare
+                .extend((!is_listed && histogram.spare.is_some()).then_some(slot as u32));
+        }
         let empty = || Arc::new(Counts::new(domain().shape(slot)));
         Arc::make_mut(histogram.counts.get_or_insert_with(empty))
+    }
+
+    /// Ends a cut, and frees the spares of the histograms that it has not changed.
+    pub(super) fn finish_cut(&mut self) {
+        self.with_spare.retain(|&slot| {
+            let histogram = &mut self.all[slot as usize];
+            histogram.spare.take_if(|_| histogram.version != self.version);
+            histogram.spare.is_some()
+        });
+        self.version += 1;
     }
 
     /// Takes back what the last cut added provisionally.
@@ -183,5 +218,35 @@ impl Histograms {
 
     pub(super) fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
         self.all.get_mut(slot)?.exemplars.as_mut()?.latest(now)
+    }
+}
+
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests {
+    use super::*;
+    use crate::histogram::Shape;
+
+    #[test]
+    fn old_counts_are_reused_only_after_their_snapshot_is_gone() {
+        let mut all = Histograms::new(1);
+        all.get(0).counts = Some(Arc::new(Counts::new(Shape::new(2))));
+        let mut cut = |value| {
+            all.change(0, Extremes::new(value, value)).record_n(value, 1);
+            all.finish_cut();
+            all.counts(0).unwrap().clone()
+        };
+        let (first, second, third) = (cut(1), cut(2), cut(3));
+        assert_eq!([&first, &second, &third].map(|counts| counts.sum()), [1, 3, 6]);
+
+        let address = Arc::as_ptr(&second);
+        drop(second);
+        let fourth = cut(4);
+        assert_eq!(Arc::as_ptr(&fourth), address);
+        assert!(fourth.buckets().eq([1, 2, 3, 4].map(|value| (value, value, 1))));
+        assert_eq!((fourth.count(), fourth.sum(), fourth.extremes()), (4, 10, Extremes::new(1, 4)));
+
+        assert_eq!(Arc::strong_count(&third), 2);
+        all.finish_cut();
+        assert_eq!((Arc::strong_count(&third), all.with_spare.len()), (1, 0));
     }
 }

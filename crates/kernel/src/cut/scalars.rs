@@ -8,11 +8,14 @@ use crate::slots::SINK;
 use crate::storage::Cells;
 use crate::storage::layout::LINE;
 
-/// A slot is either a counter or a gauge, and is zero in the other array.
+const _: () = assert!(LINE <= u8::BITS as usize);
+
 #[derive(Debug)]
 pub(super) struct Scalars {
-    counters: Vec<u64>,
-    gauges: Vec<u64>,
+    /// By slot: the total of a counter, or the bits of a gauge.
+    values: Vec<u64>,
+    /// By line: a bit for each gauge whose value is not zero. A counter's word among the shared gauges is always zero.
+    set_gauges: Vec<u8>,
     /// The first slots of the lines whose gauges must be read, and for each line whether it is among them.
     marked: Vec<u32>,
     is_marked: Vec<bool>,
@@ -24,8 +27,8 @@ pub(super) struct Scalars {
 impl Scalars {
     pub(super) const fn new() -> Self {
         Scalars {
-            counters: Vec::new(),
-            gauges: Vec::new(),
+            values: Vec::new(),
+            set_gauges: Vec::new(),
             marked: Vec::new(),
             is_marked: Vec::new(),
             provisional: Vec::new(),
@@ -36,7 +39,7 @@ impl Scalars {
     pub(super) fn begin_cut(&mut self) {
         self.changes.begin_cut();
         for (slot, delta) in std::mem::take(&mut self.provisional) {
-            self.counters[slot] = self.counters[slot].wrapping_sub(delta);
+            self.values[slot] = self.values[slot].wrapping_sub(delta);
             self.changes.push(slot);
         }
     }
@@ -56,7 +59,7 @@ impl Scalars {
             }
             marked(first);
             for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
-                let total = &mut self.counters[slot];
+                let total = &mut self.values[slot];
                 *total = match (floats::is_float(slot), how) {
                     (false, _) => total.wrapping_add(delta),
                     (true, Read::Drain) => floats::add(*total, f64::from_bits(delta)),
@@ -78,7 +81,12 @@ impl Scalars {
             for slot in (first..first + LINE).filter(|slot| *slot != SINK) {
                 let at_end = |epoch| shared.gauge_at_end(epoch, slot);
                 let value = epoch.map_or_else(|| shared.gauge(slot), at_end);
-                if std::mem::replace(&mut self.gauges[slot], value) != value {
+                let (set, bit) = (&mut self.set_gauges[first / LINE], 1 << (slot % LINE));
+                if value == 0 && *set & bit == 0 {
+                    continue;
+                }
+                *set = if value == 0 { *set & !bit } else { *set | bit };
+                if std::mem::replace(&mut self.values[slot], value) != value {
                     self.changes.push(slot);
                 }
             }
@@ -87,39 +95,35 @@ impl Scalars {
 
     #[inline]
     pub(super) fn value(&self, slot: usize) -> u64 {
-        self.counters
-            .get(slot)
-            .zip(self.gauges.get(slot))
-            .map_or(0, |(counter, gauge)| counter | gauge)
+        self.values.get(slot).copied().unwrap_or(0)
     }
 
     /// Moves `n` from the total of one counter to that of another.
     pub(super) fn transfer(&mut self, from: usize, to: usize, n: u64) {
         self.make_room(from.max(to) / LINE * LINE);
-        self.counters[from] = self.counters[from].wrapping_sub(n);
-        self.counters[to] = self.counters[to].wrapping_add(n);
+        self.values[from] = self.values[from].wrapping_sub(n);
+        self.values[to] = self.values[to].wrapping_add(n);
         [from, to].into_iter().for_each(|slot| self.changes.push(slot));
     }
 
     /// The total of a counter or float cell, without what is still in a bank.
     pub(super) fn drained(&self, slot: usize) -> u64 {
         let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
-        let total = self.counters.get(slot).copied().unwrap_or(0);
-        provisional.fold(total, |total, (_, delta)| total.wrapping_sub(*delta))
+        provisional.fold(self.value(slot), |total, (_, delta)| total.wrapping_sub(*delta))
     }
 
     /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
     pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
         self.make_room(slot / LINE * LINE);
-        let provisional = self.counters[slot].wrapping_sub(self.drained(slot));
-        self.counters[slot] = total.wrapping_add(provisional);
+        let provisional = self.values[slot].wrapping_sub(self.drained(slot));
+        self.values[slot] = total.wrapping_add(provisional);
     }
 
     #[inline]
     fn make_room(&mut self, first: usize) {
-        if first >= self.counters.len() {
-            self.counters.resize(first + LINE, 0);
-            self.gauges.resize(first + LINE, 0);
+        if first >= self.values.len() {
+            self.values.resize(first + LINE, 0);
+            self.set_gauges.resize(first / LINE + 1, 0);
             self.is_marked.resize(first / LINE + 1, false);
         }
     }
@@ -127,8 +131,9 @@ impl Scalars {
     /// Makes a retired slot zero.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         floats::set(slot, false);
-        if slot < self.counters.len() {
-            (self.counters[slot], self.gauges[slot]) = (0, 0);
+        if slot < self.values.len() {
+            self.values[slot] = 0;
+            self.set_gauges[slot / LINE] &= !(1 << (slot % LINE));
             shared.gauges.take(8 * slot);
             self.changes.push(slot);
         }
