@@ -208,7 +208,7 @@ impl Tables {
         }
         self.push_ended(life);
         if let Some(scope) = &life.scope {
-            let leave = |contents: &mut Contents| drop(contents.lives.remove(&life.id));
+            let leave = |contents: &mut Contents| drop(contents.lives.remove(&life.id()));
             removed.scopes.extend(self.scopes.leave(&scope.labels, leave));
         }
         true

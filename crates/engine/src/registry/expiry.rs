@@ -41,6 +41,8 @@ pub trait Sweep: Send + Sync + fmt::Debug {
 
 /// How long a series has been idle.
 #[derive(Debug, Default)]
+// Each member of a family has one, next to some flags that can use its padding.
+#[repr(Rust, packed)]
 pub struct Idle {
     /// What the series had counted at the last generation.
     value: u64,
@@ -65,7 +67,9 @@ pub enum Step {
 impl Idle {
     /// Stores the current count of the series, and returns `true` if it has changed.
     pub fn count(&mut self, value: u64) -> bool {
-        std::mem::replace(&mut self.value, value) != value
+        let has_changed = self.counted() != value;
+        self.value = value;
+        has_changed
     }
 
     /// Returns the count at the last snapshot.

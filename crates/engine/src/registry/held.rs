@@ -16,21 +16,23 @@ use tachometer_kernel::slots::{Range, SINK};
 /// What the series of one registration share. Retires their slots when the last series and the last handle are gone.
 #[derive(Debug)]
 pub(crate) struct Life {
-    /// Unique in the process, and never zero.
-    pub(super) id: u64,
+    /// See [`Life::id`]. Seven bytes leave room for the flags in the same word.
+    id: [u8; 7],
     /// What the slots were allocated for. It decides how they are written.
     pub(super) definition: Arc<Definition>,
     /// The scope that it was registered through; `None` if it is not a registration of its own.
     pub(super) scope: Option<Arc<Scope>>,
-    /// The labels of its first series.
-    labels: Option<Labels>,
-    /// The first slot.
-    slot: u32,
-    /// Whether this owns the slots of its series.
-    owns_slots: bool,
     /// A set of [`Flag`]s. Relaxed: they are set and read under the registry's lock.
     flags: AtomicU8,
-    extra: Option<Box<Extra>>,
+    content: Content,
+}
+
+/// The first slot of a [`Life`], and what its slots are for.
+#[derive(Debug)]
+enum Content {
+    /// One series with these labels, whose slots it owns.
+    Series(u32, Labels),
+    Other(u32, Box<Other>),
 }
 
 /// A fact about a [`Life`] that holds from some time on.
@@ -46,15 +48,17 @@ pub(super) enum Flag {
     Adopted = 8,
 }
 
-/// The less common parts of a [`Life`].
+/// The less common contents of a [`Life`].
 #[derive(Debug)]
-enum Extra {
-    /// The source of a series that has no slot.
-    Source(ValueSource),
-    /// The labels of the series after the first, in the order of their slots or states.
-    MoreLabels(Box<[Labels]>),
-    /// The number of slots, if they have no labels.
+enum Other {
+    /// The labels and the source of a series that has no slot.
+    Source(Labels, ValueSource),
+    /// The labels of several series whose slots it owns, in the order of their slots or states.
+    Several(Box<[Labels]>),
+    /// The number of slots that it owns, which have no labels.
     Slots(usize),
+    /// A sink, which needs no owner.
+    Sink,
     /// The owners of the slots, for a handle that starts inside a range or spans several.
     Owners(Box<[HeldSlot]>),
 }
@@ -63,21 +67,22 @@ enum Extra {
 impl UnwindSafe for Life {}
 impl RefUnwindSafe for Life {}
 
+impl Content {
+    fn other(slot: usize, other: Other) -> Content {
+        Content::Other(narrow(slot), Box::new(other))
+    }
+}
+
+fn narrow(slot: usize) -> u32 {
+    u32::try_from(slot).expect("slots fit 32 bits")
+}
+
 impl Life {
-    /// A life that owns no slot and is in no scope.
-    fn new(definition: Arc<Definition>, slot: usize, extra: Option<Extra>) -> Life {
+    fn new(definition: Arc<Definition>, scope: Option<Arc<Scope>>, content: Content) -> Arc<Life> {
         static IDS: AtomicU64 = AtomicU64::new(1);
-        Life {
-            // Relaxed: only unique.
-            id: IDS.fetch_add(1, Ordering::Relaxed),
-            definition,
-            scope: None,
-            labels: None,
-            slot: u32::try_from(slot).expect("slots fit 32 bits"),
-            owns_slots: false,
-            flags: AtomicU8::new(0),
-            extra: extra.map(Box::new),
-        }
+        // Relaxed: only unique. At ten million a second, 56 bits last for two centuries.
+        let [id @ .., _] = IDS.fetch_add(1, Ordering::Relaxed).to_le_bytes();
+        Arc::new(Life { id, definition, scope, flags: AtomicU8::new(0), content })
     }
 
     /// The life of a series whose value does not come from a slot.
@@ -87,9 +92,27 @@ impl Life {
         scope: Option<Arc<Scope>>,
         labels: Labels,
     ) -> Arc<Life> {
-        let mut life = Life::new(definition, 0, Some(Extra::Source(source)));
-        (life.scope, life.labels) = (scope, Some(labels));
-        Arc::new(life)
+        Life::new(definition, scope, Content::other(0, Other::Source(labels, source)))
+    }
+
+    /// A number that is unique in the process, and never zero.
+    pub(super) fn id(&self) -> u64 {
+        let mut bytes = [0; 8];
+        bytes[..self.id.len()].copy_from_slice(&self.id);
+        u64::from_le_bytes(bytes)
+    }
+
+    #[inline]
+    fn slot(&self) -> usize {
+        let (Content::Series(slot, _) | Content::Other(slot, _)) = self.content;
+        slot as usize
+    }
+
+    fn other(&self) -> Option<&Other> {
+        match &self.content {
+            Content::Series(..) => None,
+            Content::Other(_, other) => Some(other),
+        }
     }
 
     pub(super) fn is(&self, flag: Flag) -> bool {
@@ -101,35 +124,35 @@ impl Life {
     }
 
     /// The labels of its series.
-    pub(super) fn labels(&self) -> impl Iterator<Item = &Labels> {
-        let more = match self.extra.as_deref() {
-            Some(Extra::MoreLabels(more)) => &more[..],
-            _ => &[],
+    pub(super) fn labels(&self) -> std::slice::Iter<'_, Labels> {
+        let all = match &self.content {
+            Content::Series(_, labels) => std::slice::from_ref(labels),
+            Content::Other(_, other) => match &**other {
+                Other::Source(labels, _) => std::slice::from_ref(labels),
+                Other::Several(all) => all,
+                _ => &[],
+            },
         };
-        self.labels.iter().chain(more)
+        all.iter()
     }
 
     /// The source of the series at `index`.
     pub(super) fn source(&self, index: usize) -> ValueSource {
-        if let Some(Extra::Source(source)) = self.extra.as_deref() {
+        if let Some(Other::Source(_, source)) = self.other() {
             return source.clone();
         }
-        ValueSource::nth(
-            self.definition.kind,
-            self.slot as usize,
-            index * DurationScale::of(&self.definition).width(),
-        )
+        let offset = index * DurationScale::of(&self.definition).width();
+        ValueSource::nth(self.definition.kind, self.slot(), offset)
     }
 
     fn range(&self) -> Option<Range> {
-        let width = || DurationScale::of(&self.definition).width();
-        let len = match self.extra.as_deref() {
-            _ if !self.owns_slots => return None,
-            Some(Extra::Slots(len)) => *len,
+        let len = match self.other() {
+            Some(Other::Source(..) | Other::Sink | Other::Owners(_)) => return None,
+            Some(Other::Slots(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
-            _ => self.labels().count() * width(),
+            _ => self.labels().len() * DurationScale::of(&self.definition).width(),
         };
-        Some(Range { class: class_of(&self.definition), slot: self.slot as usize, len })
+        Some(Range { class: class_of(&self.definition), slot: self.slot(), len })
     }
 }
 
@@ -175,36 +198,36 @@ impl HeldSlot {
         scope: &Arc<Scope>,
         labels: &[Labels],
     ) -> HeldSlot {
-        let more = (labels.len() > 1).then(|| Extra::MoreLabels(labels[1..].into()));
-        let mut life = Life::new(definition, range.slot, more);
-        (life.scope, life.labels) = (Some(scope.clone()), labels.first().cloned());
-        life.owns_slots = true;
+        let content = match labels {
+            [one] => Content::Series(narrow(range.slot), one.clone()),
+            _ => Content::other(range.slot, Other::Several(labels.into())),
+        };
+        let life = ManuallyDrop::new(Life::new(definition, Some(scope.clone()), content));
         assert_eq!(life.range(), Some(range));
-        HeldSlot::of(Arc::new(life))
+        HeldSlot { life }
     }
 
     /// Like [`HeldSlot::owning`], for slots that are not series.
     pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
         assert_eq!(range.class, class_of(&definition));
-        let mut life = Life::new(definition, range.slot, Some(Extra::Slots(range.len)));
-        life.owns_slots = true;
-        HeldSlot::of(Arc::new(life))
+        let content = Content::other(range.slot, Other::Slots(range.len));
+        HeldSlot::of(Life::new(definition, None, content))
     }
 
     /// A sink, which needs no owner.
     pub(super) fn sink(definition: Arc<Definition>) -> HeldSlot {
-        HeldSlot::of(Arc::new(Life::new(definition, SINK, None)))
+        HeldSlot::of(Life::new(definition, None, Content::other(SINK, Other::Sink)))
     }
 
     /// Holds the slots of existing series, starting at `slot`. `owners` is not empty.
     pub(super) fn sharing(slot: usize, owners: &[&Arc<Life>]) -> HeldSlot {
         match owners {
-            [owner] if owner.slot as usize == slot => HeldSlot::of(Arc::clone(owner)),
+            [owner] if owner.slot() == slot => HeldSlot::of(Arc::clone(owner)),
             _ => {
                 let definition = owners[0].definition.clone();
                 let owners = owners.iter().map(|owner| HeldSlot::of(Arc::clone(owner)));
-                let owners = Some(Extra::Owners(owners.collect()));
-                HeldSlot::of(Arc::new(Life::new(definition, slot, owners)))
+                let owners = Content::other(slot, Other::Owners(owners.collect()));
+                HeldSlot::of(Life::new(definition, None, owners))
             }
         }
     }
@@ -212,15 +235,14 @@ impl HeldSlot {
     /// The registration and the labels of the series in the first slot, which is not that of a rejected metric.
     pub(super) fn series(&self) -> (&Arc<Life>, &Labels) {
         let owner = self.owners().next().expect("there is at least one");
-        let index =
-            (self.slot() - owner.slot as usize) / DurationScale::of(&owner.definition).width();
+        let index = (self.slot() - owner.slot()) / DurationScale::of(&owner.definition).width();
         (owner, owner.labels().nth(index).expect("each slot has a series"))
     }
 
     /// The registrations whose slots this holds.
     pub(super) fn owners(&self) -> impl Iterator<Item = &Arc<Life>> {
-        let owners = match self.life.extra.as_deref() {
-            Some(Extra::Owners(owners)) => owners,
+        let owners = match self.life.other() {
+            Some(Other::Owners(owners)) => owners,
             _ => std::slice::from_ref(self),
         };
         owners.iter().map(HeldSlot::life)
@@ -229,7 +251,7 @@ impl HeldSlot {
     /// Returns the first slot.
     #[inline]
     pub fn slot(&self) -> usize {
-        self.life.slot as usize
+        self.life.slot()
     }
 
     /// What the slot was allocated for.
@@ -247,8 +269,8 @@ impl HeldSlot {
     /// A result of `false` remains valid while the caller holds the registry's lock and does not clone this value.
     pub(crate) fn has_other_holders(&self) -> bool {
         let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.life) > 2;
-        match self.life.extra.as_deref() {
-            Some(Extra::Owners(owners)) => {
+        match self.life.other() {
+            Some(Other::Owners(owners)) => {
                 Arc::strong_count(&self.life) > 1 || owners.iter().any(is_shared)
             }
             _ => is_shared(self),
@@ -281,6 +303,12 @@ impl HeldSlot {
 mod tests {
     use super::*;
     use crate::{Registry, Unit};
+
+    #[test]
+    #[cfg(target_pointer_width = "64")]
+    fn a_life_takes_five_words() {
+        assert_eq!(size_of::<Life>(), 40);
+    }
 
     #[test]
     #[allow(unsafe_code)]

@@ -4,7 +4,7 @@ use super::layout::Labels;
 use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::hash::{BuildHasher, Hash, Hasher};
+use std::hash::BuildHasher;
 
 /// The most sets in a [`Bucket`]: the capacity of a hash table with 512 entries.
 const MOST_SETS: usize = 448;
@@ -28,25 +28,40 @@ pub(super) struct Interner {
     sets: Sets,
     /// The labels that series have in addition to those of their scope. Most are the same in every scope.
     parts: Sets,
+    hasher: RandomState,
 }
 
 impl Interner {
     /// Returns the shared copy of `labels`.
     pub(super) fn intern(&mut self, labels: Labels) -> Labels {
-        self.sets.intern(labels.iter().map(borrowed), || labels.clone())
+        let hash = self.hash(labels.iter().map(borrowed));
+        self.sets.intern(hash, |set| *set == labels, || labels.clone())
     }
 
     /// Returns the shared copy of the labels of `scope` together with `own`, which are sorted and have other names.
     pub(super) fn intern_in(&mut self, scope: &Labels, own: &[(&str, &str)]) -> Labels {
+        if own.is_empty() {
+            return self.intern(scope.clone());
+        }
+        let own_hash = self.hash(own.iter().copied());
+        let has_own = |set: &Labels| own.iter().all(|&(name, value)| set.get(name) == Some(value));
+        let is_own = |set: &Labels| set.len() == own.len() && has_own(set);
         let copy = || own.iter().map(|&(name, value)| (name.into(), value.into())).collect();
         if scope.is_empty() {
-            return self.sets.intern(own.iter().copied(), copy);
+            return self.sets.intern(own_hash, is_own, copy);
         }
-        let all = match own {
-            [] => scope.clone(),
-            _ => scope.union(&self.parts.intern(own.iter().copied(), copy)),
+        let hash = own_hash.wrapping_add(self.hash(scope.iter().map(borrowed)));
+        let is_all = |set: &Labels| {
+            set.len() == scope.len() + own.len()
+                && has_own(set)
+                && scope.iter().all(|label| set.contains(label))
         };
-        self.intern(all)
+        self.sets.intern(hash, is_all, || scope.union(&self.parts.intern(own_hash, is_own, copy)))
+    }
+
+    /// The sum of the hashes of the labels, so that the hash of a union follows from those of its parts.
+    fn hash<'a>(&self, labels: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
+        labels.map(|label| self.hasher.hash_one(label)).fold(0, u64::wrapping_add)
     }
 
     /// Checks a few hundred sets, and drops those that nothing else refers to. Returns `true` if that was at least an eighth of them.
@@ -66,19 +81,19 @@ pub(super) fn borrowed((name, value): &(String, String)) -> (&str, &str) {
 /// each snapshot. The sets are spread over small hash tables, so that no large one is rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 struct Sets {
-    /// In ascending order. The first one starts at zero.
+    /// In ascending order of their hashes.
     buckets: Vec<Bucket>,
+    /// The lowest hash of each bucket after the first. They are apart from the buckets, so that a search touches little memory.
+    starts: Vec<u64>,
     /// The sets whose hash was taken by another.
     collisions: Vec<Labels>,
-    hasher: RandomState,
     /// The bucket that was pruned last after a snapshot.
     cursor: usize,
 }
 
-/// The sets whose hashes are between `start` and the start of the next bucket.
+/// The sets in one range of hashes.
 #[derive(Debug, Default)]
 struct Bucket {
-    start: u64,
     by_hash: HashMap<u64, Labels, RandomState>,
     /// The number of sets when it was last pruned.
     kept: usize,
@@ -93,37 +108,29 @@ impl Bucket {
         }
     }
 
-    /// Moves the upper half of the sets to a new bucket.
-    fn split(&mut self) -> Bucket {
+    /// Moves the upper half of the sets to a new bucket, and returns it with its lowest hash.
+    fn split(&mut self) -> (u64, Bucket) {
         let mut all: Vec<_> = self.by_hash.drain().collect();
         self.kept = all.len() / 2;
         let start = all.select_nth_unstable_by_key(self.kept, |(hash, _)| *hash).1.0;
         let mut by_hash = HashMap::with_capacity_and_hasher(MOST_SETS, RandomState::default());
         by_hash.extend(all.drain(self.kept..));
         self.by_hash.extend(all);
-        Bucket { start, kept: by_hash.len(), by_hash }
+        (start, Bucket { kept: by_hash.len(), by_hash })
     }
 }
 
 impl Sets {
-    fn hash<'a>(&self, labels: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
-        let mut hasher = self.hasher.build_hasher();
-        labels.for_each(|label| label.hash(&mut hasher));
-        hasher.finish()
-    }
-
-    /// Returns the set that consists of `labels`. If there is none, adds the one that `make` returns.
-    fn intern<'a>(
+    /// Returns the set with this `hash` that `is_it`. If there is none, adds the one that `make` returns.
+    fn intern(
         &mut self,
-        labels: impl Iterator<Item = (&'a str, &'a str)> + Clone,
+        hash: u64,
+        is_it: impl Fn(&Labels) -> bool,
         make: impl FnOnce() -> Labels,
     ) -> Labels {
-        let is_it =
-            |set: &Labels| set.iter().map(borrowed).eq(labels.clone().map(|it| (it.0, it.1)));
         if let Some(shared) = self.collisions.iter().find(|set| is_it(set)) {
             return shared.clone();
         }
-        let hash = self.hash(labels.clone());
         let at = self.bucket_of(hash);
         let added = match self.buckets[at].by_hash.entry(hash) {
             Entry::Occupied(shared) if is_it(shared.get()) => return shared.get().clone(),
@@ -138,7 +145,8 @@ impl Sets {
         if bucket.by_hash.len() >= (2 * bucket.kept).clamp(LEAST_SETS, MOST_SETS) {
             bucket.prune();
             if bucket.kept > MOST_SETS * 3 / 4 {
-                let upper = bucket.split();
+                let (start, upper) = bucket.split();
+                self.starts.insert(at, start);
                 self.buckets.insert(at + 1, upper);
             }
         }
@@ -149,7 +157,7 @@ impl Sets {
         if self.buckets.is_empty() {
             self.buckets = vec![Bucket::default()];
         }
-        self.buckets.partition_point(|bucket| bucket.start <= hash) - 1
+        self.starts.partition_point(|start| *start <= hash)
     }
 
     /// See [`Interner::prune`].
@@ -163,6 +171,7 @@ impl Sets {
         let dropped = before - bucket.kept;
         if bucket.kept == 0 && self.cursor > 0 {
             self.buckets.remove(self.cursor);
+            self.starts.remove(self.cursor - 1);
         }
         dropped > before / 8
     }
@@ -199,7 +208,7 @@ mod tests {
     fn sets_with_the_same_hash_stay_apart() {
         let labels = |id: &str| Labels::from([("id".to_owned(), id.to_owned())]);
         let mut interner = Interner::default();
-        let hash = interner.sets.hash([("id", "b")].into_iter());
+        let hash = interner.hash([("id", "b")].into_iter());
         let at = interner.sets.bucket_of(hash);
         interner.sets.buckets[at].by_hash.insert(hash, labels("a"));
         let kept = interner.intern(labels("b"));

@@ -12,6 +12,7 @@ mod register;
 mod remove;
 mod sweep;
 
+pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 pub(crate) use register::Options;
 
@@ -22,7 +23,7 @@ use super::layout::Labels;
 use super::scope::Scope;
 use super::{Definition, HeldSlot, class_of};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
-use key::{is_key, key_of, nth_value};
+use key::{is_key, nth_value};
 use once_cell::race::OnceBox;
 use overflow::Filter;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -78,7 +79,7 @@ pub(crate) struct Members {
 #[derive(Debug)]
 pub(crate) struct Member {
     hash: u64,
-    key: Box<[u8]>,
+    key: Arc<[u8]>,
     pub(crate) lease: Lease,
     /// The index of its tenant. Used under the mutex.
     position: AtomicU32,
@@ -297,7 +298,7 @@ impl Members {
         }
         let member = Arc::new(Member {
             hash,
-            key: key_of(values),
+            key: state.member_keys.share(hash, values),
             lease: Lease::new(bound.slot() as u32),
             position: AtomicU32::new(tenants.all.len() as u32),
             is_touched: AtomicBool::new(!had_handle),

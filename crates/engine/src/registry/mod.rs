@@ -21,6 +21,7 @@ mod scan;
 mod scope;
 pub(crate) mod scraped;
 pub(crate) mod settings;
+mod sorted_map;
 mod state;
 
 pub use definition::{Buckets, Definition, Kind, Precision, Unit};

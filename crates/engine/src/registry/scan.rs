@@ -53,11 +53,10 @@ impl Cursor {
         else {
             return Progress::Gone;
         };
-        let start = self.last.take().map_or(Unbounded, Excluded);
-        for (index, (key, series)) in family.series.range_mut((start, Unbounded)).enumerate() {
+        for (index, (key, series)) in family.series.after_mut(self.last.take()).enumerate() {
             visit(series);
             if index + 1 == CHUNK {
-                self.last = Some(*key);
+                self.last = Some(key);
                 return Progress::More;
             }
         }

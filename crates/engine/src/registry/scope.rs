@@ -4,6 +4,7 @@ use super::attached::Attached;
 use super::layout::Labels;
 use super::members::Members;
 use super::scan::CHUNK;
+use super::sorted_map::SortedMap;
 use super::{Inner, Life, Registry};
 use foldhash::fast::FixedState;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,7 +62,7 @@ impl Scope {
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
     /// By ID. Members of families are not listed, and neither is anything in the scope without labels, which cannot end.
-    pub(super) lives: BTreeMap<u64, Weak<Life>>,
+    pub(super) lives: SortedMap<u64, Weak<Life>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
     pub(super) collectors: Vec<u64>,
@@ -71,7 +72,7 @@ pub(super) struct Contents {
 impl Contents {
     pub(super) fn add(&mut self, life: &Arc<Life>) {
         if !self.scope.labels.is_empty() {
-            self.lives.insert(life.id, Arc::downgrade(life));
+            self.lives.insert(life.id(), Arc::downgrade(life));
         }
     }
 }
@@ -125,7 +126,7 @@ impl Scopes {
         if let Some(contents) =
             life.scope.as_ref().and_then(|it| self.by_labels.get_mut(&key_of(&it.labels)))
         {
-            contents.lives.remove(&life.id);
+            contents.lives.remove(&life.id());
         }
     }
 

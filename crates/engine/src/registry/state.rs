@@ -5,16 +5,16 @@ use super::durations::DurationScale;
 use super::held::{Flag, HeldSlot, Life};
 use super::interner::{Interner, Key};
 use super::layout::{Edit, EditLog, Labels, ValueSource};
-use super::members::Members;
+use super::members::{Members, RecentKeys};
 use super::scan::List;
 use super::scope::Scopes;
+use super::sorted_map::SortedMap;
 use super::{Definition, Kind, Rejected, expiry, settings};
 use crate::error::Error;
 use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
-use std::collections::btree_map::Entry;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
@@ -60,6 +60,7 @@ pub(crate) struct Tables {
     /// What has changed since the latest layout.
     pub(super) edits: EditLog,
     pub(super) labels: Interner,
+    pub(super) member_keys: RecentKeys,
     /// Whether any series has ever come from [`outside`](super::outside).
     pub(super) had_outside: bool,
     /// See [`request_scrape_times`](super::outside::request_scrape_times).
@@ -86,11 +87,11 @@ pub(crate) struct Tables {
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,
     /// What snapshots show. That includes series which have ended, until their final values were shown.
-    pub(crate) series: BTreeMap<Key, Series>,
+    pub(crate) series: SortedMap<Key, Series>,
     /// The series that were registered, oldest first, while one of the same labels had ended and was still shown.
     pub(super) waiting: BTreeMap<Key, Vec<Series>>,
     /// Its families with dynamic labels, by scope.
-    pub(super) dynamic: BTreeMap<Key, Arc<Members>>,
+    pub(super) dynamic: SortedMap<Key, Arc<Members>>,
     /// Only [`outside`](super::outside) has registered it.
     pub(crate) outside: bool,
 }
@@ -267,28 +268,29 @@ impl Tables {
     pub(super) fn insert(&mut self, life: &Arc<Life>) {
         let definition = &life.definition;
         let family = self.families.get_mut(&definition.name).expect("made by `family`");
-        let shown = self.paired.get(&definition.name).and_then(Option::as_ref);
+        let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
+        let shown = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
         for (index, labels) in life.labels().enumerate() {
             let series = Series { life: life.clone(), index: index as u32, epoch: self.epoch };
-            match family.series.entry(Key::of(labels)) {
-                Entry::Vacant(free) => {
+            match family.series.get_mut(&Key::of(labels)) {
+                None => {
                     self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
-                    free.insert(series);
+                    family.series.insert(Key::of(labels), series);
                 }
                 // What the ended series has counted must be shown first.
                 // The sum of a summary is a gauge from outside, and stays with its count.
-                Entry::Occupied(ended)
+                Some(ended)
                     if matches!(definition.kind, Kind::Counter | Kind::Histogram)
-                        || ended.get().is_foreign() =>
+                        || ended.is_foreign() =>
                 {
                     family.waiting.entry(Key::of(labels)).or_default().push(series);
                 }
                 // A newer value supersedes the final one.
-                Entry::Occupied(mut ended) => {
-                    self.edits.push(|| Edit::remove(labels, ended.get()));
+                Some(ended) => {
+                    self.edits.push(|| Edit::remove(labels, ended));
                     self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
                     // A layout that is being built still needs a series of these labels.
-                    ended.insert(Series { epoch: ended.get().epoch, ..series });
+                    *ended = Series { epoch: ended.epoch, ..series };
                 }
             }
         }
@@ -298,18 +300,18 @@ impl Tables {
     pub(super) fn remove(&mut self, life: &Arc<Life>, labels: &Labels) {
         let name = &life.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
-        let Entry::Occupied(mut entry) = family.series.entry(Key::of(labels)) else { return };
+        let Some(entry) = family.series.get_mut(&Key::of(labels)) else { return };
         let is_it = |series: &Series| Arc::ptr_eq(&series.life, life);
         let mut waiting = family.waiting.remove(&Key::of(labels)).unwrap_or_default();
-        if is_it(entry.get()) {
-            self.edits.push(|| Edit::remove(labels, entry.get()));
+        if is_it(entry) {
+            self.edits.push(|| Edit::remove(labels, entry));
             if waiting.is_empty() {
-                entry.remove();
+                family.series.remove(&Key::of(labels));
             } else {
                 let (next, shown) = (waiting.remove(0), self.paired.get(name));
                 let shown = shown.and_then(Option::as_ref);
                 self.edits.push(|| Edit::add(&family.definition, shown, labels, &next));
-                entry.insert(Series { epoch: entry.get().epoch, ..next });
+                *entry = Series { epoch: entry.epoch, ..next };
             }
         }
         waiting.retain(|series| !is_it(series));

@@ -82,7 +82,7 @@ impl<'a> Reader<'a> {
             // An old series must not look new when the epoch wraps around.
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.shown_source(*has_durations);
-            let (labels, life) = (series.labels().clone(), series.life.id);
+            let (labels, life) = (series.labels().clone(), series.life.id());
             family.push(SeriesLayout { labels, source, life, created: self.since, value: 0 });
         });
         if progress == Progress::Gone {

@@ -30,7 +30,7 @@ impl Edit {
         Edit {
             definition: with_durations.unwrap_or(definition).clone(),
             labels: labels.clone(),
-            life: series.life.id,
+            life: series.life.id(),
             source: Some(series.shown_source(with_durations.is_some())),
         }
     }
@@ -40,7 +40,7 @@ impl Edit {
         Edit {
             definition: life.definition.clone(),
             labels: labels.clone(),
-            life: life.id,
+            life: life.id(),
             source: None,
         }
     }

@@ -1,12 +1,40 @@
 //! The key of a member: its label values, each followed by 0xFF. UTF-8 has no such byte, so different values have different keys.
 
-use foldhash::fast::FixedState;
+use foldhash::fast::{FixedState, RandomState};
+use std::collections::HashMap;
 use std::hash::{BuildHasher, Hasher};
+use std::sync::Arc;
 
 const SEPARATOR: u8 = 0xFF;
 
+/// [`RecentKeys`] starts again when it has this many keys.
+const MOST_RECENT: usize = 448;
+/// It does not keep longer keys.
+const MOST_RECENT_BYTES: usize = 128;
+
+/// The keys of the latest members, by hash. The same label values tend to occur in many families and scopes, which then share a key.
+#[derive(Debug, Default)]
+pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[u8]>, RandomState>);
+
+impl RecentKeys {
+    /// The key of `values`, whose hash is `hash`.
+    pub(super) fn share(&mut self, hash: u64, values: &[&str]) -> Arc<[u8]> {
+        if let Some(known) = self.0.get(&hash).filter(|known| is_key(known, values)) {
+            return known.clone();
+        }
+        let key = key_of(values);
+        if key.len() <= MOST_RECENT_BYTES {
+            if self.0.len() == MOST_RECENT {
+                self.0.clear();
+            }
+            self.0.insert(hash, key.clone());
+        }
+        key
+    }
+}
+
 /// The key of `values`.
-pub(super) fn key_of<S: AsRef<str>>(values: &[S]) -> Box<[u8]> {
+fn key_of<S: AsRef<str>>(values: &[S]) -> Arc<[u8]> {
     let mut key = Vec::with_capacity(values.iter().map(|v| v.as_ref().len() + 1).sum());
     for value in values {
         key.extend_from_slice(value.as_ref().as_bytes());
@@ -83,6 +111,17 @@ mod tests {
                 other[at] = b'y';
                 assert!(!is_same(&text, &other), "byte {at} of {length}");
             }
+        }
+    }
+
+    #[test]
+    fn recent_keys_are_shared_only_if_they_are_equal() {
+        let mut recent = RecentKeys::default();
+        assert!(Arc::ptr_eq(&recent.share(7, &["a"]), &recent.share(7, &["a"])));
+        assert!(is_key(&recent.share(7, &["b"]), &["b"]));
+        for hash in 0..3 * MOST_RECENT as u64 {
+            recent.share(hash, &["c"]);
+            assert!(recent.0.len() <= MOST_RECENT);
         }
     }
 
