@@ -7,6 +7,7 @@ use once_cell::race::OnceBox;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::mem::MaybeUninit;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ type Pair = (String, String);
 /// The labels of a series, sorted by name. Cloning shares them.
 ///
 /// Sets compare and hash by their contents. Code that visits every series should use [`Labels::iter`] and [`Labels::get`]:
-/// dereferencing a set to a slice can make a copy, which then stays in memory for as long as the set does.
+/// dereferencing a set to a slice can allocate a list, which then stays in memory for as long as the set does.
 #[derive(Clone)]
 pub struct Labels(Arc<Node>);
 
@@ -26,9 +27,12 @@ enum Node {
     Union {
         first: Labels,
         second: Labels,
-        list: OnceBox<Box<[Pair]>>,
+        list: OnceBox<Aliases>,
     },
 }
+
+/// The labels of a union as one list. They are bitwise copies, which refer to the text that its parts own.
+struct Aliases(Box<[MaybeUninit<Pair>]>);
 
 impl Labels {
     /// Returns the union of two sets that have no name in common.
@@ -149,11 +153,19 @@ impl Deref for Labels {
     type Target = [Pair];
 
     #[inline]
+    #[allow(unsafe_code)]
     fn deref(&self) -> &[Pair] {
-        match &*self.0 {
-            Node::List(all) => all,
-            Node::Union { list, .. } => list.get_or_init(|| Box::new(self.to_vec().into())),
-        }
+        let list = match &*self.0 {
+            Node::List(all) => return all,
+            Node::Union { list, .. } => list,
+        };
+        // SAFETY: a reference is valid for reads, and a `MaybeUninit` neither drops its contents nor claims to own them.
+        let alias =
+            |label| unsafe { std::ptr::from_ref::<Pair>(label).cast::<MaybeUninit<Pair>>().read() };
+        let Aliases(all) = list.get_or_init(|| Box::new(Aliases(self.iter().map(alias).collect())));
+        // SAFETY: each element is a copy of a label in a list that this node keeps alive and that never changes. The result
+        // borrows from the node, and allows only reads.
+        unsafe { std::slice::from_raw_parts(all.as_ptr().cast(), all.len()) }
     }
 }
 
@@ -229,6 +241,17 @@ mod tests {
         let part = |part| all.iter().filter(|it| it.1.1 == part).map(pair).collect::<Labels>();
         let union = (0..4).map(part).fold(Labels::default(), |all, part| all.union(&part));
         (all.iter().map(pair).collect(), union)
+    }
+
+    #[test]
+    fn the_slice_of_a_union_shares_the_text_of_its_parts() {
+        let part = |name: &str| Labels::from([(name.to_owned(), "value".to_owned())]);
+        let first = part("a");
+        let union = part("c").union(&part("d").union(&first)).union(&part("b"));
+        assert_eq!(union[0].1.as_ptr(), first[0].1.as_ptr());
+        assert!(union[..].iter().map(|label| &label.0).eq(["a", "b", "c", "d"]));
+        drop(union);
+        assert_eq!(first.get("a"), Some("value"));
     }
 
     proptest! {
