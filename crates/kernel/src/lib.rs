@@ -71,6 +71,7 @@ pub mod locks;
 #[cfg(tachometer_loom)]
 pub mod model;
 mod platform;
+pub mod prefetch;
 pub mod publish;
 pub mod record;
 mod retired;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::histogram::Extremes;
+use tachometer_kernel::prefetch;
 
 /// The version of a row that has not been read yet.
 const UNREAD: u64 = u64::MAX;
@@ -86,22 +87,16 @@ pub(super) fn read(
     columns: &mut Columns,
     mut gains: Option<&mut Gains>,
 ) {
+    let mut changed = Vec::new();
     for (at, source) in sources.histograms.iter().enumerate() {
         let Some(Source { family, source }) = source else { continue };
         let (family, known) = (&sources.layout.families[*family as usize], columns.versions[at]);
         match source {
             ValueSource::Head(slot) if cutter.version(*slot) != known => {
-                let last = &mut columns.histograms[at];
-                let counts = cutter.counts(*slot).filter(|it| !Arc::ptr_eq(it, last.counts()));
-                if let Some(counts) = counts {
-                    let next = HistogramSnapshot::from_counts(&family.definition, counts.clone());
-                    gains.iter_mut().for_each(|gains| gains.push(at, &next, last));
-                    columns.cumulative[at] = next.cumulative(&family.bounds);
-                    *last = Arc::new(next);
+                changed.push(Changed { at, slot: *slot, family });
+                if changed.len() == prefetch::BATCH {
+                    read_changed(&mut changed, cutter, now, columns, gains.as_deref_mut());
                 }
-                columns.versions[at] = cutter.version(*slot);
-                columns.extremes[at] = cutter.take_extremes(*slot);
-                columns.exemplars[at] = cutter.exemplars(*slot, now);
             }
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != known => {
                 columns.set(at, paired::row(cutter, family, *slot, now));
@@ -113,6 +108,50 @@ pub(super) fn read(
             }
             _ => {}
         }
+    }
+    read_changed(&mut changed, cutter, now, columns, gains);
+}
+
+/// A row whose slot has a new version.
+struct Changed<'a> {
+    at: usize,
+    slot: usize,
+    family: &'a FamilyLayout,
+}
+
+/// Reads the `changed` rows, and empties the list.
+fn read_changed(
+    changed: &mut Vec<Changed<'_>>,
+    cutter: &mut Cutter,
+    now: Duration,
+    columns: &mut Columns,
+    mut gains: Option<&mut Gains>,
+) {
+    // One level of pointers at a time, so that the cache misses of all rows overlap.
+    for row in &*changed {
+        prefetch::shared(&columns.histograms[row.at]);
+        prefetch::shared(&columns.cumulative[row.at]);
+        cutter.counts(row.slot).into_iter().for_each(prefetch::shared);
+    }
+    if gains.is_some() {
+        let earlier = || changed.iter().map(|row| columns.histograms[row.at].counts());
+        earlier().for_each(prefetch::shared);
+        earlier().for_each(|counts| counts.prefetch());
+    }
+    changed.iter().filter_map(|row| cutter.counts(row.slot)).for_each(|counts| counts.prefetch());
+
+    for Changed { at, slot, family } in changed.drain(..) {
+        let last = &mut columns.histograms[at];
+        let counts = cutter.counts(slot).filter(|it| !Arc::ptr_eq(it, last.counts()));
+        if let Some(counts) = counts {
+            let next = HistogramSnapshot::from_counts(&family.definition, counts.clone());
+            gains.iter_mut().for_each(|gains| gains.push(at, &next, last));
+            columns.cumulative[at] = next.cumulative(&family.bounds);
+            *last = Arc::new(next);
+        }
+        columns.versions[at] = cutter.version(slot);
+        columns.extremes[at] = cutter.take_extremes(slot);
+        columns.exemplars[at] = cutter.exemplars(slot, now);
     }
 }
 

@@ -6,6 +6,7 @@ use crate::registry::layout::{Layout, Position};
 use crate::{Exemplar, Kind};
 use std::sync::Arc;
 use tachometer_kernel::histogram::Extremes;
+use tachometer_kernel::prefetch;
 
 /// The columns of a snapshot. `SeriesLayout::value` is the index among the scalars, or among the histograms.
 #[derive(Debug, Default)]
@@ -82,13 +83,20 @@ impl Columns {
             *self = Columns::with_room_for(newer.layout.clone());
         }
         self.follow_layout(newer);
+        let mut changed = Vec::new();
         for at in 0..self.histograms.len() {
             let is_same = self.versions[at] == newer.versions[at]
                 && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at])
                 && Arc::ptr_eq(&self.cumulative[at], &newer.cumulative[at]);
-            if !is_same {
-                self.set(at, newer.histogram(at));
+            changed.extend((!is_same).then_some(at));
+        }
+        for batch in changed.chunks(prefetch::BATCH) {
+            for (columns, &at) in batch.iter().flat_map(|at| [(&*self, at), (newer, at)]) {
+                prefetch::shared(&columns.histograms[at]);
+                prefetch::shared(&columns.cumulative[at]);
             }
+            batch.iter().for_each(|&at| prefetch::shared(self.histograms[at].counts()));
+            batch.iter().for_each(|&at| self.set(at, newer.histogram(at)));
         }
         (self.histograms.len()..newer.histograms.len())
             .for_each(|at| self.push(newer.histogram(at)));

@@ -4,6 +4,7 @@ use super::exemplars::{Exemplar, Exemplars};
 use crate::bank::{Pool, Read, buckets, exemplars, journal};
 use crate::domain::domain;
 use crate::histogram::{Counts, Extremes};
+use crate::prefetch;
 use crate::storage::Cells;
 use std::sync::Arc;
 use std::time::Duration;
@@ -144,6 +145,12 @@ impl Histograms {
             sorted[*at] = word / BIN as u64;
             *at += 1;
         }
+        let changing = (index * BIN..).zip(next).scan(0, |start, (slot, end)| {
+            Some(self.all.get(slot).filter(|_| std::mem::replace(start, end) < end))
+        });
+        let copies = changing.flatten().flat_map(|one| one.counts.iter().chain(&one.spare));
+        copies.clone().for_each(prefetch::shared);
+        copies.for_each(|counts| counts.prefetch());
         let mut start = 0;
         for (slot, end) in (index * BIN..).zip(next) {
             let values = &sorted[std::mem::replace(&mut start, end)..end];

@@ -5,8 +5,9 @@ mod record;
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests;
 
-use super::cells::CellVec;
+use super::cells::{CellVec, any_width};
 use super::{Cells, Extremes, Shape};
+use crate::prefetch;
 use std::ops::Range;
 
 /// The buckets of a histogram, with its exact count, sum and extremes.
@@ -160,6 +161,13 @@ impl Counts {
             }
             below + partial
         })
+    }
+
+    /// [Requests](prefetch) the memory of its octaves and buckets.
+    #[inline]
+    pub fn prefetch(&self) {
+        prefetch::slice(&self.entries);
+        any_width!(CellVec, &self.cells, cells => prefetch::slice(cells));
     }
 
     /// Makes this a copy of `other`, without allocating if both have as many octaves and buckets of the same width.
