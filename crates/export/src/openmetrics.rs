@@ -174,7 +174,7 @@ impl OpenMetricsEncoder {
     fn begin(&mut self, shown: &Shown, series: &SeriesLayout) {
         if self.created {
             self.template.series((&shown.name, "_created"), series, None);
-            seconds(&mut self.template.fixed, series.created);
+            seconds(&mut self.template.fixed, series.created());
             self.template.fixed.push(b'\n');
         }
     }

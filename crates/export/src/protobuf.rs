@@ -156,7 +156,7 @@ fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        scalar(&mut whole, labels, reported_kind(&family.definition), series.created, 0.0);
+        scalar(&mut whole, labels, reported_kind(&family.definition), series.created(), 0.0);
         ends.push(whole.len());
     }
     template.fixed.varint(whole.len() as u64);
@@ -178,7 +178,7 @@ fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
             template.fixed.pair(metric::LABEL, key.as_bytes(), value.as_bytes());
         }
         template.mark(Mark::Histogram);
-        template.fixed.message(histogram::CREATED, |out| timestamp(out, series.created));
+        template.fixed.message(histogram::CREATED, |out| timestamp(out, series.created()));
         template.mark(Mark::Histogram);
     }
 }

@@ -139,7 +139,7 @@ impl Store {
         self.end_unheard(last, time);
         if let Some(Zero::EngineStart) = self.zero {
             let first = columns.layout.series().next();
-            self.zero = first.map(|(_, series)| Zero::At(millis(series.created)));
+            self.zero = first.map(|(_, series)| Zero::At(millis(series.created())));
         }
         let readmits = self.should_readmit();
         let is_new = readmits || columns.layout.id != self.layout.id;

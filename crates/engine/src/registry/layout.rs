@@ -140,9 +140,8 @@ pub struct SeriesLayout {
     pub(crate) source: ValueSource,
     /// The ID of its registration, which tells it from another series that had the same labels before.
     pub(crate) life: u64,
-    /// The start time of the series: the time of the last snapshot that lacked it, or of the
-    /// engine's start.
-    pub created: Duration,
+    /// See [`SeriesLayout::created`]. Every clock of an engine counts nanoseconds in 64 bits.
+    pub(crate) created_ns: u64,
     /// Index among the snapshot's scalars, or among its histograms.
     pub value: usize,
 }
@@ -161,6 +160,19 @@ impl Identity {
 }
 
 impl SeriesLayout {
+    /// A series that has no index yet.
+    fn new(labels: Labels, source: ValueSource, life: u64, created: Duration) -> SeriesLayout {
+        let created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
+        SeriesLayout { labels, source, life, created_ns, value: 0 }
+    }
+
+    /// The start time of the series: the time of the last snapshot that lacked it, or of the
+    /// engine's start.
+    #[inline]
+    pub fn created(&self) -> Duration {
+        Duration::from_nanos(self.created_ns)
+    }
+
     /// See [`Identity`].
     pub fn identity(&self) -> Identity {
         Identity { life: self.life, slot: self.source.slot() }

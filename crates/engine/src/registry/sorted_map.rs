@@ -8,7 +8,7 @@ use std::ops::Index;
 /// The most entries in a list.
 const MOST_ENTRIES: usize = if cfg!(test) { 4 } else { 64 };
 /// A list grows by at most this many entries at a time.
-const STEP: usize = MOST_ENTRIES / 4;
+const STEP: usize = MOST_ENTRIES.div_ceil(8);
 
 #[derive(Debug)]
 pub(crate) struct SortedMap<K, V> {
@@ -46,7 +46,11 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
             true => others.len(),
             false => others.get(1..).map_or(0, |it| it.partition_point(|list| list.start <= *key)),
         };
-        (list, self.lists[list].entries.binary_search_by(|entry| entry.0.cmp(key)))
+        let entries = &self.lists[list].entries;
+        match entries.last() {
+            Some((highest, _)) if highest < key => (list, Err(entries.len())),
+            _ => (list, entries.binary_search_by(|entry| entry.0.cmp(key))),
+        }
     }
 
     pub(super) fn get(&self, key: &K) -> Option<&V> {

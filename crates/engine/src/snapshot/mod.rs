@@ -152,7 +152,7 @@ impl Snapshot {
             definition,
             labels: &series.labels,
             value: self.value(definition, series),
-            created: series.created,
+            created: series.created(),
             extremes,
             exemplars,
             identity,

@@ -110,7 +110,7 @@ impl Ended {
             count: 0,
             histogram: HistogramSnapshot::empty_of(&self.definition),
         });
-        sum.series.created = sum.series.created.min(series.created);
+        sum.series.created_ns = sum.series.created_ns.min(series.created_ns);
         match self.definition.kind {
             Kind::Histogram => {
                 merge(&mut sum.histogram, &columns.histograms[series.value], &self.definition);
@@ -273,7 +273,7 @@ impl Plan {
                 for one in &family.series {
                     let (oldest, parts) =
                         sums.entry(remaining(one, &over)).or_insert((one, vec![]));
-                    if one.created < oldest.created {
+                    if one.created_ns < oldest.created_ns {
                         *oldest = one;
                     }
                     parts.push(one.value);

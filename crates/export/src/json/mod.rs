@@ -171,7 +171,7 @@ fn render(
             string(fixed, value);
         }
         // Writing to a vector does not fail.
-        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", one.created.as_nanos());
+        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", one.created().as_nanos());
         template.mark((definition.kind, one.value));
         template.fixed.push(b'}');
     }

@@ -71,7 +71,7 @@ impl Ended {
             for these in by_metric(definition.kind, &ended, settings) {
                 let points = these.iter().map(|one| ExtraPoint {
                     labels: one.labels.clone(),
-                    created: (!definition.kind.is_gauge()).then(|| nanoseconds(one.created)),
+                    created: (!definition.kind.is_gauge()).then(|| nanoseconds(one.created())),
                     count: None,
                 });
                 let (definition, points) = (definition.clone(), points.collect());

@@ -117,7 +117,7 @@ impl RequestPlan {
                 points.extend(series.iter().zip(texts).map(|(series, text)| Point {
                     text,
                     value: series.value,
-                    created: nanoseconds(series.created),
+                    created: nanoseconds(series.created()),
                 }));
                 metrics.push(Metric { kind, unit, text, points: from..points.len() });
             }

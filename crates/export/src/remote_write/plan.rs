@@ -329,7 +329,7 @@ impl<'a> Building<'a> {
                     *reset = self.last.series[known].identity != Some(series.identity());
                 }
             }
-            let created = if begins { series.created.as_millis() as u64 } else { 0 };
+            let created = if begins { series.created().as_millis() as u64 } else { 0 };
             let item = Item { series: first, what, at: series.value, family: Some(index), created };
             self.plan.items.push(item);
         }

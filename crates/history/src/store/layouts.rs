@@ -185,7 +185,7 @@ impl Store {
         let (since, had_refused) = (self.last_unix, self.admission.refused > 0);
         let origin_of = |one: &SeriesLayout, found: Option<u32>| {
             let had_values = had_values.get(&one.identity()).copied();
-            let was_refused = found.is_some() || had_refused && one.created < since;
+            let was_refused = found.is_some() || had_refused && one.created() < since;
             if had_values.unwrap_or(was_refused) || !one.starts_at_zero() {
                 Origin::Unknown
             } else {

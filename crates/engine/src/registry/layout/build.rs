@@ -83,7 +83,7 @@ impl<'a> Reader<'a> {
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.shown_source(*has_durations);
             let (labels, life) = (series.labels().clone(), series.life.id());
-            family.push(SeriesLayout { labels, source, life, created: self.since, value: 0 });
+            family.push(SeriesLayout::new(labels, source, life, self.since));
         });
         if progress == Progress::Gone {
             family.clear();
@@ -159,17 +159,17 @@ fn keep_creation_times(series: &mut [SeriesLayout], known: &SeriesList) {
         while let Some(old) = known.next_if(|k| k.identity() == identity || k.labels <= one.labels)
         {
             if old.identity() == identity {
-                one.created = one.created.min(old.created);
+                one.created_ns = one.created_ns.min(old.created_ns);
                 break;
             }
-            unmatched.insert(old.identity(), old.created);
+            unmatched.insert(old.identity(), old.created_ns);
         }
     }
     // These were removed, or had other constant labels.
-    unmatched.extend(known.map(|old| (old.identity(), old.created)));
+    unmatched.extend(known.map(|old| (old.identity(), old.created_ns)));
     for one in series {
         if let Some(&created) = unmatched.get(&one.identity()) {
-            one.created = one.created.min(created);
+            one.created_ns = one.created_ns.min(created);
         }
     }
 }

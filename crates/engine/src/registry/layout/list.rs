@@ -222,7 +222,7 @@ mod tests {
 
     fn series(value: usize) -> SeriesLayout {
         let (labels, source) = (Labels::default(), ValueSource::One);
-        SeriesLayout { labels, source, life: 1, created: Default::default(), value }
+        SeriesLayout { labels, source, life: 1, created_ns: 0, value }
     }
 
     #[test]

@@ -132,8 +132,8 @@ impl Updater<'_> {
             if !Arc::ptr_eq(definition.get_or_insert(&edit.definition), &edit.definition) {
                 return None;
             }
-            let (source, life, created) = (edit.source.clone()?, edit.life, self.created);
-            added.push((at, SeriesLayout { labels, source, life, created, value: 0 }));
+            let source = edit.source.clone()?;
+            added.push((at, SeriesLayout::new(labels, source, edit.life, self.created)));
         }
         added.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| a.1.labels.cmp(&b.1.labels)));
         if added.windows(2).any(|pair| pair[0].1.labels == pair[1].1.labels) {
