@@ -8,7 +8,7 @@ use super::sources::{Column, Source, Sources};
 use crate::page::{PageReader, Versioned};
 use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use crate::registry::outside::Place;
-use crate::snapshot::columns::{Columns, HistogramRow};
+use crate::snapshot::columns::{Columns, HistogramRow, Leftovers};
 use crate::snapshot::gain::Gains;
 use crate::{HistogramSnapshot, Kind, Precision, Unit};
 use std::collections::HashMap;
@@ -110,6 +110,7 @@ pub(super) fn read(
         }
     }
     read_changed(&mut changed, cutter, now, columns, gains);
+    columns.leftovers = Leftovers::default();
 }
 
 /// A row whose slot has a new version.
@@ -133,6 +134,7 @@ fn read_changed(
         prefetch::shared(&columns.cumulative[row.at]);
         cutter.counts(row.slot).into_iter().for_each(prefetch::shared);
     }
+    columns.leftovers.prefetch(changed.len());
     if gains.is_some() {
         let earlier = || changed.iter().map(|row| columns.histograms[row.at].counts());
         earlier().for_each(prefetch::shared);
@@ -146,8 +148,7 @@ fn read_changed(
         if let Some(counts) = counts {
             let next = HistogramSnapshot::from_counts(&family.definition, counts.clone());
             gains.iter_mut().for_each(|gains| gains.push(at, &next, last));
-            columns.cumulative[at] = next.cumulative(&family.bounds);
-            *last = Arc::new(next);
+            (*last, columns.cumulative[at]) = columns.leftovers.store(at, next, &family.bounds);
         }
         columns.versions[at] = cutter.version(slot);
         columns.extremes[at] = cutter.take_extremes(slot);

@@ -4,6 +4,7 @@ use super::HistogramSnapshot;
 use super::gain::Gains;
 use crate::registry::layout::{Layout, Position};
 use crate::{Exemplar, Kind};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
@@ -31,6 +32,46 @@ pub struct Columns {
     pub exemplars: Vec<Option<Arc<[Exemplar]>>>,
     /// Empty unless the engine has subscribers.
     pub gains: Gains,
+    /// Empty in a published snapshot.
+    pub(crate) leftovers: Leftovers,
+}
+
+/// The allocations of rows that [`Columns::catch_up`] has replaced, by row in ascending order. A histogram that has just changed
+/// is likely to change again, and can then use them.
+#[derive(Debug, Default)]
+pub(crate) struct Leftovers(VecDeque<(usize, Arc<HistogramSnapshot>, Arc<[u64]>)>);
+
+impl Leftovers {
+    /// Requests the memory of the next `rows`.
+    pub(crate) fn prefetch(&self, rows: usize) {
+        for (_, histogram, cumulative) in self.0.iter().take(rows) {
+            prefetch::shared(histogram);
+            prefetch::shared(cumulative);
+        }
+    }
+
+    /// Returns `next` and its counts at `bounds` for the row `at`. Calls are in ascending order.
+    pub(crate) fn store(
+        &mut self,
+        at: usize,
+        next: HistogramSnapshot,
+        bounds: &[u64],
+    ) -> (Arc<HistogramSnapshot>, Arc<[u64]>) {
+        while self.0.front().is_some_and(|row| row.0 <= at) {
+            if let Some((_, mut histogram, mut cumulative)) =
+                self.0.pop_front().filter(|row| row.0 == at)
+                && let Some(counts) =
+                    Arc::get_mut(&mut cumulative).filter(|it| it.len() == bounds.len())
+                && let Some(place) = Arc::get_mut(&mut histogram)
+            {
+                counts.iter_mut().zip(next.counts().cumulative(bounds)).for_each(|(to, n)| *to = n);
+                *place = next;
+                return (histogram, cumulative);
+            }
+        }
+        let cumulative = next.cumulative(bounds);
+        (Arc::new(next), cumulative)
+    }
 }
 
 /// One histogram's part of all columns.
@@ -56,6 +97,7 @@ impl Columns {
             extremes: Vec::with_capacity(histograms),
             exemplars: Vec::with_capacity(histograms),
             gains: Gains::default(),
+            leftovers: Leftovers::default(),
             layout,
         }
     }
@@ -69,12 +111,17 @@ impl Columns {
         self.exemplars.push(row.exemplars);
     }
 
-    pub(crate) fn set(&mut self, at: usize, row: HistogramRow) {
-        self.histograms[at] = row.histogram;
-        self.cumulative[at] = row.cumulative;
+    /// Replaces a row, and returns its histogram and cumulative counts.
+    pub(crate) fn set(
+        &mut self,
+        at: usize,
+        row: HistogramRow,
+    ) -> (Arc<HistogramSnapshot>, Arc<[u64]>) {
         self.versions[at] = row.version;
         self.extremes[at] = row.extremes;
         self.exemplars[at] = row.exemplars;
+        let histogram = std::mem::replace(&mut self.histograms[at], row.histogram);
+        (histogram, std::mem::replace(&mut self.cumulative[at], row.cumulative))
     }
 
     /// Takes over the layout and the histograms of `newer`. The scalars of the series in both layouts may stay as old as they are.
@@ -90,13 +137,21 @@ impl Columns {
                 && Arc::ptr_eq(&self.cumulative[at], &newer.cumulative[at]);
             changed.extend((!is_same).then_some(at));
         }
+        self.leftovers = Leftovers(VecDeque::with_capacity(changed.len()));
         for batch in changed.chunks(prefetch::BATCH) {
             for (columns, &at) in batch.iter().flat_map(|at| [(&*self, at), (newer, at)]) {
                 prefetch::shared(&columns.histograms[at]);
                 prefetch::shared(&columns.cumulative[at]);
             }
             batch.iter().for_each(|&at| prefetch::shared(self.histograms[at].counts()));
-            batch.iter().for_each(|&at| self.set(at, newer.histogram(at)));
+            for &at in batch {
+                let (mut histogram, cumulative) = self.set(at, newer.histogram(at));
+                if let Some(unused) = Arc::get_mut(&mut histogram) {
+                    // This releases its counts.
+                    unused.clone_from(&newer.histograms[at]);
+                    self.leftovers.0.push_back((at, histogram, cumulative));
+                }
+            }
         }
         (self.histograms.len()..newer.histograms.len())
             .for_each(|at| self.push(newer.histogram(at)));
@@ -144,4 +199,32 @@ pub(crate) fn grow<T>(column: &mut Vec<T>, len: usize, fill: impl FnMut() -> T) 
         column.reserve_exact(len + len / 8 - column.len());
     }
     column.resize_with(len.max(column.len()), fill);
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Buckets, Engine, ManualClock, Registry};
+    use std::time::Duration;
+
+    #[test]
+    fn reusing_old_rows_changes_nothing_that_a_reader_holds() {
+        let registry = Registry::new();
+        let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
+        let engine = engine.start().unwrap();
+        let sizes = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[5.0]));
+        let sizes = sizes.histogram().unwrap();
+        let (mut histograms, mut cumulative) = (Vec::new(), Vec::new());
+        for n in 1..=30_u64 {
+            [1, 10].into_iter().for_each(|value| sizes.record(value));
+            let columns = &engine.refresh().columns;
+            assert_eq!(
+                (columns.histograms[0].sum(), columns.cumulative[0][0]),
+                ((11 * n).into(), n)
+            );
+            histograms.extend((n % 5 == 0).then(|| (n, columns.histograms[0].clone())));
+            cumulative.extend((n % 7 == 0).then(|| (n, columns.cumulative[0].clone())));
+        }
+        assert!(histograms.iter().all(|(n, it)| it.buckets().eq([(1, 1, *n), (10, 10, *n)])));
+        assert!(cumulative.iter().all(|(n, it)| **it == [*n]));
+    }
 }

@@ -191,6 +191,7 @@ impl Outgoing {
             versions: all.versions.clone(),
             extremes: all.extremes.clone(),
             exemplars: all.exemplars.clone(),
+            leftovers: Default::default(),
             gains: Gains::default(),
         };
         let mut waits = false;
