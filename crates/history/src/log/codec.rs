@@ -157,7 +157,7 @@ impl<'a> Input<'a> {
                 }
             };
             let ordinal = next.saturating_add(gap);
-            if ordinal >= most.into() || count == 0 {
+            if ordinal >= u64::from(most) || count == 0 {
                 return Err("a bucket is invalid");
             }
             each(ordinal as u32, count);

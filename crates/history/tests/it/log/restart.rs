@@ -222,7 +222,7 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
             window.unwrap().histogram().unwrap()
         });
         let sum: u64 = (from + 1..=to).map(|at| at * at + values(at).sum::<u64>()).sum();
-        assert_eq!(loaded.sum(), sum.into(), "{from} to {to}");
+        assert_eq!(loaded.sum(), u128::from(sum), "{from} to {to}");
         assert!(loaded.buckets().eq(recorded.buckets()), "{from} to {to}");
     }
 }
