@@ -6,8 +6,10 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
+use tachometer_engine::columns::precision_of;
 use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, MAX_SAMPLE_EVERY};
 use tachometer_engine::naming::check_pattern;
+use tachometer_engine::naming::check_settings;
 use tachometer_engine::{Error, Precision, Registry, RegistrySettings, Sampler};
 use tachometer_limits::DEFAULT_SAMPLE_EVERY;
 
@@ -76,14 +78,14 @@ impl RecordingConfig {
             }
             other => Problem::at(&["recording"], other.to_string()),
         };
-        self.settings().check().map_err(out_of_range)
+        check_settings(&self.settings()).map_err(out_of_range)
     }
 }
 
 impl<'de> Deserialize<'de> for Figures {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         match u8::deserialize(deserializer) {
-            Ok(figures @ 1..=3) => Ok(Figures(Precision::of(figures))),
+            Ok(figures @ 1..=3) => Ok(Figures(precision_of(figures))),
             // Without the value: where any key may stand, a secret may have been written by mistake.
             Ok(_) | Err(_) => Err(D::Error::custom("expected 1, 2 or 3 significant figures")),
         }

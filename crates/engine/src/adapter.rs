@@ -8,6 +8,7 @@
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice finds the same series.
 
 pub use crate::record::builder::register_slot;
+pub use crate::record::family::dynamic::record_duration_with_exemplar;
 pub use crate::record::float::bounds::Bounds;
 pub use crate::record::float::map::LabelMap;
 pub use crate::record::float::sums::{BucketSums, FloatSum, IntSum};

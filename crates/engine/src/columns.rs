@@ -1,6 +1,6 @@
 //! Reads snapshots in bulk, for encoders and the history.
 //!
-//! A snapshot consists of [`Columns`] of values, and a [`Layout`] that gives each series its index in them. Snapshots share a layout
+//! A snapshot consists of [`Columns`] of values (see [`SnapshotExt`]), and a [`Layout`] that gives each series its index in them. Snapshots share a layout
 //! until a series is added or removed, so a reader renders names and labels once for each layout and then reads only numbers.
 //!
 //! [`Outgoing`] and [`LabelSums`] derive snapshots that have a different set of series. [`Parts`],
@@ -8,18 +8,20 @@
 //! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
 pub use crate::collected::is_summary;
+pub use crate::registry::definition::{is_gauge, precision_of, shape_of};
 pub use crate::registry::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
 };
 pub use crate::registry::scraped::{is_scraped_counter, reported_kind};
 pub use crate::snapshot::Columns;
+pub use crate::snapshot::SnapshotExt;
 pub use crate::snapshot::gain::{Gain, Gains};
 #[cfg(feature = "hdr-v2")]
 pub use crate::snapshot::hdr_v2;
 #[cfg(feature = "hdr-v2")]
 pub use crate::snapshot::histogram::parts::octaves_of;
 pub use crate::snapshot::histogram::parts::{HistogramCells, Parts, Sums, ends, most_ordinals};
-pub use crate::snapshot::histogram::{bucket_bounds, recorded_bounds};
+pub use crate::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
 pub use crate::snapshot::outgoing::{Gone, Outgoing};
 pub use crate::snapshot::sums::{LabelSums, SumOver};
 pub use tachometer_kernel::histogram::{Cells, Extremes};

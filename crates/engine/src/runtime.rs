@@ -4,8 +4,8 @@
 //! does slow work on an [`OwnThread`].
 
 pub use crate::aggregate::core::is_tick;
-pub use crate::aggregate::handle::EngineHandle;
-pub use crate::aggregate::own::{declarations as own_declarations, register_own_metrics};
+pub use crate::aggregate::handle::{EngineExt, EngineHandle};
+pub use crate::aggregate::own::{declarations as own_declarations, in_scope, register_own_metrics};
 pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::time::{SystemClock, unix_now};

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 use tachometer_engine::columns::Cells;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::shape_of;
 use tachometer_engine::{HistogramSnapshot, Precision};
 
 /// The counts that were recorded between two states of a histogram. Keep one: its memory is used again.
@@ -78,7 +80,7 @@ fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], was: &[C]) -> bool {
 
 /// The index of an octave's first cell among those of all octaves.
 pub(super) fn first_ordinal(precision: Precision, octave: usize) -> usize {
-    precision.shape().first_ordinal(octave)
+    shape_of(precision).first_ordinal(octave)
 }
 
 #[cfg(test)]

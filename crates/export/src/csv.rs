@@ -4,6 +4,7 @@ use super::quantiles::{Quantiles, with_quantiles};
 use super::rows::{Named, Rows, rejected};
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// Encodes snapshots as comma-separated values.

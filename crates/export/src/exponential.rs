@@ -9,6 +9,8 @@
 use super::cells::first_ordinal;
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::Cells;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::shape_of;
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The schema for a precision: 8, 64 or 256 buckets an octave, where HDR has 16, 128 or 1024.
@@ -206,7 +208,7 @@ impl Table {
     }
 
     fn new(precision: Precision, unit: Unit) -> Table {
-        let shape = precision.shape();
+        let shape = shape_of(precision);
         let (mut indexes, mut places) = (Vec::new(), Vec::new());
         for octave in 0..shape.octaves() {
             let width = (octave as f64).exp2();

@@ -5,6 +5,7 @@ use super::rows::{Named, Rows, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot};
 
 /// Encodes snapshots in Graphite's tagged plaintext format, such as

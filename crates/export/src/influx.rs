@@ -7,6 +7,7 @@ use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
 use std::io;
 use tachometer_engine::columns::FamilyLayout;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind, Snapshot};
 
 /// Encodes snapshots in the InfluxDB line protocol.

@@ -3,6 +3,7 @@
 //! The engine numbers the states of a histogram: within a layout, equal versions mean equal counts.
 
 use std::sync::Arc;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Exemplar, Snapshot};
 
 use crate::limits::MAX_KEPT_BYTES;

@@ -13,6 +13,7 @@ use super::{Encoder, REJECTED_FAMILY, REJECTED_HELP, Sink};
 use names::{Shown, shown};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout};
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 

@@ -14,6 +14,7 @@ use super::{Encoder, REJECTED, REJECTED_HELP, Sink, number};
 use histogram::Writer;
 use std::io;
 use std::time::Duration;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{FamilyLayout, SeriesLayout, reported_kind};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::columns::Identity;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot};
 
 use crate::limits::MAX_QUANTILES;

@@ -7,6 +7,7 @@ use super::escape::prometheus as escape;
 use super::number;
 use super::{REJECTED, Sink};
 use std::io::{self, Write as _};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::{Kind, Snapshot, Unit};
 

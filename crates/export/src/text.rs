@@ -7,6 +7,7 @@ use super::template::{Number, Template, rejected};
 use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
 use std::collections::HashMap;
 use std::io;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{FamilyLayout, SeriesLayout, is_summary, reported_kind};
 use tachometer_engine::{Definition, Kind, Snapshot};
 

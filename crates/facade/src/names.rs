@@ -17,6 +17,7 @@ use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
 };
+use tachometer_engine::naming::check_buckets;
 use tachometer_engine::{
     Buckets, Counter, Definition, Error, Kind, Metric, Precision, Registry, Unit, WeakRegistry,
 };
@@ -368,7 +369,7 @@ fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     };
     let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(exported).collect();
     let buckets = Buckets::computed(&bounds);
-    buckets.check(name).map(|()| buckets).unwrap_or_else(|error| {
+    check_buckets(buckets, name).map(|()| buckets).unwrap_or_else(|error| {
         tell(Level::Warn, format_args!("{error}; using the default bounds"));
         Buckets::Auto
     })

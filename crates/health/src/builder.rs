@@ -10,6 +10,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_engine::adapter::add_collector_of;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
 use tachometer_limits::{
     MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,

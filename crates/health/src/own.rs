@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
+use tachometer_engine::runtime::in_scope;
 use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit};
 use tachometer_limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
@@ -43,7 +44,7 @@ tachometer_engine::bundle! {
 
 /// Returns the declarations of this crate's own metrics.
 pub fn own_declarations() -> Vec<Bundle> {
-    vec![Report::declaration(), Check::declaration().in_scope(&["component", "check"])]
+    vec![Report::declaration(), in_scope(Check::declaration(), &["component", "check"])]
 }
 
 /// Health's own metrics, with those of each check; records nothing if they are off.

@@ -10,6 +10,7 @@ use crate::packing::plain;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::HistogramExt as _;
 
 /// What an allocation costs beside its bytes.
 pub(crate) const ALLOCATION: usize = 16;

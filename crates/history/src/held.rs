@@ -8,6 +8,7 @@ use crate::log::{Log, Opened};
 use crate::store::{Store, Zero};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{Moment, Snapshot};
 use tachometer_limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};

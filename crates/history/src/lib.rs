@@ -56,6 +56,7 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
 use store::axis::{millis, since_1970};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
 use tachometer_engine::runtime::Subscriber;

@@ -7,6 +7,7 @@ use crate::History;
 use crate::held::Later;
 use std::sync::Arc;
 use tachometer_engine::Engine;
+use tachometer_engine::runtime::EngineExt as _;
 
 /// Returns `true` if `history` stores the snapshots of `engine`.
 pub fn is_of(history: &History, engine: &Engine) -> bool {

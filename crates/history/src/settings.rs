@@ -13,6 +13,7 @@ use std::time::Duration;
 #[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
 use tachometer_engine::resources::{Claim, Kept, Pace, Work, within_cgroup};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{Subscriber, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
 use tachometer_limits::{

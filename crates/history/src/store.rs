@@ -34,6 +34,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Gain, Gains, Layout};
 
 /// The number of series whose memory is loaded together, so that their cache misses overlap.

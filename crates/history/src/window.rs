@@ -4,6 +4,7 @@ use crate::reading::{Cell, Reading, Rows};
 use crate::store::axis::since_1970;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::{Definition, Error, HistogramSnapshot, Kind};
 
 /// The series of one metric over a time range.

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
 use tachometer_engine::{Engine, Error, Registry, Snapshot};
 use tachometer_health::Health;

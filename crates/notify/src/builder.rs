@@ -14,6 +14,7 @@ use super::{Notifier, Route, Way};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, register_own_metrics};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};

@@ -1,6 +1,7 @@
 //! What a notifier counts about itself: in the engine's registry, if the engine records its own metrics.
 
 use tachometer_engine::declare::Bundle;
+use tachometer_engine::runtime::in_scope;
 use tachometer_engine::{Counter, EnumFamily, Gauge};
 
 tachometer_engine::labels! {
@@ -60,5 +61,5 @@ tachometer_engine::bundle! {
 
 /// Returns the declarations of this crate's own metrics.
 pub fn own_declarations() -> Vec<Bundle> {
-    vec![Endpoint::declaration().in_scope(&["handler", "endpoint"])]
+    vec![in_scope(Endpoint::declaration(), &["handler", "endpoint"])]
 }

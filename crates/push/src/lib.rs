@@ -51,6 +51,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::Outgoing;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};

@@ -1,6 +1,7 @@
 //! What the pusher counts about itself: in the engine's registry, if the engine records its own metrics.
 
 use tachometer_engine::declare::Bundle;
+use tachometer_engine::runtime::in_scope;
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
 
 tachometer_engine::labels! {
@@ -76,5 +77,5 @@ tachometer_engine::bundle! {
 
 /// Returns the declarations of this crate's own metrics.
 pub fn own_declarations() -> Vec<Bundle> {
-    vec![Target::declaration().in_scope(&["target"])]
+    vec![in_scope(Target::declaration(), &["target"])]
 }

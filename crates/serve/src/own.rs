@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 

@@ -9,6 +9,7 @@ use super::site::{Body, Reply, Site};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
 
 /// Handles requests like a [`Listener`](crate::Listener), for use in an existing HTTP server.

@@ -6,6 +6,7 @@
 use super::json::{Value, list, object};
 use super::site::Site;
 use std::sync::atomic::{AtomicU64, Ordering};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_engine::resources::{Memory, Processor, ShardUse};
 use tachometer_engine::runtime::EngineHandle;

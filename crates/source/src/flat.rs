@@ -5,6 +5,7 @@ use super::{
 };
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
+use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::external::{SCRAPED_COUNTER, counter_holds};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::naming::canonical_bound;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tachometer_engine::Registry;
 use tachometer_engine::adapter::add_collector_of;
 use tachometer_engine::external::needs_scrape_times;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
 use tachometer_engine::{Engine, Error, Moment};
 use tachometer_limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::external::{
     Newcomer, Page, Place, Placed, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned,
     exchange_scraped, needs_scrape_times,

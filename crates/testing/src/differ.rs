@@ -1,6 +1,7 @@
 //! Describes in words what changed between two snapshots.
 
 use std::fmt;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{SeriesView, Snapshot, Value};
 use tachometer_limits::MAX_TEST_LINES;
 

@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::bucket_bounds;
+use tachometer_engine::columns::shape_of;
 
 /// The values that a histogram recorded between two snapshots. Returned by
 /// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).
@@ -140,7 +141,7 @@ impl RecordedHistogram {
 
 /// The bucket of a histogram that holds `value`.
 pub(super) fn bucket_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
-    let shape = histogram.precision().shape();
+    let shape = shape_of(histogram.precision());
     let octave = shape.octave(value);
     let first = if octave == 0 { 0 } else { 1 << shape.half_bits() };
     bucket_bounds(shape, octave as usize, (value >> octave) as usize - first)

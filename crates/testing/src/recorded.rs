@@ -5,6 +5,7 @@ use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
 use std::sync::Arc;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 

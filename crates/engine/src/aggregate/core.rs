@@ -19,6 +19,7 @@ use crate::limits::CLOCK_PATIENCE;
 use crate::record::clock;
 use crate::registry::Registry;
 use crate::registry::layout::Labels;
+use crate::snapshot::SnapshotExt as _;
 use crate::tell::{Level, tell};
 use crate::{Error, Snapshot};
 use std::cell::Cell;

@@ -11,6 +11,7 @@ use crate::page::PageReader;
 use crate::registry::layout::{Labels, Layout, ValueSource};
 use crate::registry::outside::Place;
 use crate::registry::{Kind, Registry, Rejected, expiry};
+use crate::snapshot::SnapshotExt as _;
 use crate::snapshot::Straggler;
 use crate::snapshot::columns::Columns;
 use crate::snapshot::gain::Gains;

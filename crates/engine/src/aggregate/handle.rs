@@ -7,6 +7,7 @@ use super::time::{Clock, EngineClock, Moment};
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
 use crate::registry::layout::Labels;
+use crate::snapshot::SnapshotExt as _;
 use crate::{Engine, Registry, Snapshot};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -47,9 +48,14 @@ impl Default for EngineHandle {
     }
 }
 
-impl Engine {
-    #[doc(hidden)]
-    pub fn handle(&self) -> EngineHandle {
+/// The methods of an [`Engine`] that are not part of the public API.
+pub trait EngineExt {
+    /// Returns a handle that does not keep the engine running.
+    fn handle(&self) -> EngineHandle;
+}
+
+impl EngineExt for Engine {
+    fn handle(&self) -> EngineHandle {
         let core = &self.core;
         EngineHandle {
             core: Arc::downgrade(core),

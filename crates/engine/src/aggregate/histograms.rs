@@ -10,6 +10,7 @@ use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use crate::registry::outside::Place;
 use crate::snapshot::columns::{Columns, HistogramRow, Leftovers};
 use crate::snapshot::gain::Gains;
+use crate::snapshot::histogram::HistogramExt as _;
 use crate::{HistogramSnapshot, Kind, Precision, Unit};
 use std::collections::HashMap;
 use std::sync::Arc;

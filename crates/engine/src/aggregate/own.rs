@@ -200,3 +200,9 @@ impl OwnMetrics {
         self.callback_panics.add(callbacks);
     }
 }
+
+/// Adds the `labels` of the scope that a component registers `bundle` in to every series of the declaration.
+pub fn in_scope(mut bundle: Bundle, labels: &[&str]) -> Bundle {
+    bundle.series.iter_mut().for_each(|series| series.scoped(labels));
+    bundle
+}

@@ -3,6 +3,7 @@
 use crate::registry::durations::{saturate, second_of_pair};
 use crate::registry::layout::FamilyLayout;
 use crate::snapshot::columns::HistogramRow;
+use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Exemplar, HistogramSnapshot, Unit};
 use std::sync::Arc;
 use std::time::Duration;

@@ -74,7 +74,7 @@ pub struct Bundle {
     title: String,
     help: String,
     prefix: String,
-    series: Vec<Series>,
+    pub(crate) series: Vec<Series>,
 }
 
 impl Bundle {
@@ -142,13 +142,6 @@ impl Bundle {
     /// monitor a system that may not export the bundle.
     pub fn where_present(mut self) -> Bundle {
         self.series.iter_mut().for_each(Series::forgive_absence);
-        self
-    }
-
-    /// Adds the labels of the scope that the bundle is registered in to every series.
-    #[doc(hidden)]
-    pub fn in_scope(mut self, labels: &[&str]) -> Bundle {
-        self.series.iter_mut().for_each(|series| series.scoped(labels));
         self
     }
 

@@ -116,7 +116,7 @@ impl Series {
         self
     }
 
-    pub(super) fn scoped(&mut self, labels: &[&str]) {
+    pub(crate) fn scoped(&mut self, labels: &[&str]) {
         let labels = labels.iter().map(|&name| Label { name: name.to_owned(), values: None });
         self.0.labels.splice(..0, labels);
     }

@@ -29,12 +29,6 @@ pub enum Kind {
 }
 
 impl Kind {
-    #[doc(hidden)]
-    /// Returns whether formats that lack this type export it as a gauge.
-    pub fn is_gauge(self) -> bool {
-        matches!(self, Kind::Gauge | Kind::Info | Kind::StateSet)
-    }
-
     /// Returns the name of the type, as used in error messages.
     pub fn name(self) -> &'static str {
         match self {
@@ -46,6 +40,12 @@ impl Kind {
             Kind::StateSet => "state set",
         }
     }
+}
+
+/// Returns `true` if formats that lack the type `kind` export it as a gauge whose value is set.
+#[inline]
+pub fn is_gauge(kind: Kind) -> bool {
+    matches!(kind, Kind::Gauge | Kind::Info | Kind::StateSet)
 }
 
 /// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
@@ -150,8 +150,7 @@ impl Buckets {
         }
     }
 
-    #[doc(hidden)]
-    pub fn check(self, name: &str) -> Result<(), Error> {
+    pub(crate) fn check(self, name: &str) -> Result<(), Error> {
         let Buckets::Fixed(bounds) = self else { return Ok(()) };
         Buckets::check_bounds(bounds, name)
     }
@@ -205,9 +204,8 @@ impl Precision {
         }
     }
 
-    #[doc(hidden)]
     /// The inverse of [`Precision::figures`].
-    pub const fn of(figures: u8) -> Precision {
+    pub(crate) const fn of(figures: u8) -> Precision {
         match figures {
             1 => Precision::One,
             2 => Precision::Two,
@@ -215,11 +213,21 @@ impl Precision {
         }
     }
 
-    #[doc(hidden)]
     #[inline]
-    pub const fn shape(self) -> Shape {
+    pub(crate) const fn shape(self) -> Shape {
         Shape::new(self.figures())
     }
+}
+
+/// The inverse of [`Precision::figures`].
+pub const fn precision_of(figures: u8) -> Precision {
+    Precision::of(figures)
+}
+
+/// Returns the bucket layout of a precision.
+#[inline]
+pub const fn shape_of(precision: Precision) -> Shape {
+    precision.shape()
 }
 
 /// A metric's definition. Two registrations of the same name must have identical definitions.
@@ -370,6 +378,11 @@ fn check_name(name: &str, what: &str, also: impl Fn(char) -> bool) -> Result<(),
         )),
         None => Ok(()),
     }
+}
+
+/// Checks the bounds of the histogram `name`.
+pub fn check_buckets(buckets: Buckets, name: &str) -> Result<(), Error> {
+    buckets.check(name)
 }
 
 /// Checks a metric's name.

@@ -86,12 +86,11 @@ impl RegistrySettings {
         self
     }
 
-    #[doc(hidden)]
     /// Validates the settings.
     ///
     /// # Errors
     /// Returns an error if a pattern is invalid or the series limit is out of range.
-    pub fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<(), Error> {
         self.by_name.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
         for (pattern, buckets) in &self.buckets {
             check_pattern(pattern)?;
@@ -118,6 +117,11 @@ fn narrowest<T: Copy>(by_pattern: &[(String, T)], name: &str) -> Option<T> {
         _ => None,
     };
     by_pattern.iter().filter_map(rank).max_by_key(|(rank, _)| *rank).map(|(_, value)| value)
+}
+
+/// Checks settings without applying them.
+pub fn check_settings(settings: &RegistrySettings) -> Result<(), Error> {
+    settings.check()
 }
 
 /// Checks a pattern of [`RegistrySettings::precision_of`].

@@ -1,5 +1,6 @@
 //! What was recorded between two snapshots.
 
+use super::SnapshotExt as _;
 use super::{HistogramSnapshot, Snapshot, Value};
 use crate::Error;
 use std::time::Duration;

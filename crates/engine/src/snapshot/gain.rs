@@ -1,6 +1,7 @@
 //! What histograms gained between two snapshots.
 
 use super::HistogramSnapshot;
+use crate::snapshot::histogram::HistogramExt as _;
 use std::sync::Arc;
 
 /// The observations that were added to a histogram between two points in time.

@@ -10,6 +10,7 @@ use crate::columns::most_ordinals;
 use crate::limits::MAX_JSON_COUNT;
 use crate::registry::{Precision, Unit};
 use crate::snapshot::HistogramSnapshot;
+use crate::snapshot::histogram::HistogramExt as _;
 use crate::snapshot::histogram::parts::{Parts, Sums, ends};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -60,29 +60,9 @@ impl HistogramSnapshot {
         HistogramSnapshot { precision, unit, scale, bounds: None, counts }
     }
 
-    /// Attaches the bounds that the process that sent this histogram exports. Invalid bounds are ignored.
-    #[doc(hidden)]
-    pub fn set_exported_bounds(&mut self, bounds: &[f64]) {
-        self.bounds = Received::new(bounds);
-    }
-
-    /// Returns the bounds from [`HistogramSnapshot::set_exported_bounds`], or the default ones.
-    #[doc(hidden)]
-    pub fn exported_bounds(&self) -> crate::Buckets {
-        self.bounds.map_or(crate::Buckets::Auto, Received::buckets)
-    }
-
     /// The buckets and totals.
     pub(crate) fn counts(&self) -> &Arc<Counts> {
         &self.counts
-    }
-
-    /// Takes the unit of time that [`Unit::Billionths`] are parts of from the metric's `name`.
-    #[doc(hidden)]
-    pub fn set_time_unit(&mut self, name: &str) {
-        if self.unit == Unit::Billionths {
-            self.scale = DurationScale::named(name, self.unit);
-        }
     }
 
     /// An empty histogram of the metric `definition`.
@@ -172,12 +152,6 @@ impl HistogramSnapshot {
         self.counts.buckets()
     }
 
-    #[doc(hidden)]
-    #[inline]
-    pub fn cells(&self) -> HistogramCells<'_> {
-        HistogramCells(&self.counts)
-    }
-
     /// For each bound (ascending, in the recorded unit) the number of values in the buckets up to the one that holds it.
     pub(crate) fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
         self.counts.cumulative(bounds).collect()
@@ -219,6 +193,52 @@ impl HistogramSnapshot {
             counts.add_bucket(middle, count, u128::from(middle) * u128::from(count));
         }
         Ok(HistogramSnapshot::new(precision, unit, counts))
+    }
+}
+
+/// The methods of a [`HistogramSnapshot`] that are not part of the public API.
+pub trait HistogramExt {
+    /// Returns the buckets.
+    fn cells(&self) -> HistogramCells<'_>;
+
+    /// Attaches the bounds that the process that sent this histogram exports. Invalid bounds are ignored.
+    fn set_exported_bounds(&mut self, bounds: &[f64]);
+
+    /// Returns the bounds from [`HistogramExt::set_exported_bounds`], or the default ones.
+    fn exported_bounds(&self) -> crate::Buckets;
+
+    /// Takes the unit of time that [`Unit::Billionths`] are parts of from the metric's `name`.
+    fn set_time_unit(&mut self, name: &str);
+
+    /// This histogram in `unit`; `None` unless it has whole units and `unit` has billionths of them.
+    ///
+    /// Count, sum, minimum and maximum stay exact. A bucket always moves to the same bucket, so a converted snapshot can be subtracted
+    /// from a later one of the same series.
+    fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot>;
+}
+
+impl HistogramExt for HistogramSnapshot {
+    #[inline]
+    fn cells(&self) -> HistogramCells<'_> {
+        HistogramCells(&self.counts)
+    }
+
+    fn set_exported_bounds(&mut self, bounds: &[f64]) {
+        self.bounds = Received::new(bounds);
+    }
+
+    fn exported_bounds(&self) -> crate::Buckets {
+        self.bounds.map_or(crate::Buckets::Auto, Received::buckets)
+    }
+
+    fn set_time_unit(&mut self, name: &str) {
+        if self.unit == Unit::Billionths {
+            self.scale = DurationScale::named(name, self.unit);
+        }
+    }
+
+    fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot> {
+        self.scaled_to(unit)
     }
 }
 

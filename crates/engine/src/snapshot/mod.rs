@@ -51,32 +51,6 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    #[doc(hidden)]
-    /// A snapshot before the first: no series.
-    pub fn none(moment: Moment) -> Snapshot {
-        Snapshot {
-            generation: 0,
-            moment,
-            moving: 0,
-            deferred: 0,
-            stragglers: Vec::new(),
-            columns: Columns::default(),
-            rejected: Vec::new(),
-            reasons: Vec::new(),
-        }
-    }
-
-    #[doc(hidden)]
-    #[inline]
-    pub fn columns(&self) -> &Columns {
-        &self.columns
-    }
-
-    #[doc(hidden)]
-    pub fn moment(&self) -> Moment {
-        self.moment
-    }
-
     /// Returns the sequence number of this snapshot. An engine's first snapshot is 1, and the empty
     /// snapshot before it is 0.
     pub fn generation(&self) -> u64 {
@@ -186,19 +160,6 @@ impl Snapshot {
                 .filter(move |series| series::has_labels(&series.labels, labels))
                 .map(move |series| (&*family.definition, series))
         })
-    }
-
-    #[doc(hidden)]
-    /// The value that a series of another snapshot of the same engine has here; not that of one of the same labels that was
-    /// another.
-    pub fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {
-        let families = &self.columns.layout.families;
-        let name = series.definition.name.as_str();
-        let at = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok()?;
-        let family = &families[at];
-        let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
-        let same = &family.series[found];
-        (same.identity() == series.identity).then(|| self.value(&family.definition, same))
     }
 
     /// Returns the value of a counter, summed over its series.
@@ -330,5 +291,54 @@ impl Snapshot {
     /// Returns the change between `earlier` and this snapshot.
     pub fn since<'a>(&'a self, earlier: &'a Snapshot) -> Delta<'a> {
         Delta::new(earlier, self)
+    }
+}
+
+/// The methods of a [`Snapshot`] that are not part of the public API.
+pub trait SnapshotExt {
+    /// Returns a snapshot before the first, which has no series.
+    fn none(moment: Moment) -> Snapshot;
+
+    /// Returns the values of all series.
+    fn columns(&self) -> &Columns;
+
+    /// Returns the time of the snapshot on both clocks.
+    fn moment(&self) -> Moment;
+
+    /// Returns the value here of a series from another snapshot of the engine. A successor with the same labels does not count.
+    fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
+}
+
+impl SnapshotExt for Snapshot {
+    fn none(moment: Moment) -> Snapshot {
+        Snapshot {
+            generation: 0,
+            moment,
+            moving: 0,
+            deferred: 0,
+            stragglers: Vec::new(),
+            columns: Columns::default(),
+            rejected: Vec::new(),
+            reasons: Vec::new(),
+        }
+    }
+
+    #[inline]
+    fn columns(&self) -> &Columns {
+        &self.columns
+    }
+
+    fn moment(&self) -> Moment {
+        self.moment
+    }
+
+    fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {
+        let families = &self.columns.layout.families;
+        let name = series.definition.name.as_str();
+        let at = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok()?;
+        let family = &families[at];
+        let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
+        let same = &family.series[found];
+        (same.identity() == series.identity).then(|| self.value(&family.definition, same))
     }
 }

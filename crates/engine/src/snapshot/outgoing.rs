@@ -10,6 +10,7 @@ use super::{Columns, Snapshot};
 use crate::registry::layout::{
     FamilyLayout, Identity, Labels, Layout, SeriesLayout, with_constants,
 };
+use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;

@@ -10,6 +10,7 @@ use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
 use crate::registry::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use crate::snapshot::histogram::HistogramExt as _;
 use crate::tell::Level;
 use crate::{Definition, Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashSet};

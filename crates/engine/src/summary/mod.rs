@@ -94,8 +94,7 @@ impl SummarySettings {
     }
 
     /// Returns an error if a setting is out of range.
-    #[doc(hidden)]
-    pub fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         let all = &self.quantiles;
         let is_valid = |(at, q): (usize, &f64)| (0.0..=1.0).contains(q) && !all[..at].contains(q);
@@ -111,6 +110,11 @@ impl SummarySettings {
         }
         Ok(())
     }
+}
+
+/// Checks the settings of a summary without registering one.
+pub fn check_summary(settings: &SummarySettings) -> Result<(), Error> {
+    settings.check()
 }
 
 impl Registry {

@@ -7,6 +7,7 @@ use tachometer::{
     Encoder, Engine, InfluxEncoder, ManualClock, OpenMetricsEncoder, ProtobufEncoder, Registry,
     TextEncoder,
 };
+use tachometer_engine::columns::SnapshotExt as _;
 use test_support::own_process;
 
 const GROUPS: usize = 200;

@@ -4,6 +4,7 @@ use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use tachometer::{Counter, Engine, Family, ManualClock, Registry};
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::process::stderr_of;
 use test_support::{by_hand_with, own_process};
 

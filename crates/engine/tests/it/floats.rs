@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{Engine, Error, Registry, SummarySettings, TextEncoder, Unit};
+use tachometer_engine::columns::SnapshotExt as _;
 use test_support::by_hand;
 
 #[track_caller]

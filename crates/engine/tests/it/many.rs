@@ -3,6 +3,7 @@
 use std::sync::mpsc;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, Gauge, Registry, Snapshot, UpDownCounter, group};
+use tachometer_engine::columns::SnapshotExt as _;
 use test_support::by_hand;
 use test_support::own_process;
 

@@ -7,6 +7,7 @@ use tachometer::Unregister as _;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc};
 use tachometer::{Counter, Error, Family, Registry, Snapshot, Unit};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::registered_names;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Class;

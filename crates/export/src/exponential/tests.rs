@@ -1,5 +1,6 @@
 use super::*;
 use std::sync::Arc;
+use tachometer_engine::columns::shape_of;
 
 const PRECISIONS: [Precision; 3] = [Precision::One, Precision::Two, Precision::Three];
 
@@ -65,7 +66,7 @@ fn no_bucket_is_passed_over_but_among_small_values() {
     for precision in PRECISIONS {
         for unit in [Unit::None, Unit::Nanoseconds] {
             let table = Table::new(precision, unit);
-            let shape = precision.shape();
+            let shape = shape_of(precision);
             let large = &table.indexes[shape.linear_max() as usize..];
             assert!(large.windows(2).all(|pair| (0..=1).contains(&(pair[1] - pair[0]))));
             assert!((PART % 16, shape.buckets(1) % 16) == (0, 0), "written by sixteen");

@@ -10,6 +10,8 @@ use super::template::Template;
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io::{self, Write as _};
 use tachometer_engine::columns::FamilyLayout;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::hdr_v2::HdrV2;
 use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 

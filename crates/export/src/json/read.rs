@@ -8,6 +8,8 @@ use super::UNITS;
 use super::node::{self, Node};
 use crate::KINDS;
 use std::time::Duration;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Parts, Sums, hdr_v2, octaves_of};
 use tachometer_engine::limits::MAX_BUCKETS;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};

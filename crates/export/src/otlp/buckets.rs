@@ -8,6 +8,7 @@
 use crate::cells::first_ordinal;
 use crate::exponential;
 use once_cell::race::OnceBox;
+use tachometer_engine::columns::shape_of;
 use tachometer_engine::columns::{Extremes, bucket_bounds};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
@@ -74,7 +75,7 @@ pub(super) fn extremes_between(
     now: &HistogramSnapshot,
     seen: Option<Extremes>,
 ) -> Option<(u64, u64)> {
-    let bounds = |(octave, index): Cell| bucket_bounds(now.precision().shape(), octave, index);
+    let bounds = |(octave, index): Cell| bucket_bounds(shape_of(now.precision()), octave, index);
     let ((low, lowest), (highest, high)) = ends.map(|(a, b)| (bounds(a), bounds(b)))?;
     let (all_min, all_max) = now.min().zip(now.max())?;
     let exact = seen.filter(|seen| !seen.is_empty()).map(|seen| (!seen.not_min, seen.max));

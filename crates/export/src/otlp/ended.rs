@@ -8,6 +8,7 @@ use super::{Settings, Temporality};
 use crate::{REJECTED, REJECTED_HELP};
 use std::collections::HashSet;
 use std::sync::Arc;
+use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
@@ -63,7 +64,7 @@ impl Ended {
         for family in &told.families {
             let definition = &family.definition;
             let temporality = settings.temporality_of(definition.kind);
-            if temporality == Temporality::Delta && !definition.kind.is_gauge() {
+            if temporality == Temporality::Delta && !is_gauge(definition.kind) {
                 continue;
             }
             let has_ended = |one: &&SeriesLayout| !live.contains(&stream(definition, one));
@@ -71,7 +72,7 @@ impl Ended {
             for these in by_metric(definition.kind, &ended, settings) {
                 let points = these.iter().map(|one| ExtraPoint {
                     labels: one.labels.clone(),
-                    created: (!definition.kind.is_gauge()).then(|| nanoseconds(one.created())),
+                    created: (!is_gauge(definition.kind)).then(|| nanoseconds(one.created())),
                     count: None,
                 });
                 let (definition, points) = (definition.clone(), points.collect());

@@ -7,6 +7,7 @@ use super::plan::nanoseconds;
 use crate::matches::Matches;
 use std::sync::Arc;
 use tachometer_engine::columns::Layout;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{HistogramSnapshot, Kind, Snapshot};
 
 /// The last acknowledged snapshot, and the last one that was encoded.

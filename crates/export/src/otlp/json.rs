@@ -12,6 +12,7 @@ use crate::exemplars::ids;
 use crate::{escape, number};
 use std::io::Write as _;
 use std::ops::Range;
+use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind};
@@ -152,7 +153,7 @@ fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
             named(out, key, text);
         }
     }
-    let is_gauge = definition.kind.is_gauge();
+    let is_gauge = is_gauge(definition.kind);
     out.extend_from_slice(match definition.kind {
         _ if is_gauge => b",\"gauge\":{",
         Kind::Histogram => b",\"exponentialHistogram\":{",

@@ -4,6 +4,7 @@ use super::Temporality;
 use super::plan::{number, ucum};
 use super::walk::Number;
 use crate::wire::Wire;
+use tachometer_engine::columns::is_gauge;
 use tachometer_engine::{Definition, Exemplar, Kind};
 
 /// Field numbers. A name begins with its message, unless the field is the same in all messages that have it.
@@ -72,14 +73,14 @@ pub(super) fn metric(
 ) {
     let kind = definition.kind;
     let data = match kind {
-        _ if kind.is_gauge() => field::GAUGE,
+        _ if is_gauge(kind) => field::GAUGE,
         Kind::Histogram => field::EXPONENTIAL_HISTOGRAM,
         _ => field::SUM,
     };
     out.message(field::METRICS, |out| {
         texts(out, definition);
         out.message(data, |out| {
-            if !kind.is_gauge() {
+            if !is_gauge(kind) {
                 out.uint(field::TEMPORALITY, number(temporality));
             }
             out.uint(field::IS_MONOTONIC, (kind == Kind::Counter).into());

@@ -32,6 +32,7 @@ use json::Json;
 use plan::RequestPlan;
 use protobuf::Protobuf;
 use std::io;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer_engine::{Error, Kind, Snapshot};
 use walk::Walk;

@@ -14,6 +14,7 @@ use super::{SCOPE_NAME, Settings, Temporality};
 use crate::kept::Kept;
 use crate::wire::{Wire, varint_len, varints, zigzag};
 use std::ops::Range;
+use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
@@ -75,7 +76,7 @@ impl Format for Protobuf {
             }
             return head;
         }
-        let (mut rendered, starts) = (Vec::new(), !definition.kind.is_gauge());
+        let (mut rendered, starts) = (Vec::new(), !is_gauge(definition.kind));
         for one in series {
             rendered.message(field::POINTS, |out| {
                 attributes(out, field::NUMBER_ATTRIBUTES, &one.labels);

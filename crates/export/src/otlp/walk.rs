@@ -9,6 +9,8 @@ use crate::cells::Difference;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
 #[derive(Clone, Copy, Debug, PartialEq)]

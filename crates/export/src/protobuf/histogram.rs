@@ -6,6 +6,7 @@ use crate::native::{Native, Numbers};
 use crate::number::exported;
 use crate::wire::{Scratch, Wire, short_varint};
 use tachometer_engine::columns::FamilyLayout;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
 // Fields of `Histogram`, without those that make it native.

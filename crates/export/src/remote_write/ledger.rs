@@ -8,6 +8,7 @@ use crate::matches::Matches;
 use std::mem;
 use std::sync::Arc;
 use tachometer_engine::columns::Layout;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Exemplar, Snapshot};
 
 #[derive(Debug, Default)]

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::Layout;
+use tachometer_engine::columns::SnapshotExt as _;
 
 use crate::limits::{
     DEFAULT_REMOTE_WRITE_BUCKETS, DEFAULT_REMOTE_WRITE_BYTES, DEFAULT_REMOTE_WRITE_SERIES,

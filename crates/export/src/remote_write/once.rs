@@ -43,6 +43,7 @@ mod tests {
     use crate::fields::Fields;
     use std::time::Duration;
     use tachometer_engine::Snapshot;
+    use tachometer_engine::columns::SnapshotExt as _;
 
     #[test]
     fn ends_that_are_to_be_said_again_are_bounded_and_said_once() {

@@ -12,6 +12,7 @@ use crate::wire::{Scratch, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
 use tachometer_engine::columns::Layout;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// The staleness marker: a special NaN that ends a series.

@@ -6,6 +6,7 @@ use once_cell::race::OnceBox;
 use std::io::Write as _;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::bucket_bounds;
+use tachometer_engine::columns::shape_of;
 
 /// Calls `line` with the middle of each bucket, in the recorded unit, and its count. If there are more than
 /// [`MAX_STATSD_LINES`] buckets, neighbours are joined, with the mean of their middles. No value is outside of the extremes.
@@ -74,7 +75,7 @@ fn middles<'a>(
         let first = first_ordinal(precision, octave);
         let counted = cells.iter().enumerate().filter(|(_, count)| **count > 0);
         counted.map(move |(index, &count)| {
-            let (low, high) = bucket_bounds(precision.shape(), octave, index);
+            let (low, high) = bucket_bounds(shape_of(precision), octave, index);
             (first + index, (low + (high - low) / 2).clamp(min, max), count)
         })
     })

@@ -16,6 +16,8 @@ use super::{Encoder, Sink, number};
 use crate::limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 use std::io;
 use std::sync::Arc;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes the changes since the last acknowledged snapshot as StatsD lines.

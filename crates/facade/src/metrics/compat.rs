@@ -4,6 +4,7 @@ use crate::names::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_engine::adapter::Exported;
+use tachometer_engine::naming::check_summary;
 use tachometer_engine::{Error, SummarySettings};
 
 /// Makes a [`Recorder`](super::Recorder) export the series of `metrics-exporter-prometheus`.
@@ -89,7 +90,7 @@ impl PrometheusCompat {
                 return Err(Error::InvalidSetting { setting: "buckets", reason });
             }
         }
-        self.summaries.check()
+        check_summary(&self.summaries)
     }
 
     /// How the histogram with the sanitized `name` is exported.

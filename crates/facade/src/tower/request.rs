@@ -6,6 +6,7 @@ use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tachometer_engine::adapter::record_duration_with_exemplar;
 use tachometer_engine::{Histogram, Lookup, UpDownCounter};
 
 /// The route of a request without a template.
@@ -104,7 +105,7 @@ impl Open {
 
     fn record<const N: usize>(&self, durations: Lookup<'_, Histogram, N>, took: Duration) {
         match self.trace.and_then(TraceContext::exemplar) {
-            Some((trace, span)) => durations.record_duration_with_exemplar(took, trace, span),
+            Some(ids) => record_duration_with_exemplar(durations, took, ids),
             None => durations.record_duration(took),
         }
     }

@@ -10,6 +10,7 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Budget, Engine, Health, History, Listener, Registry};
 use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::resources::Processor;
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::loopback::{wait_for, wait_until};
 use test_support::own_process;

@@ -10,9 +10,10 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::columns::most_ordinals;
+use tachometer_engine::columns::precision_of;
 use tachometer_engine::limits::{MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::naming::{Labels, check_metric_name};
-use tachometer_engine::{Buckets, Definition, Precision};
+use tachometer_engine::{Buckets, Definition};
 
 /// The state of a series in a segment.
 #[derive(Debug)]
@@ -257,7 +258,7 @@ fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
     let kind = *KINDS.get(usize::from(input.byte()?)).ok_or("a metric type is unknown")?;
     let unit = *UNITS.get(usize::from(input.byte()?)).ok_or("a unit is unknown")?;
     let precision = match input.byte()? {
-        figures @ 1..=3 => Precision::of(figures),
+        figures @ 1..=3 => precision_of(figures),
         _ => return Err("a precision is unknown"),
     };
     // The bounds that are exported are the program's, and it says them anew when it registers the metric.

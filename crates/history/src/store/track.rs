@@ -8,6 +8,8 @@ use crate::store::staged::State;
 use crate::store::tier::{RowPlace, Span, Tier};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Gain, Gains};
 use tachometer_engine::{HistogramSnapshot, Kind};
 
@@ -41,7 +43,7 @@ impl Class {
         match kind {
             Kind::Counter => Class::Counter,
             Kind::Histogram => Class::Histogram,
-            kind if kind.is_gauge() => Class::Float,
+            kind if is_gauge(kind) => Class::Float,
             _ => Class::Integer,
         }
     }

@@ -6,6 +6,7 @@ use serde_json::Value;
 use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Webhook};
 use tachometer::rules::AlertState;
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{PATIENCE, free_address, wait_until};
 use test_support::push::fake::Fake;
 

@@ -4,6 +4,7 @@
 
 use serde_json::{Value as Json, json};
 use std::collections::HashMap;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Buckets, Kind, Snapshot, Unit};
 use tachometer_export::fields::{Fields, varint};
 use tachometer_export::wire::Wire as _;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::push::{Payload, Protocol};
 use tachometer::{Pusher, Snapshot, Target};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::push::fake::{Fake, free_address, say, wait_until};
 use test_support::spool;
 

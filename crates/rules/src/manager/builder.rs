@@ -12,6 +12,7 @@ use arc_swap::ArcSwap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{OwnThread, register_own_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;

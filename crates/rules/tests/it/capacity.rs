@@ -6,6 +6,7 @@ use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleManager, RuleObserver, Rules};
 use tachometer::{Budget, Clock as _, Counter, Engine, Gauge, History, ManualClock, Registry};
 use tachometer_engine::resources::{Kept, Memory};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::wait_until;
 use test_support::process::stderr_of;
 use test_support::random::Random;

@@ -6,6 +6,7 @@ use crate::backend::Backend;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Kind;
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_limits::HTTP_LIVE_TIME_LIMIT;
 use tachometer_query::Settings;

@@ -6,6 +6,7 @@ use super::write::{number, written};
 use super::{Api, Data, Failure, Form, times};
 use crate::json::raw;
 use serde_json::{Value, json};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Exemplar, Kind};
 use tachometer_export::escape::hex;
 use tachometer_query::syntax::Inspect;

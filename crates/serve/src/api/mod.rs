@@ -73,6 +73,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bundle;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_engine::{Engine, Error};
 use tachometer_query::current::{self, warn};

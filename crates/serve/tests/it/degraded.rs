@@ -7,6 +7,7 @@ use tachometer::serve::Responder;
 use tachometer::{Budget, History, Listener, ManualClock, Registry};
 use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::resources::Room;
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::{by_hand, by_hand_with, own_process};
 
 fn json(responder: &Responder, path: &str) -> Value {

@@ -5,6 +5,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::{Engine, Health, Listener, ManualClock, Registry, Snapshot};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
 use test_support::http::client::{Answer, get};
 use test_support::loopback::{wait, wait_until};

@@ -5,6 +5,7 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::limits::MAX_ENDED_SUMS;
 use tachometer::serve::Responder;
 use tachometer::{Counter, Engine, Family, Histogram, Listener, ManualClock, Registry, Unit};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::{by_hand, by_hand_with};
 

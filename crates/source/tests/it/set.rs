@@ -10,6 +10,7 @@ use tachometer::source::{
     Samples, SourceError, SummaryValue, from_fn,
 };
 use tachometer::{HistogramSnapshot, Moment, Value};
+use tachometer_engine::runtime::EngineExt as _;
 
 /// A source that gives what it was given last; `Err` as long as that is nothing.
 pub(crate) fn fed(

@@ -269,6 +269,7 @@ fn cut(mut text: String) -> String {
 mod tests {
     use super::*;
     use crate::artifact::Run;
+    use tachometer_engine::columns::SnapshotExt as _;
 
     fn state() -> Contents {
         Contents::new("n".into(), "id".into(), Some(u64::MAX), Moment::default())

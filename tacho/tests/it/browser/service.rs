@@ -3,6 +3,7 @@
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Registry};
 use tachometer_engine::diagnostics::{Level, Part};
+use tachometer_engine::runtime::EngineExt as _;
 
 use crate::browser::driver::Browser;
 use crate::browser::take_picture;

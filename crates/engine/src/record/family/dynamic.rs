@@ -443,14 +443,17 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
         let (offset, value) = (members.scale.slot(0), members.scale.value(duration));
         self.apply_to(members, |slot| Update::Record { slot: slot + offset, value, n: 1 });
     }
+}
 
-    /// Records a duration with an exemplar.
-    #[doc(hidden)]
-    pub fn record_duration_with_exemplar(self, duration: Duration, trace: [u8; 16], span: [u8; 8]) {
-        let Some(members) = self.family.members_for_record() else { return };
-        let traced = Traced::new(members.scale.value(duration), trace, span);
-        self.apply_to(members, |slot| Update::Traced { slot: members.scale.slot(slot), traced });
-    }
+/// Records a duration in a series of a family, with the IDs of a trace and a span as its exemplar.
+pub fn record_duration_with_exemplar<const N: usize>(
+    series: Lookup<'_, Histogram, N>,
+    duration: Duration,
+    (trace, span): ([u8; 16], [u8; 8]),
+) {
+    let Some(members) = series.family.members_for_record() else { return };
+    let traced = Traced::new(members.scale.value(duration), trace, span);
+    series.apply_to(members, |slot| Update::Traced { slot: members.scale.slot(slot), traced });
 }
 
 impl<const N: usize> Lookup<'_, Gauge, N> {

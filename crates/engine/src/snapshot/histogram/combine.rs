@@ -1,6 +1,7 @@
 //! Adding and subtracting histograms, and when two of them can be combined.
 
 use super::HistogramSnapshot;
+use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Error, Unit};
 use std::sync::Arc;
 

@@ -6,12 +6,8 @@ use crate::registry::durations::saturate;
 use tachometer_kernel::histogram::{Counts, Extremes};
 
 impl HistogramSnapshot {
-    /// This histogram in `unit`; `None` unless it has whole units and `unit` has billionths of them.
-    ///
-    /// Count, sum, minimum and maximum stay exact. A bucket always moves to the same bucket, so a converted snapshot can be subtracted
-    /// from a later one of the same series.
-    #[doc(hidden)]
-    pub fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot> {
+    /// See [`HistogramExt::to_billionths`](super::HistogramExt::to_billionths).
+    pub(super) fn scaled_to(&self, unit: Unit) -> Option<HistogramSnapshot> {
         if !matches!(
             (self.unit, unit),
             (Unit::None | Unit::Seconds, Unit::Nanoseconds) | (Unit::None, Unit::Billionths)

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 use tachometer::{Counter, Engine, Family, Gauge, Histogram, Registry, Snapshot, Value, group};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
 use test_support::causality::SetOnDrop;
 use test_support::loopback::NEVER;

@@ -3,6 +3,7 @@
 use crate::log::stand::{Folder, Life, builder, flush, points, seconds, segments};
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{PATIENCE, wait_until};
 use test_support::process::{limit_files, own_process};
 use test_support::random::Random;
