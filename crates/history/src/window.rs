@@ -1,6 +1,7 @@
 //! What a program reads of the history: the series of one metric within a span of time.
 
-use crate::reading::{Cell, Reading, Rows};
+use crate::column::Origin;
+use crate::reading::{Cell, Reading, Rows, Stretch};
 use crate::store::axis::since_1970;
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,8 +130,34 @@ impl Window {
         self.series().try_fold(0u64, |sum, series| {
             series.check("counter", |kind| kind == Kind::Counter)?;
             let factor = self.of.unit.divisor() / series.definition().unit.divisor();
-            Ok(sum.wrapping_add(series.0.increase(after).saturating_mul(factor)))
+            let own = series.0.increase(after).saturating_mul(factor);
+            Ok(sum.wrapping_add(own).wrapping_add(self.increase_at_move(series.0, after)))
         })
+    }
+
+    /// What a counter gained in the row in which it left `whole` for a series of a finer unit. Neither series has that on its own.
+    fn increase_at_move(&self, whole: &Reading, after: i64) -> u64 {
+        let factor = self.of.unit.divisor() / whole.key.definition.unit.divisor();
+        let is_finer = |other: &&Reading| {
+            other.key.definition.unit == self.of.unit && other.key.labels == whole.key.labels
+        };
+        let finer = (factor > 1).then(|| self.series.iter().find(is_finer)).flatten();
+        let Some(finer) = finer else { return 0 };
+        let mut had = Vec::new();
+        whole.scalars(|_, value| had.push(value));
+        let (mut row, mut gained) = (0usize, 0u64);
+        finer.scalars(|time, value| {
+            // A coarser tier can have both series in one row.
+            let before = had[row].or(had[row.saturating_sub(1)]).filter(|_| time > after);
+            let starts = |one: &Stretch<_>| one.origin == Origin::Unknown;
+            if let Some((before, value)) = before.zip(value)
+                && finer.stretches(time - 1, time).first().is_some_and(starts)
+            {
+                gained = gained.wrapping_add(value.saturating_sub(before.saturating_mul(factor)));
+            }
+            row += 1;
+        });
+        gained
     }
 
     /// Returns the counter's increase per second between the [`Window::bounds`], or 0 if no time

@@ -177,6 +177,23 @@ fn a_counter_that_gets_a_fraction_is_not_counted_again() {
 }
 
 #[test]
+fn a_window_has_the_increment_that_brings_the_first_fraction() {
+    // After an hour, only the coarser tier has it.
+    for seconds in [5, 3_600] {
+        let host = Host::new();
+        let history = host.history();
+        let work = host.registry.metric("work_total", "Work.").float_counter().unwrap();
+        for amount in [2.0, 3.0, 0.5, 1.25] {
+            host.run(2);
+            work.add(amount);
+        }
+        host.run(seconds);
+        let window = history.window("work_total", &[], Duration::from_secs(7_200)).unwrap();
+        assert_eq!(window.increase().unwrap(), 6_750_000_000, "after {seconds} s");
+    }
+}
+
+#[test]
 fn a_window_adds_whole_units_and_billionths_in_one_unit() {
     let host = Host::new();
     let history = host.history();
