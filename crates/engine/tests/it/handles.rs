@@ -266,6 +266,11 @@ fn check_estimate(estimate: u64, calls: u64, deviation: f64, what: &str) {
 
 #[test]
 fn sampled_timers_count_without_bias() {
+    // A slot that another test has sampled in would give the first sample that test's weight.
+    own_process(check_sampled_counts);
+}
+
+fn check_sampled_counts() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let warm = registry.counter("warm_total", "First records of threads.").unwrap();
