@@ -252,9 +252,11 @@ impl Condition {
         self.report(None, what, None);
     }
 
-    /// Reports that a [raised](Condition::raise) problem is over. Does nothing if there is none.
+    /// Reports that a [raised](Condition::raise) problem is over, and cancels a [delayed](Condition::raise_after) one.
+    /// Does nothing if there is none.
     pub fn clear(&self) {
         self.change(|entry, lines| {
+            entry.pending = None;
             if let Some(active) = &mut entry.active {
                 let now = self.list.clock.elapsed();
                 active.until.get_or_insert(now.saturating_add(entry.hold));

@@ -221,7 +221,9 @@ fn prepare(
     let notices = Way::Notices(pace.pending);
     match kind {
         Kind::Log(log) => Ok((notices, vec![endpoint("log", Box::new(log))?])),
-        Kind::Callback(call) => Ok((notices, vec![endpoint("callback", Box::new(call))?])),
+        Kind::Callback(call) => {
+            Ok((notices, vec![endpoint("callback", Box::new(call.watched(name, engine)))?]))
+        }
         Kind::Alertmanager(handler) => {
             let (mut endpoints, mut origins) = (Vec::new(), Vec::new());
             for url in handler.endpoints()? {

@@ -6,6 +6,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Notifier, Webhook};
 use tachometer::rules::AlertState::{Firing, Resolved};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::{PATIENCE, free_address, nobody, wait_until};
 use test_support::process::{thread_id, wait_until_blocked};
 use test_support::push::fake::{Fake, say};
@@ -337,4 +338,22 @@ fn a_callback_may_end_its_own_notifier() {
     *slot.lock().unwrap() = Some(notifier.clone());
     node.step(&notifier, &["a"]);
     assert_eq!(is_done.recv_timeout(PATIENCE), Ok(1));
+}
+
+#[test]
+fn a_blocked_callback_degrades_monitoring() {
+    let mut node = node();
+    node.engine =
+        tachometer::Engine::builder().registry(&tachometer::Registry::new()).start().unwrap();
+    let (release, released) = mpsc::channel::<()>();
+    let callback = Callback::new(move |_| _ = released.recv());
+    let notifier = node.notifier().handler("pager", callback).start().unwrap();
+    node.step(&notifier, &["a"]);
+    let reported = || {
+        let all = node.engine.handle().degradations();
+        all.iter().any(|one| one.what.starts_with("handler \"pager\" does not receive alerts"))
+    };
+    wait_until("the callback to be reported", reported);
+    drop(release);
+    wait_until("the report to end", || !reported());
 }
