@@ -7,6 +7,7 @@
 //!   values. [`Distributions`] records summaries.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice finds the same series.
 
+pub use crate::aggregate::losses::ADAPTER_REFUSALS;
 pub use crate::record::builder::register_slot;
 pub use crate::record::family::dynamic::record_duration_with_exemplar;
 pub use crate::record::float::bounds::Bounds;

@@ -11,7 +11,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::adapter::{
-    HeldSlot, attached, configured_family_limit, register_slot, unbind,
+    ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, register_slot, unbind,
 };
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::limits::{
@@ -153,7 +153,7 @@ impl Names {
     pub(crate) fn new(registry: &Registry, facade: &str) -> Result<Names, Error> {
         let refused = |reason: &str| {
             let help = "Metrics or updates that an adapter could not record unchanged, by reason.";
-            let metric = registry.metric("tachometer_facade_refused_total", help);
+            let metric = registry.metric(ADAPTER_REFUSALS, help);
             metric.label("facade", facade).label("reason", reason).counter()
         };
         let refused = Refused {

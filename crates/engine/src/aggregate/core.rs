@@ -280,7 +280,7 @@ impl Core {
         let last = self.publisher.latest();
         let Generation { snapshot, cut, panics } = making.generations.next(&*self.clock, &last);
         self.publisher.publish(snapshot.clone());
-        making.losses.check(&snapshot, self.interval, panics);
+        making.losses.check(&snapshot, &last, self.interval, panics);
         let panics = panics + self.subscribers.show(&snapshot);
         drop(last);
         making.generations.release_old_counts();

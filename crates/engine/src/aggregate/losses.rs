@@ -3,12 +3,16 @@
 use crate::budget::processor;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::registry::REJECTED_RECORDS;
+use crate::snapshot::SnapshotExt as _;
 use crate::tell::Level;
 use crate::{Snapshot, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::{Statistic, statistic};
+
+/// The counter of what adapters could not record unchanged, with the labels `facade` and `reason`. Monitoring is degraded while it rises.
+pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
 /// A snapshot with more series than this is searched for full families at most once per [`SEARCH_PERIOD`].
 const SMALL_SNAPSHOT: usize = 10_000;
@@ -20,6 +24,7 @@ pub(super) struct Losses {
     rejected: Condition,
     throttled: Condition,
     panics: Condition,
+    adapters: Condition,
     records: (Watched, Condition),
     exemplars: (Watched, Condition),
     families: FullFamilies,
@@ -48,6 +53,7 @@ impl Losses {
             rejected: condition("metric registrations are no longer refused"),
             throttled: condition("monitoring is within its CPU budget again"),
             panics: condition("metric callbacks no longer panic"),
+            adapters: condition("adapters record all updates again"),
             records: (
                 Watched::new(Statistic::LostRecords),
                 condition("histogram observations are no longer lost"),
@@ -67,8 +73,14 @@ impl Losses {
         }
     }
 
-    /// Checks the limits after `snapshot`, for which `panics` callbacks panicked.
-    pub(super) fn check(&mut self, snapshot: &Snapshot, interval: Duration, panics: u64) {
+    /// Checks the limits after `snapshot`, which follows `last` and for which `panics` callbacks panicked.
+    pub(super) fn check(
+        &mut self,
+        snapshot: &Snapshot,
+        last: &Snapshot,
+        interval: Duration,
+        panics: u64,
+    ) {
         match snapshot.held_up(interval) {
             Some(what) => self.stragglers.raise(Level::Warn, what),
             None => self.stragglers.clear(),
@@ -99,8 +111,27 @@ impl Losses {
                         tachometer_dropped_exemplars_total";
             self.exemplars.1.occurred(Level::Warn, what);
         }
+        if let Some(what) = adapter_refusal(snapshot, last) {
+            self.adapters.occurred(Level::Warn, what);
+        }
         self.families.check(snapshot);
     }
+}
+
+/// Describes what an adapter has refused since the `last` snapshot, if anything.
+fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
+    let count = |value| if let Some(Value::Counter(count)) = value { count } else { 0 };
+    let mut all = snapshot.select(ADAPTER_REFUSALS, &[]);
+    let risen = all.find(|series| count(Some(series.value)) > count(last.same(series)))?;
+    let what = match risen.label("reason")? {
+        "limit" => {
+            "has reached a metric's limit, so further series are dropped or merged into \
+             overflow=\"true\"; raise the `family_limit` setting or the adapter's own `limit`"
+        }
+        "conflict" => "drops the updates of a metric whose name has another type or definition",
+        _ => "drops values that their metric cannot hold, such as NaN or a negative duration",
+    };
+    Some(format!("the `{}` adapter {what}; see {ADAPTER_REFUSALS}", risen.label("facade")?))
 }
 
 /// Finds the families of this engine whose overflow series receive updates.

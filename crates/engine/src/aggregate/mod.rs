@@ -7,7 +7,7 @@ pub(crate) mod engine;
 pub(crate) mod generation;
 pub(crate) mod handle;
 mod histograms;
-mod losses;
+pub(crate) mod losses;
 pub(crate) mod own;
 mod paired;
 pub(crate) mod pulse;

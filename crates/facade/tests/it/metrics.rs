@@ -2,7 +2,9 @@
 
 use metrics::{Unit, counter, describe_counter, describe_histogram, gauge, histogram};
 use tachometer::facade::metrics::Recorder;
-use tachometer::{Precision, Registry, RegistrySettings, limits::MAX_LABEL_VALUE_BYTES};
+use tachometer::limits::{DEGRADATION_QUIET, MAX_LABEL_VALUE_BYTES};
+use tachometer::{ManualClock, Precision, Registry, RegistrySettings};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::own_process;
 use test_support::page::{parse, value};
 use test_support::{by_hand, page_of};
@@ -239,5 +241,32 @@ fn histograms_are_as_precise_as_the_registry_says() {
         assert!((values.quantile(0.5).unwrap() / 1_000_000_000).abs_diff(2_500) < 200);
         let beside = now.histogram("beside").unwrap();
         assert_eq!((beside.count(), beside.sum()), (5_000, 35_000));
+    }
+}
+
+#[test]
+fn refused_updates_degrade_monitoring() {
+    let cases: [(fn(), &str); 3] = [
+        (|| counter!("jobs_total", "kind" => "b").increment(1), "has reached a metric's limit"),
+        (|| gauge!("jobs_total").set(1.0), "drops the updates of a metric"),
+        (|| histogram!("wait_seconds").record(f64::NAN), "drops values"),
+    ];
+    for (refused, expected) in cases {
+        let (registry, recorder) = recorder();
+        let (recorder, clock) = (recorder.limit(1), ManualClock::at(std::time::Duration::ZERO));
+        let engine = test_support::by_hand_with(&registry, &clock);
+        let problems = || {
+            engine.refresh();
+            let all = engine.handle().degradations().into_iter().map(|one| one.what);
+            all.filter(|what| what.starts_with("the `metrics` adapter")).collect::<Vec<_>>()
+        };
+        metrics::with_local_recorder(&recorder, || {
+            counter!("jobs_total", "kind" => "a").increment(1)
+        });
+        assert_eq!(problems(), [""; 0]);
+        metrics::with_local_recorder(&recorder, refused);
+        assert!(problems()[0].contains(expected), "{:?}", problems());
+        clock.advance(DEGRADATION_QUIET);
+        assert_eq!(problems(), [""; 0]);
     }
 }
