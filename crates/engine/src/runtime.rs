@@ -9,5 +9,5 @@ pub use crate::aggregate::own::{declarations as own_declarations, in_scope, regi
 pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::time::{SystemClock, unix_now};
-pub use crate::registry::{registry_age, registry_id};
+pub use crate::registry::{is_registered, registry_age, registry_id};
 pub use crate::thread::OwnThread;

@@ -1,8 +1,8 @@
 //! The history, the rules that read it, and the notifications that they send.
 
+use crate::bundles::{BundleRules, registrations};
 use crate::error::{StartError, of};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
@@ -71,18 +71,21 @@ impl Alerting {
         let builder = observers.into_iter().fold(builder, |builder, one| builder.observer(one));
         // The bundles' rules must be there from the start, or their alerts in the state file would not be restored.
         let registry = engine.registry();
-        let (count, of_bundles) =
-            if follows_bundles { bundle_rules(registry) } else { (0, Vec::new()) };
+        let mut bundle_rules = BundleRules::new(engine);
+        let (seen, of_bundles) = match follows_bundles {
+            true => (registrations(registry), bundle_rules.files(registry)),
+            false => Default::default(),
+        };
         let rules = builder.files(of_bundles).start(engine, &history).map_err(of("rules"))?;
         let rules = Arc::new(rules);
         let bundles = watches_bundles.then(|| {
             let (registry, rules) = (registry.clone(), rules.clone());
             let mode = match follows_bundles {
-                true => Mode::Evaluate(files),
+                true => Mode::Evaluate(files, bundle_rules),
                 false => Mode::Report(BTreeSet::new()),
             };
             let watch = Arc::new(BundleWatch {
-                count: AtomicUsize::new(count),
+                seen: Mutex::new(seen),
                 is_manual: engine.handle().is_by_hand(),
                 reload: Arc::new(Reload { registry, rules, mode: Mutex::new(mode) }),
             });
@@ -110,22 +113,11 @@ fn notifier(
     builder.map(|builder| builder.start().map(Arc::new)).transpose()
 }
 
-/// The number of bundles in `registry`, and their rules. A bundle with an invalid rule is skipped with a warning.
-fn bundle_rules(registry: &Registry) -> (usize, Vec<RuleFile>) {
-    let bundles = registry.bundles();
-    let files = bundles.iter().filter_map(|bundle| {
-        let id = bundle.id();
-        let warn =
-            |error| tell(Level::Warn, format_args!("the rules of {id} are not evaluated: {error}"));
-        RuleFile::of_bundles(&format!("{id}.yml"), [&**bundle]).map_err(warn).ok()
-    });
-    (bundles.len(), files.filter(|file| !file.groups().is_empty()).collect())
-}
-
-/// Runs a [`Reload`] when the registry gains a bundle.
+/// Runs a [`Reload`] when the registry gains a bundle, or the last copy of one is unregistered.
 #[derive(Debug)]
 struct BundleWatch {
-    count: AtomicUsize,
+    /// The [`registrations`] at the last snapshot.
+    seen: Mutex<Vec<bool>>,
     is_manual: bool,
     reload: Arc<Reload>,
 }
@@ -142,7 +134,7 @@ struct Reload {
 #[derive(Debug)]
 enum Mode {
     /// They are evaluated together with these rules of the application.
-    Evaluate(Vec<RuleFile>),
+    Evaluate(Vec<RuleFile>, BundleRules),
     /// Configured rules replace them, which is logged once per bundle. Holds the IDs already seen.
     Report(BTreeSet<String>),
 }
@@ -153,8 +145,8 @@ const BUILT_IN: [&str; 2] = ["process_", "tachometer_"];
 impl Reload {
     fn run(&self) {
         match &mut *self.mode.lock().unwrap_or_else(PoisonError::into_inner) {
-            Mode::Evaluate(files) => {
-                self.rules.replace(files.iter().cloned().chain(bundle_rules(&self.registry).1));
+            Mode::Evaluate(files, bundles) => {
+                self.rules.replace(files.iter().cloned().chain(bundles.files(&self.registry)));
             }
             Mode::Report(seen) => {
                 let bundles = self.registry.bundles();
@@ -187,8 +179,9 @@ impl Reload {
 
 impl Subscriber for BundleWatch {
     fn published(&self, _: &Snapshot) {
-        let count = self.reload.registry.bundles().len();
-        if self.count.swap(count, Ordering::Relaxed) == count {
+        let now = registrations(&self.reload.registry);
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::replace(&mut *seen, now) == *seen {
             return;
         }
         // A reload waits for the evaluation in progress, which must not delay the aggregator.

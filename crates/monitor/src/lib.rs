@@ -5,6 +5,7 @@
 
 mod alerting;
 mod builder;
+mod bundles;
 mod error;
 mod monitor;
 

@@ -164,6 +164,12 @@ impl Registry {
     }
 }
 
+/// Returns `true` if `registry` has a metric of this name, even if that is a family without series.
+pub fn is_registered(registry: &Registry, name: &str) -> bool {
+    let _setup = locks::setup();
+    registry.inner.lock().families.contains_key(name)
+}
+
 /// Returns the time since `registry` was created. None of its own series has counted for longer.
 pub fn registry_age(registry: &Registry) -> std::time::Duration {
     registry.inner.created.0.elapsed()

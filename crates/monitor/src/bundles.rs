@@ -1,0 +1,55 @@
+//! The rules of a registry's bundles.
+
+use std::collections::BTreeMap;
+use tachometer_engine::declare::Bundle;
+use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::runtime::{EngineExt as _, EngineHandle, is_registered};
+use tachometer_engine::{Engine, Registry};
+use tachometer_rules::RuleFile;
+
+/// Converts bundles to rule files, and reports those whose rules are invalid.
+#[derive(Debug)]
+pub(crate) struct BundleRules {
+    engine: EngineHandle,
+    /// By bundle ID.
+    invalid: BTreeMap<String, Condition>,
+}
+
+impl BundleRules {
+    pub(crate) fn new(engine: &Engine) -> BundleRules {
+        BundleRules { engine: engine.handle(), invalid: BTreeMap::new() }
+    }
+
+    /// Returns the rules of the bundles in `registry`.
+    ///
+    /// The series of an unregistered bundle are absent on purpose, so its alerts on their absence are left out.
+    pub(crate) fn files(&mut self, registry: &Registry) -> Vec<RuleFile> {
+        let bundles = registry.bundles();
+        let files = bundles.iter().filter_map(|bundle| match has_metrics(registry, bundle) {
+            true => self.file(bundle),
+            false => self.file(&Bundle::clone(bundle).where_present()),
+        });
+        files.filter(|file| !file.groups().is_empty()).collect()
+    }
+
+    fn file(&mut self, bundle: &Bundle) -> Option<RuleFile> {
+        let id = bundle.id();
+        let report = |error| {
+            let new = || self.engine.condition(Part::Rules, format!("the rules of {id} are valid"));
+            let what = format!("the rules of {id} are not evaluated: {error}");
+            self.invalid.entry(id.clone()).or_insert_with(new).raise(Level::Warn, what);
+        };
+        let file = RuleFile::of_bundles(&format!("{id}.yml"), [bundle]).map_err(report).ok()?;
+        self.invalid.get(&id).into_iter().for_each(Condition::clear);
+        Some(file)
+    }
+}
+
+/// For each bundle that `registry` has ever had, whether it is still registered. The rules change only when this does.
+pub(crate) fn registrations(registry: &Registry) -> Vec<bool> {
+    registry.bundles().iter().map(|bundle| has_metrics(registry, bundle)).collect()
+}
+
+fn has_metrics(registry: &Registry, bundle: &Bundle) -> bool {
+    bundle.series().iter().any(|series| is_registered(registry, series.full_name()))
+}
