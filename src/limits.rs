@@ -32,6 +32,7 @@
 //! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |
 //! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 10% slower would take days. | `tachometer_clock_off_seconds` |
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
+//! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Each checkpoint covers twice the time, so the ages and sizes of entries are less exact. | – |
 //!
 //! # Budgets and configuration
@@ -108,7 +109,7 @@
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
 //! | [`MAX_PUSH_TARGETS`] per pusher | The pusher does not start. | An error |
-//! | [`MAX_PUSH_GONE_SERIES`] series removed while a target is unavailable | The final values of further series are not sent. | `tachometer_push_dropped_total{reason="gone"}` |
+//! | [`MAX_PUSH_GONE_SERIES`] series removed between two deliveries to a target, or as many as the largest snapshot had | The final values of further series are not sent. | `tachometer_push_dropped_total{reason="gone"}` |
 //! | [`DEFAULT_PUSH_SPOOL_ENTRIES`] or [`DEFAULT_PUSH_SPOOL_BYTES`] per spool, at most [`MAX_PUSH_SPOOL_BYTES`] | The oldest payload is dropped. | `tachometer_push_dropped_total{reason="full"}` |
 //! | A payload is larger than its spool | The payload is dropped. | `tachometer_push_dropped_total{reason="too_large"}` |
 //! | [`DEFAULT_PUSH_TIME_LIMIT`] per attempt | The attempt is retried after a backoff of [`DEFAULT_PUSH_RETRY_FIRST`] to [`DEFAULT_PUSH_RETRY_LONGEST`]. | `tachometer_push_failures_total{reason="timeout"}` |
@@ -184,6 +185,7 @@
 //! | [`MAX_NOTIFY_BATCH`] alerts per request to Alertmanager | The rest goes into further requests. | – |
 //! | [`MAX_WEBHOOK_ALERTS`] per webhook message | Changed alerts go into further messages. Unchanged ones are omitted and counted. | The message's `truncatedAlerts` |
 //! | [`DEFAULT_NOTIFY_TIME_LIMIT`] per attempt | The attempt is retried after a backoff of [`DEFAULT_NOTIFY_RETRY_FIRST`] to [`DEFAULT_NOTIFY_RETRY_LONGEST`]. | `tachometer_notify_failures_total{reason="timeout"}` |
+//! | [`DEFAULT_NOTIFY_TIME_LIMIT`] for a call of a callback | The call continues, and further notifications wait for it. | Health, the log |
 //! | [`MAX_NOTIFY_RETRY_AFTER`] requested by a server | The backoff is capped at the limit. | `tachometer_notify_failures_total{reason="status"}` |
 //! | [`MAX_NOTIFY_MESSAGE_BYTES`] of a server's error message | The message is truncated. The status decides the outcome. | – |
 //! | [`MAX_NOTIFY_LINE_BYTES`] per log line | Further labels and annotations are omitted, and the line ends with `cut=true`. | The line |

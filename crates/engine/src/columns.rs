@@ -22,6 +22,6 @@ pub use crate::snapshot::hdr_v2;
 pub use crate::snapshot::histogram::parts::octaves_of;
 pub use crate::snapshot::histogram::parts::{HistogramCells, Parts, Sums, ends, most_ordinals};
 pub use crate::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
-pub use crate::snapshot::outgoing::{Gone, Outgoing};
+pub use crate::snapshot::outgoing::{Gone, Outgoing, SentScalars};
 pub use crate::snapshot::sums::{LabelSums, SumOver};
 pub use tachometer_kernel::histogram::{Cells, Extremes};

@@ -6,7 +6,7 @@
 
 pub use crate::collected::{Collected, CollectedFamily, CollectedValue};
 pub use crate::page::{
-    Page, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned, exchange, exchange_scraped,
+    Baseline, Page, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned, exchange, exchange_scraped,
 };
 pub use crate::record::float::publish::Publisher;
 pub use crate::registry::outside::{

@@ -1,7 +1,7 @@
 //! The values of series that were read from other programs. The registry's side is in [`crate::registry::outside`].
 
 use crate::registry::outside::{Foreign, Newcomer, Place, Placed};
-use crate::{Error, HistogramSnapshot, Registry};
+use crate::{Error, HistogramSnapshot, Kind, Registry};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,6 +30,42 @@ pub struct Values {
     pub scalars: Vec<f64>,
     /// The histograms, each with its version.
     pub histograms: Vec<Versioned>,
+}
+
+/// The last value of a counter or histogram before its series was interrupted, for example by a failed scrape.
+///
+/// The series that resumes it includes this value, so a reader that has already counted the value must subtract it.
+#[derive(Clone, Debug)]
+pub enum Baseline {
+    /// The value of a counter, in the exported unit.
+    Count(f64),
+    /// The contents of a histogram.
+    Histogram(Arc<HistogramSnapshot>),
+}
+
+impl Values {
+    /// Whether the value at `place` can have grown from `baseline`. Otherwise, the series was reset in between.
+    pub(crate) fn continues(&self, place: Place, baseline: &Baseline) -> bool {
+        match (place, baseline) {
+            (Place::Scalar(at), Baseline::Count(then)) => self.scalars[at] >= *then,
+            (Place::Histogram(at), Baseline::Histogram(then)) => {
+                let now = &self.histograms[at].histogram;
+                (now.precision(), now.unit()) == (then.precision(), then.unit())
+                    && now.count() >= then.count()
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the value at `place` as a baseline, or `None` if series of this `kind` do not accumulate.
+    pub fn baseline(&self, kind: Kind, place: Place) -> Option<Baseline> {
+        match place {
+            Place::Scalar(at) => (kind == Kind::Counter).then(|| Baseline::Count(self.scalars[at])),
+            Place::Histogram(at) => {
+                Some(Baseline::Histogram(self.histograms[at].histogram.clone()))
+            }
+        }
+    }
 }
 
 /// A histogram with a version number that is unique across all states of all histograms.

@@ -19,7 +19,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{Gone, Outgoing};
+use tachometer_engine::columns::{Gone, Outgoing, SentScalars};
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 use tachometer_net::retry::{Backoff, retry_after};
@@ -40,6 +40,10 @@ pub(super) struct Lane {
     outgoing: Outgoing,
     /// What went and is to be in the next payloads.
     gone: Gone,
+    /// The limit of `gone`, which grows with the snapshots.
+    gone_limit: usize,
+    /// The values of the last snapshot that was prepared, unless a payload was lost since.
+    sent: SentScalars,
     /// What went and is in payloads that wait for an answer: by page, where one replaces another.
     said: VecDeque<Gone>,
     /// Whether the last snapshot that was prepared left a series for the next one.
@@ -84,6 +88,8 @@ impl Lane {
             last: None,
             outgoing,
             gone: Gone::default(),
+            gone_limit: MAX_PUSH_GONE_SERIES,
+            sent: SentScalars::default(),
             said: VecDeque::new(),
             owes_series: false,
             prepared,
@@ -154,7 +160,8 @@ impl Lane {
     }
 
     fn offer(&mut self, (snapshot, gone): (Arc<Snapshot>, Gone)) {
-        self.gone.join(gone, MAX_PUSH_GONE_SERIES);
+        self.gone_limit = self.gone_limit.max(snapshot.len()).max(gone.required_limit());
+        self.gone.join(gone, self.gone_limit);
         let left_out = std::mem::take(&mut self.gone.left_out);
         (0..left_out).for_each(|_| self.drop_counted(Loss::Gone));
         if snapshot.generation() <= self.prepared && !self.owes_series {
@@ -175,7 +182,9 @@ impl Lane {
         let stay = usize::from(replaces && self.spool.is_sending_own());
         let given_way = self.said.split_off(stay.min(self.said.len()));
         given_way.into_iter().rev().filter(|_| replaces).for_each(|said| self.say_again(said));
-        let (gone, end) = (std::mem::take(&mut self.gone), self.last.is_some());
+        let (mut gone, end) = (std::mem::take(&mut self.gone), self.last.is_some());
+        gone.omit_sent(&self.sent);
+        self.sent.set(snapshot);
         let (snapshot, owes_series) = self.outgoing.of(snapshot, &gone, end);
         self.owes_series = owes_series;
         // Other protocols say it once, with the time of this snapshot.
@@ -275,6 +284,7 @@ impl Lane {
     fn give_up(&mut self, part: Option<Part>, why: Loss) {
         self.drop_counted(why);
         let Some(part) = part else { return };
+        self.sent = SentScalars::default();
         // Of what did arrive, the next one has no more.
         let lost = self.said.pop_front().unwrap_or_default();
         self.say_again(lost);
@@ -287,7 +297,7 @@ impl Lane {
     /// The next payloads have what was `said`, before what went since.
     fn say_again(&mut self, said: Gone) {
         let since = std::mem::replace(&mut self.gone, said);
-        self.gone.join(since, MAX_PUSH_GONE_SERIES);
+        self.gone.join(since, self.gone_limit);
     }
 
     fn drop_counted(&mut self, why: Loss) {

@@ -24,11 +24,13 @@ pub(super) struct Handover {
 pub(super) struct Seen {
     latest: Arc<Snapshot>,
     gone: Vec<Gone>,
+    /// The limit of each [`Gone`]. It grows with the snapshots, so that all series can end at once.
+    limit: usize,
 }
 
 impl Seen {
     pub(super) fn of(targets: usize, latest: Arc<Snapshot>) -> Seen {
-        Seen { latest, gone: vec![Gone::default(); targets] }
+        Seen { latest, gone: vec![Gone::default(); targets], limit: MAX_PUSH_GONE_SERIES }
     }
 }
 
@@ -39,16 +41,17 @@ impl Handover {
 
     /// Takes in a snapshot, unless that was done before.
     pub(super) fn see(&self, now: Arc<Snapshot>) {
-        let Seen { latest, gone } = &mut *self.seen();
+        let Seen { latest, gone, limit } = &mut *self.seen();
         if now.generation() > latest.generation() {
-            gone.iter_mut().for_each(|gone| gone.add(latest, &now, MAX_PUSH_GONE_SERIES));
+            *limit = latest.len().max(*limit);
+            gone.iter_mut().for_each(|gone| gone.add(latest, &now, *limit));
             *latest = now;
         }
     }
 
     /// The latest snapshot, and what went since this was last called for the target.
     fn take(&self, target: usize) -> (Arc<Snapshot>, Gone) {
-        let Seen { latest, gone } = &mut *self.seen();
+        let Seen { latest, gone, .. } = &mut *self.seen();
         (latest.clone(), std::mem::take(&mut gone[target]))
     }
 }

@@ -6,7 +6,7 @@ use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
 use std::sync::{Mutex, PoisonError};
 use tachometer_engine::Registry;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 
 /// Includes the metrics of another library in each snapshot of `registry`.
@@ -41,31 +41,35 @@ use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 ///
 /// Exemplars and timestamps are left out. So is a series that is already in the registry, and a
 /// metric that cannot be parsed. If `encode` fails, the snapshot has none of its series. These
-/// three cases log a warning the first time.
+/// three cases degrade monitoring, so they are logged and shown in health.
 pub fn include<E: Display>(
     registry: &Registry,
     mut encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
 ) {
-    let (publisher, mut has_warned) = (Publisher::new(registry), false);
+    let publisher = Publisher::new(registry);
+    let recovery = "an included registry can be read again";
+    let condition = registry_condition(registry, Part::Source, recovery);
     let mut page = String::new();
     let update = Mutex::new(move || {
         page.clear();
-        let samples = encode(&mut page).map_err(|error| error.to_string());
-        let (families, problem) = match samples.and_then(|()| parse(&page)) {
+        let encoded = encode(&mut page).map_err(|error| error.to_string());
+        let problem = match encoded.and_then(|()| parse(&page)) {
             Ok(samples) => {
                 let malformed = samples.malformed().next().map(ToString::to_string);
-                (samples.families.into_iter().map(family).collect(), malformed)
+                publisher.publish(&samples.families.into_iter().map(family).collect::<Vec<_>>());
+                malformed
             }
-            Err(error) => (Vec::new(), Some(error)),
+            Err(error) => {
+                publisher.interrupt();
+                Some(error)
+            }
         };
-        publisher.publish(&families);
-        if let Some(problem) = problem
-            && !std::mem::replace(&mut has_warned, true)
-        {
-            tell(
-                Level::Warn,
-                format_args!("series of an included registry are left out: {problem}"),
-            );
+        match problem {
+            Some(problem) => {
+                let what = format!("series of an included registry are left out: {problem}");
+                condition.raise(Level::Warn, what);
+            }
+            None => condition.clear(),
         }
     });
     registry.before_snapshots(move || update.lock().unwrap_or_else(PoisonError::into_inner)());

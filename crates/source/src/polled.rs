@@ -202,6 +202,7 @@ impl PolledSource {
             let end = good.elapsed.saturating_add(self.settings.stale());
             if now > end {
                 standing.status.stale = true;
+                standing.shown.iter_mut().for_each(Shown::keep_baselines);
                 standing.shown.iter_mut().for_each(Shown::end);
                 found.ended = true;
             } else {
@@ -272,6 +273,7 @@ impl Standing {
         let ends = settings.stale_after.is_none();
         let shown = if ends { &mut self.shown } else { &mut self.separate_up };
         if let Some(shown) = shown {
+            shown.keep_baselines();
             shown.update(asked.unix, &Samples::new(), settings.up_metric.then_some(false));
         }
         ends && !std::mem::replace(&mut self.status.stale, true)
@@ -290,6 +292,7 @@ impl Standing {
         }
         let update = |shown: &mut Shown| shown.update(asked.unix, samples, up);
         let mut left_out = self.shown.as_mut().map_or_else(LeftOut::default, update);
+        self.shown.iter_mut().for_each(Shown::drop_baselines);
         let long = || "a name or label is too long, or there are too many labels".to_owned();
         left_out.add(Why::Invalid, oversized, long);
         for error in samples.malformed() {

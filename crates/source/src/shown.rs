@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::external::{
-    Newcomer, Page, Place, Placed, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned,
+    Baseline, Newcomer, Page, Place, Placed, SCRAPE_TIME, SCRAPE_TIME_SOURCE, Values, Versioned,
     exchange_scraped, needs_scrape_times,
 };
 use tachometer_engine::naming::canonical_bound;
@@ -58,6 +58,8 @@ pub(super) struct Shown {
     added: Vec<(String, String)>,
     page: Arc<Page>,
     series: HashMap<Box<str>, Slot, foldhash::fast::RandomState>,
+    /// The last values of interrupted series, until the next successful poll.
+    baselines: HashMap<Box<str>, Baseline>,
     free: Free,
     /// Rises with each poll.
     turn: u64,
@@ -97,6 +99,7 @@ impl Shown {
             added,
             page: Arc::new(Page::scraped()),
             series: HashMap::default(),
+            baselines: HashMap::new(),
             free: Free::default(),
             turn: 0,
             time: None,
@@ -154,6 +157,19 @@ impl Shown {
         left_out
     }
 
+    /// Remembers the values of the series before a failure ends them, so that a later poll can resume them.
+    pub(super) fn keep_baselines(&mut self) {
+        let values = self.page.values();
+        self.baselines.extend(self.series.iter().filter_map(|(key, slot)| {
+            Some((key.clone(), values.baseline(slot.kind, slot.place)?))
+        }));
+    }
+
+    /// Forgets the interrupted series that a successful poll has not resumed.
+    pub(super) fn drop_baselines(&mut self) {
+        self.baselines = HashMap::new();
+    }
+
     /// Writes the time of a poll, and publishes it if a history needs it.
     fn set_time(&mut self, time: Duration, change: &mut Change) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
@@ -174,7 +190,8 @@ impl Shown {
             buckets: Buckets::Auto,
         };
         let labels = [&self.added[..], &[(SCRAPE_TIME_SOURCE.into(), self.name.clone())]].concat();
-        change.time = Some(Newcomer { definition, labels, place: Place::Scalar(0) });
+        change.time =
+            Some(Newcomer { definition, labels, place: Place::Scalar(0), baseline: None });
     }
 
     pub(super) fn end(&mut self) {
@@ -212,7 +229,8 @@ impl Shown {
         }
         let place = self.free.place(&flat, &mut change.values);
         let (definition, labels) = (flat.definition(), self.labels(&flat));
-        change.come.push((key.into(), Newcomer { definition, labels, place }));
+        let baseline = self.baselines.remove(key);
+        change.come.push((key.into(), Newcomer { definition, labels, place, baseline }));
         let slot = Slot { place, kind: flat.kind, placed: None, turn: self.turn, misfits };
         self.series.insert(key.into(), slot);
         Ok(())

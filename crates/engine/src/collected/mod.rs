@@ -140,6 +140,15 @@ impl Collected {
         update.finish(unread)
     }
 
+    /// Removes all series because their values cannot be read. Counters and histograms in the next update resume them.
+    pub(crate) fn interrupt(&mut self) {
+        self.table.interrupt();
+    }
+
+    pub(crate) fn registry(&self) -> Option<Registry> {
+        self.table.registry()
+    }
+
     /// Publishes the states that `read` returns, in order, and unregisters all series. Does nothing if the registry is gone.
     pub(crate) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
         if let Some(registry) = self.table.registry() {

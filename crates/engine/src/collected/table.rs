@@ -1,6 +1,6 @@
 //! Keeps track of which collected series exist and where their values are on the page.
 
-use crate::page::{Page, Values, Versioned};
+use crate::page::{Baseline, Page, Values, Versioned};
 use crate::registry::outside::{Foreign, Newcomer, Place, Placed};
 use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
@@ -14,6 +14,8 @@ pub(super) struct Table {
     page: Arc<Page>,
     /// By [`key`].
     series: HashMap<String, Entry>,
+    /// The last values of the series that [`Table::interrupt`] removed, until the next update.
+    baselines: HashMap<String, Baseline>,
     free_scalars: Vec<usize>,
     free_histograms: Vec<usize>,
 }
@@ -74,6 +76,7 @@ impl Table {
             registry: registry.downgrade(),
             page: Arc::default(),
             series: HashMap::new(),
+            baselines: HashMap::new(),
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),
         }
@@ -88,6 +91,16 @@ impl Table {
 
     pub(super) fn registry(&self) -> Option<Registry> {
         self.registry.upgrade()
+    }
+
+    /// Removes all series, and lets the next update resume them.
+    pub(super) fn interrupt(&mut self) {
+        let (values, mut baselines) = (self.page.values(), std::mem::take(&mut self.baselines));
+        baselines.extend(self.series.iter().filter_map(|(key, entry)| {
+            Some((key.clone(), values.baseline(entry.definition.kind, entry.place)?))
+        }));
+        self.begin().finish(Unread::Show);
+        self.baselines = baselines;
     }
 
     /// Ends all series. The next snapshot is the last to show them.
@@ -145,7 +158,13 @@ impl Update<'_> {
         definition: &Definition,
         labels: &Pairs,
     ) -> Option<&Arc<HistogramSnapshot>> {
-        match self.place(&key(&definition.name, labels), definition)? {
+        let key = key(&definition.name, labels);
+        if let Some(Baseline::Histogram(last)) = self.table.baselines.get(&key) {
+            let is_alike =
+                (last.precision(), last.unit()) == (definition.precision, definition.unit);
+            return is_alike.then_some(last);
+        }
+        match self.place(&key, definition)? {
             Place::Histogram(at) => Some(&self.values.histograms[at].histogram),
             Place::Scalar(_) => None,
         }
@@ -165,6 +184,9 @@ impl Update<'_> {
                 self.values.histograms[at] = Versioned::new(value);
             }
             return self.keep(&key);
+        }
+        if !continues {
+            self.table.baselines.remove(&key);
         }
         let free = &mut self.table.free_histograms;
         let at = store(free, &mut self.values.histograms, Versioned::new(value));
@@ -206,7 +228,8 @@ impl Update<'_> {
         self.converted.push(redefined.and_then(Entry::convert).or_else(|| self.splitting.clone()));
         self.gone.extend(replaced);
         let (definition, labels) = (definition.clone(), labels.to_vec());
-        self.come.push((key, Newcomer { definition, labels, place }));
+        let baseline = self.table.baselines.remove(&key);
+        self.come.push((key, Newcomer { definition, labels, place, baseline }));
     }
 
     /// Publishes the values, and returns an error for each series that was left out.
@@ -214,6 +237,7 @@ impl Update<'_> {
         let Update { table, values, come, converted, mut gone, mut errors, .. } = self;
         gone.extend(table.series.extract_if(|_, entry| !entry.is_current).map(|(_, entry)| entry));
         table.page.set(values);
+        table.baselines = HashMap::new();
         let has_changed = !(gone.is_empty() && come.is_empty());
         if has_changed && let Some(registry) = table.registry.upgrade() {
             let (keys, newcomers): (Vec<_>, Vec<_>) = come.into_iter().unzip();

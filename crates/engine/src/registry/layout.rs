@@ -16,6 +16,8 @@ pub use update::{Changes, Position};
 
 use super::outside::Foreign;
 use super::{Definition, Kind};
+use crate::HistogramSnapshot;
+use crate::page::Baseline;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -191,6 +193,27 @@ impl SeriesLayout {
         let first = super::outside::Place::Scalar(0);
         self.scraped_page().is_some()
             && matches!(&self.source, ValueSource::Outside(foreign) if foreign.place == first)
+    }
+
+    /// For a counter that resumes an interrupted series, returns that series' last value in the recorded unit of `definition`.
+    pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
+        match self.baseline()? {
+            Baseline::Count(count) => Some(definition.bits_of(*count)),
+            Baseline::Histogram(_) => None,
+        }
+    }
+
+    /// For a histogram that resumes an interrupted series, returns that series' last contents.
+    pub fn baseline_histogram(&self) -> Option<&Arc<HistogramSnapshot>> {
+        match self.baseline()? {
+            Baseline::Histogram(histogram) => Some(histogram),
+            Baseline::Count(_) => None,
+        }
+    }
+
+    fn baseline(&self) -> Option<&Baseline> {
+        let ValueSource::Outside(foreign) = &self.source else { return None };
+        foreign.baseline.as_ref()
     }
 
     /// Whether the series was zero when it was registered. A scraped series may have been counting long before.

@@ -13,7 +13,7 @@ use super::{
     Buckets, Definition, Family, Kind, Life, Registry, Series, Tables, Unit, checked_labels,
 };
 use crate::Error;
-use crate::page::{Page, UNREAD};
+use crate::page::{Baseline, Page, UNREAD};
 use crate::registry::layout::{Labels, ValueSource};
 use once_cell::race::OnceBox;
 use std::sync::Arc;
@@ -40,6 +40,8 @@ pub(crate) struct Foreign {
     pub(crate) place: Place,
     /// Whether this process has counted it from zero.
     pub(crate) starts_at_zero: bool,
+    /// The last value of the interrupted series that this one resumes.
+    pub(crate) baseline: Option<Baseline>,
 }
 
 /// An external series to be added to a registry.
@@ -51,6 +53,8 @@ pub struct Newcomer {
     pub labels: Vec<(String, String)>,
     /// Where its value is.
     pub place: Place,
+    /// Its last value, if it was interrupted. This is ignored if the value has fallen since.
+    pub baseline: Option<Baseline>,
 }
 
 /// A handle to an external series that has been added to a registry.
@@ -96,7 +100,7 @@ impl Registry {
                 newcomer.definition.check()?;
                 let all = [&self.scope[..], &newcomer.labels[..]].concat();
                 let labels = checked_labels(all, newcomer.definition.kind)?;
-                Ok((newcomer.definition, labels, newcomer.place))
+                Ok((newcomer.definition, labels, newcomer.place, newcomer.baseline))
             })
             .collect();
         // No layout is built meanwhile, so the registry can be unlocked between series.
@@ -107,15 +111,18 @@ impl Registry {
             .into_iter()
             .enumerate()
             .map(|(at, checked): (_, Result<_, Error>)| {
-                let (definition, labels, place) = checked?;
-                let starts_at_zero =
-                    is_new(at) && matches!(definition.kind, Kind::Counter | Kind::Histogram);
+                let (definition, labels, place, baseline) = checked?;
+                let baseline = baseline.filter(|baseline| page.values().continues(place, baseline));
+                let starts_at_zero = is_new(at)
+                    && baseline.is_none()
+                    && matches!(definition.kind, Kind::Counter | Kind::Histogram);
                 let foreign = Foreign {
                     page: page.clone(),
                     last_page: OnceBox::new(),
                     read: AtomicU64::new(UNREAD),
                     place,
                     starts_at_zero,
+                    baseline,
                 };
                 let has_fractions = definition.counts_fractions();
                 let placed = self.inner.lock().enter(definition, labels, foreign)?;

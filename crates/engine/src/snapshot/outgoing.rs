@@ -2,26 +2,50 @@
 //!
 //! A counter or histogram that went since the reader's last snapshot is in the next one, with what it had in the end: otherwise
 //! the reader would never know of what was recorded in between. If another series of the same labels has begun since, that one
-//! is in the snapshot after.
+//! is in the snapshot after. A gauge that went is in the next snapshot too, unless the reader has its final value or a successor is live.
 
 use super::columns::HistogramRow;
 use super::gain::Gains;
 use super::{Columns, Snapshot};
 use crate::registry::layout::{
-    FamilyLayout, Identity, Labels, Layout, SeriesLayout, with_constants,
+    FamilyLayout, Identity, Labels, Layout, SeriesLayout, ValueSource, with_constants,
 };
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-/// The final values of removed series, by name and labels. The values of successive series with the
-/// same labels are summed.
+/// The final values of removed series, by name and labels. Successive counters and histograms
+/// with the same labels are summed, and of gauges the last is kept.
 #[derive(Clone, Debug, Default)]
 pub struct Gone {
     series: BTreeMap<(String, Labels), Last>,
+    gauges: BTreeMap<(String, Labels), Last>,
     /// The number of series that were omitted, for example because the limit was reached.
     pub left_out: u64,
+}
+
+/// The scalars of the last snapshot that a reader was sent. Unlike a snapshot, this keeps no histogram alive.
+#[derive(Debug, Default)]
+pub struct SentScalars {
+    layout: Arc<Layout>,
+    scalars: Vec<u64>,
+}
+
+impl SentScalars {
+    /// Replaces the values by those of `snapshot`.
+    pub fn set(&mut self, snapshot: &Snapshot) {
+        self.layout.clone_from(&snapshot.columns.layout);
+        self.scalars.clone_from(&snapshot.columns.scalars);
+    }
+
+    fn value_of(&self, last: &Last) -> Option<u64> {
+        let families = &self.layout.families;
+        let at = families.binary_search_by(|it| it.definition.name.cmp(&last.definition.name));
+        let all = &families[at.ok()?].series;
+        let at = all.binary_search_by(|one| one.labels.cmp(&last.series.labels)).ok()?;
+        Some(self.scalars[all[at].value])
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -35,7 +59,7 @@ struct Last {
 
 #[derive(Clone, Debug)]
 enum Recorded {
-    Count(u64),
+    Scalar(u64),
     Histogram(HistogramRow),
 }
 
@@ -43,16 +67,27 @@ impl Recorded {
     fn of(columns: &Columns, kind: Kind, at: usize) -> Recorded {
         match kind {
             Kind::Histogram => Recorded::Histogram(columns.histogram(at)),
-            _ => Recorded::Count(columns.scalars[at]),
+            _ => Recorded::Scalar(columns.scalars[at]),
         }
     }
 
-    fn add(&mut self, other: &Recorded, bounds: &[u64]) {
+    /// Adds the value of a later `series` with the same labels, except for what it took over from an interrupted one.
+    fn add(
+        &mut self,
+        other: &Recorded,
+        (definition, series): (&Definition, &SeriesLayout),
+        bounds: &[u64],
+    ) {
         match (self, other) {
-            (Recorded::Count(count), Recorded::Count(more)) => *count = count.wrapping_add(*more),
+            (Recorded::Scalar(count), Recorded::Scalar(more)) => {
+                let baseline = series.baseline_count(definition).unwrap_or(0);
+                *count = count.wrapping_add(more.saturating_sub(baseline));
+            }
             (Recorded::Histogram(row), Recorded::Histogram(more)) => {
+                let own = series.baseline_histogram().and_then(|it| more.histogram.since(it).ok());
                 // Cannot fail: callers compare the shapes.
-                let _ = Arc::make_mut(&mut row.histogram).merge(&more.histogram);
+                let _ = Arc::make_mut(&mut row.histogram)
+                    .merge(own.as_ref().unwrap_or(&more.histogram));
                 row.cumulative = row.histogram.cumulative(bounds);
                 row.exemplars.clone_from(&more.exemplars);
             }
@@ -81,8 +116,8 @@ impl Last {
 }
 
 impl Gone {
-    /// Adds the counters and histograms that are in `before` but not in `now`, keeping at most
-    /// `limit` series in total.
+    /// Adds the series that are in `before` but not in `now`, keeping at most `limit` counters and
+    /// histograms, and as many gauges. Info metrics and gauges read from elsewhere have no final value.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
         let (then, now) = (&before.columns, &now.columns.layout);
         if then.layout.id == now.id {
@@ -92,19 +127,48 @@ impl Gone {
         let mut later = Gone::default();
         for FamilyLayout { definition, bounds, series } in &then.layout.families {
             let counts = matches!(definition.kind, Kind::Counter | Kind::Histogram);
-            for one in series.iter().filter(|one| counts && !live.contains(&one.identity())) {
+            let has_final_value = |one: &&SeriesLayout| {
+                counts || !matches!(one.source, ValueSource::One | ValueSource::Outside(_))
+            };
+            let all = if counts { &mut later.series } else { &mut later.gauges };
+            for one in
+                series.iter().filter(has_final_value).filter(|one| !live.contains(&one.identity()))
+            {
                 let value = Recorded::of(then, definition.kind, one.value);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
                 let key = (definition.name.clone(), one.labels.clone());
-                later.series.insert(key, Last { definition, bounds, series: one.clone(), value });
+                all.insert(key, Last { definition, bounds, series: one.clone(), value });
             }
         }
         self.join(later, limit);
     }
 
-    /// Merges in the series that were removed `later`, keeping at most `limit` series in total.
+    /// Returns the lowest `limit` at which all of these series are kept.
+    pub fn required_limit(&self) -> usize {
+        self.series.len().max(self.gauges.len())
+    }
+
+    /// Removes the gauges whose final value the reader has already been `sent`.
+    pub fn omit_sent(&mut self, sent: &SentScalars) {
+        self.gauges.retain(|_, last| {
+            !matches!(last.value, Recorded::Scalar(bits) if sent.value_of(last) == Some(bits))
+        });
+    }
+
+    fn is_empty(&self) -> bool {
+        self.series.is_empty() && self.gauges.is_empty()
+    }
+
+    /// Merges in the series that were removed `later`, within the `limit` of [`Gone::add`].
     pub fn join(&mut self, later: Gone, limit: usize) {
         self.left_out += later.left_out;
+        for (key, last) in later.gauges {
+            if self.gauges.len() < limit || self.gauges.contains_key(&key) {
+                self.gauges.insert(key, last);
+            } else {
+                self.left_out += 1;
+            }
+        }
         for (key, last) in later.series {
             let is_full = self.series.len() >= limit;
             if let Some(first) = self.series.get_mut(&key)
@@ -117,7 +181,9 @@ impl Gone {
                     self.left_out += 1;
                     *first = last;
                 }
-                Some(first) => first.value.add(&last.value, &last.bounds),
+                Some(first) => {
+                    first.value.add(&last.value, (&last.definition, &last.series), &last.bounds)
+                }
                 None if is_full => self.left_out += 1,
                 None => drop(self.series.insert(key, last)),
             }
@@ -141,6 +207,8 @@ struct Draft {
     definition: Arc<Definition>,
     bounds: Box<[u64]>,
     series: Vec<SeriesLayout>,
+    /// Removed series that have no live successor.
+    ended: Vec<SeriesLayout>,
 }
 
 /// What two definitions must share for their values to be added.
@@ -180,7 +248,7 @@ impl Outgoing {
             .filter(|it| is_own(&it.definition))
             .flat_map(|family| &family.series);
         let unused = own.filter(|series| all.scalars[series.value] == 0).count();
-        if gone.series.is_empty() && self.constant.is_empty() && unused == 0 {
+        if gone.is_empty() && self.constant.is_empty() && unused == 0 {
             return (now.clone(), false);
         }
         let mut columns = Columns {
@@ -196,26 +264,28 @@ impl Outgoing {
             gains: Gains::default(),
         };
         let mut waits = false;
-        if !gone.series.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
+        if !gone.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
             let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| Draft {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
                 series: series.iter().cloned().collect(),
+                ended: Vec::new(),
             };
             let mut families: Vec<_> = all.layout.families.iter().map(draft).collect();
             let own = families.iter_mut().filter(|family| is_own(&family.definition));
             own.for_each(|family| leave_out_unused(family, &all.scalars));
             families.retain(|family| !family.series.is_empty());
-            for last in gone.series.values() {
+            for last in gone.series.values().chain(gone.gauges.values()) {
                 waits |= last.place(&mut families, &mut columns, end);
             }
             for family in &mut families {
+                family.series.append(&mut family.ended);
                 let labels = family.series.iter().map(|series| &series.labels);
                 let labels = with_constants(labels, &self.constant);
                 family.series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
                 family.series.sort_by(|a, b| a.labels.cmp(&b.labels));
             }
-            let finish = |Draft { definition, bounds, series }| FamilyLayout {
+            let finish = |Draft { definition, bounds, series, .. }| FamilyLayout {
                 definition,
                 bounds,
                 series: series.into(),
@@ -223,7 +293,7 @@ impl Outgoing {
             let families = families.into_iter().map(finish).collect();
             let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
             columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            let source = if gone.series.is_empty() { all.layout.id } else { 0 };
+            let source = if gone.is_empty() { all.layout.id } else { 0 };
             self.last = (source, unused, columns.layout.clone());
         }
         let (rejected, reasons) = (now.rejected.clone(), now.reasons.clone());
@@ -239,10 +309,11 @@ impl Last {
         let found = families.binary_search_by(|family| family.definition.name.cmp(name));
         let at = found.unwrap_or_else(|at| {
             let (definition, bounds) = (self.definition.clone(), self.bounds.clone());
-            families.insert(at, Draft { definition, bounds, series: Vec::new() });
+            families
+                .insert(at, Draft { definition, bounds, series: Vec::new(), ended: Vec::new() });
             at
         });
-        let Draft { definition, series, bounds } = &mut families[at];
+        let Draft { definition, series, bounds, ended } = &mut families[at];
         if let Some(rescaled) = self.rescaled(definition, bounds) {
             return rescaled.place(families, columns, end);
         }
@@ -251,12 +322,16 @@ impl Last {
             return false;
         }
         let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
+        if live.is_ok() && !matches!(definition.kind, Kind::Counter | Kind::Histogram) {
+            return false;
+        }
         let mut value = self.value.clone();
         if let (Ok(live), true) = (live, end) {
-            value.add(&Recorded::of(columns, definition.kind, series[live].value), bounds);
+            let more = Recorded::of(columns, definition.kind, series[live].value);
+            value.add(&more, (definition, &series[live]), bounds);
         }
         let place = match value {
-            Recorded::Count(count) => {
+            Recorded::Scalar(count) => {
                 columns.scalars.push(count);
                 columns.scalars.len() - 1
             }
@@ -271,7 +346,7 @@ impl Last {
         let one = SeriesLayout { value: place, ..self.series.clone() };
         match live {
             Ok(live) => series[live] = one,
-            Err(free) => series.insert(free, one),
+            Err(_) => ended.push(one),
         }
         live.is_ok() && !end
     }

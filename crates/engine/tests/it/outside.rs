@@ -17,7 +17,12 @@ fn newcomer(name: &str, kind: Kind, label: &str, place: Place) -> Newcomer {
         precision: Precision::Two,
         buckets: Buckets::Auto,
     };
-    Newcomer { definition, labels: vec![("peer".to_owned(), label.to_owned())], place }
+    Newcomer {
+        definition,
+        labels: vec![("peer".to_owned(), label.to_owned())],
+        place,
+        baseline: None,
+    }
 }
 
 fn stand() -> (Registry, Engine, Arc<Page>) {

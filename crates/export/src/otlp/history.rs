@@ -48,12 +48,10 @@ impl History {
 
     /// Of the last snapshot a series did not arrive: the receiver has of it what it had before.
     pub(super) fn take_back(&mut self, kind: Kind, at: usize) {
-        let before = &self.acknowledged;
         if kind == Kind::Histogram {
-            let then = self.matches.histogram(at).and_then(|at| before.histograms.get(at)?.clone());
-            self.proposed.histograms[at] = then;
+            self.proposed.histograms[at] = self.histogram(at).map(|(_, then)| then.clone());
         } else {
-            let then = self.matches.scalar(at, &before.scalars);
+            let then = self.matches.scalar(at, &self.acknowledged.scalars);
             self.proposed.scalars[at] = then.unwrap_or(0);
         }
     }
@@ -100,8 +98,8 @@ impl History {
 
     /// The acknowledged time and value of the histogram that is at `now`.
     pub(super) fn histogram(&self, now: usize) -> Option<(u64, &Arc<HistogramSnapshot>)> {
-        let at = self.matches.histogram(now)?;
-        Some((self.acknowledged.time, self.acknowledged.histograms.get(at)?.as_ref()?))
+        let past = |at: usize| self.acknowledged.histograms.get(at)?.as_ref();
+        Some((self.acknowledged.time, self.matches.histogram(now, past)?))
     }
 
     /// Whether `snapshot` is the generation after the acknowledged one.

@@ -69,7 +69,7 @@ impl Ledger {
         let mut matches = Matches::default();
         matches.compare(&self.layout, layout);
         let mut before = mem::take(&mut self.series);
-        let series = (0..layout.histograms).map(|now| match matches.histogram(now) {
+        let series = (0..layout.histograms).map(|now| match matches.histogram_place(now) {
             Some(at) => mem::take(&mut before[at]),
             None => Series::default(),
         });

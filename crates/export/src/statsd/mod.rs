@@ -196,8 +196,7 @@ impl StatsdEncoder {
         match row.kind {
             Kind::Histogram => {
                 let now = &snapshot.columns().histograms[row.at];
-                let before = self.matches.histogram(row.at);
-                let then = sent.zip(before).map(|(sent, at)| &sent.columns().histograms[at]);
+                let then = self.matches.histogram(row.at, |at| sent?.columns().histograms.get(at));
                 if then.is_some_and(|then| Arc::ptr_eq(now, then)) {
                     return;
                 }

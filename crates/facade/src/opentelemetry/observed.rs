@@ -162,7 +162,12 @@ impl Observed {
             let at = free.pop().unwrap_or(values.scalars.len());
             values.scalars.resize(values.scalars.len().max(at + 1), value);
             values.scalars[at] = value;
-            come.push(Newcomer { definition, labels: labels.clone(), place: Place::Scalar(at) });
+            come.push(Newcomer {
+                definition,
+                labels: labels.clone(),
+                place: Place::Scalar(at),
+                baseline: None,
+            });
             keys.push((labels, at));
         }
         page.set(values);

@@ -235,7 +235,9 @@ impl Store {
         }
         if let Some(origin) = restart {
             // What a scraped counter counted while it was absent is unknown.
-            let is_unknown = !one.starts_at_zero() && definition.kind != Kind::Histogram;
+            // A histogram that is not read by its scrapes would count as reset when it resumes.
+            let resumes = one.baseline_histogram().is_some() && one.scraped_page().is_none();
+            let is_unknown = resumes || !one.starts_at_zero() && definition.kind != Kind::Histogram;
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
         if has_moved {

@@ -2,8 +2,11 @@
 
 use super::{advance, body, config_file, manual};
 use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::declare::Alert;
+use tachometer::health::HealthState;
+use tachometer::limits::MAX_PUSH_GONE_SERIES;
 use tachometer::rules::RuleFile;
-use tachometer::{Monitor, Registry};
+use tachometer::{Counter, Gauge, Monitor, Registry};
 use test_support::process::stderr_of;
 use test_support::push::fake::Fake;
 
@@ -187,4 +190,89 @@ fn aggregated_alerts_identify_their_process() {
     assert!(labels.ends_with(&format!(":{}", std::process::id())), "{labels}");
     let external = "rules.external_labels = { cluster = 'eu', instance = '', team = 'db' }";
     assert_eq!(labels_with("external", external), "alertname:QueueLong,cluster:eu,team:db");
+}
+
+#[test]
+fn unregistering_the_last_group_raises_no_alert() {
+    let registry = Registry::new();
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.start().unwrap();
+    let group = registry.scope([("group", "orders")]).unwrap();
+    for _ in 0..2 {
+        let _raft = leaderless(&group);
+        advance(&monitor, &clock, 8);
+        assert!(has_alert(&monitor, "RaftNoLeader"));
+        assert!(body(&monitor, "/api/v1/rules").contains("RaftDataAbsent"));
+        group.unregister();
+        advance(&monitor, &clock, 20);
+        assert!(body(&monitor, "/api/v1/alerts").contains("\"alerts\":[]"));
+        assert_eq!(monitor.health().status(), HealthState::Healthy);
+    }
+}
+
+tachometer::bundle! {
+    /// Has a rule that does not parse.
+    struct Invalid("invalid_", "Invalid") {
+        "Levels":
+        /// A level.
+        level: Gauge = "level" => asks("How high?"), alert(Alert::when("High", "invalid_level >"));
+    }
+}
+
+#[test]
+fn a_bundle_with_an_invalid_rule_degrades_monitoring() {
+    let registry = Registry::new();
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.start().unwrap();
+    Invalid::register(&registry).unwrap().level.set(1.0);
+    advance(&monitor, &clock, 2);
+    let report = monitor.health().report();
+    assert_eq!((report.status, report.ready), (HealthState::Warning, true));
+    assert!(report.degraded[0].what.starts_with("the rules of invalid are not evaluated"));
+}
+
+/// Calls `record` with a scope and a function that takes snapshots. Returns the only page that a push target gets.
+fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
+    let receiver = Fake::good("127.0.0.1:0");
+    let text = format!(
+        "history.enabled = false\npush.flush_within = '2m'\n\
+         [targets.t]\ntype = 'http'\nformat = 'text'\ninterval = '1h'\nurl = '{}'",
+        receiver.url()
+    );
+    let registry = Registry::new();
+    let (builder, clock) = manual(&registry);
+    let monitor = builder.config_file(config_file(name, &text)).start().unwrap();
+    let job = registry.scope([("job", "a")]).unwrap();
+    record(&job, &|| advance(&monitor, &clock, 3));
+    advance(&monitor, &clock, 3);
+    drop(monitor);
+    receiver.requests().into_iter().map(|request| request.body).collect()
+}
+
+#[test]
+fn targets_receive_the_final_value_of_an_unregistered_gauge() {
+    let page = final_push("gauges", |job, advance| {
+        for value in [1.0, 2.0] {
+            job.gauge("result", "Result.").unwrap().set(value);
+            job.up_down_counter("open", "Open.").unwrap().add(-3);
+            job.gauge("level", "Level.").unwrap().set(value);
+            job.unregister();
+            advance();
+        }
+        job.gauge("level", "Level.").unwrap().set(7.0);
+    });
+    let lines: Vec<_> = page.lines().filter(|line| line.contains("job=\"a\"")).collect();
+    assert_eq!(lines, ["level{job=\"a\"} 7", "open{job=\"a\"} -3", "result{job=\"a\"} 2"]);
+}
+
+#[test]
+fn targets_receive_all_final_values_when_many_series_end_at_once() {
+    let count = MAX_PUSH_GONE_SERIES + 100;
+    let page = final_push("many", |job, _| {
+        let events = job.metric("events_total", "Events.").limit(count);
+        let events = events.family::<Counter, 1>(["id"]).unwrap();
+        (0..count).for_each(|id| events.at([&id.to_string()]).inc());
+        job.unregister();
+    });
+    assert_eq!(page.lines().filter(|line| line.starts_with("events_total{")).count(), count);
 }

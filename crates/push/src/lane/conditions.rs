@@ -43,7 +43,7 @@ impl Conditions {
             Loss::Full => "its spool is full; restore the target or raise the spool's limits",
             Loss::TooLarge => "a payload is larger than its spool; raise the spool's size",
             Loss::Shutdown => "the pusher stopped before everything was delivered",
-            Loss::Gone => "too many series ended while the target was unavailable",
+            Loss::Gone => "too many series ended between two deliveries",
             Loss::Damaged => "part of its spool file is damaged",
         });
     }

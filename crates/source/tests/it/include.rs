@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use tachometer::source::{self, PageFormat, SampleKind, SampleValue, Samples};
 use tachometer::{Engine, Registry};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::{by_hand, page_of};
 
 type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
@@ -148,4 +149,24 @@ fn a_conflict_or_a_failure_costs_only_the_affected_series() {
     let now = engine.refresh();
     assert!(now.gauge("level").is_err(), "no stale value");
     assert_eq!(now.gauge_with("other", &[("shard", "1")]), Ok(1.0));
+}
+
+#[test]
+fn a_conflict_or_a_failure_degrades_monitoring() {
+    let cases = [
+        (None, "series of an included registry are left out: on purpose"),
+        (Some("broken{ 1\n"), "series of an included registry are left out"),
+        (Some("own_total 9\n"), "a series is omitted from snapshots"),
+    ];
+    for (page, expected) in cases {
+        let registry = Registry::new();
+        registry.counter("own_total", "Ours.").unwrap();
+        let (engine, text) = including(&registry);
+        let reports = |page| {
+            *text.lock().unwrap() = page;
+            engine.refresh();
+            engine.handle().degradations().iter().any(|one| one.what.starts_with(expected))
+        };
+        assert_eq!([Some(""), page, Some("")].map(reports), [false, true, false], "{page:?}");
+    }
 }

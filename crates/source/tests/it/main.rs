@@ -8,6 +8,7 @@ mod formats;
 mod host;
 mod hostile;
 mod include;
+mod interrupted;
 mod mapping;
 mod pages;
 mod real;

@@ -289,7 +289,8 @@ fn a_scraped_counter_shows_no_spike() {
         precision: Precision::Two,
         buckets: Buckets::Auto,
     };
-    let scraped = Newcomer { definition, labels: Vec::new(), place: Place::Scalar(0) };
+    let scraped =
+        Newcomer { definition, labels: Vec::new(), place: Place::Scalar(0), baseline: None };
     let _placed = exchange(&host.registry, &page, Vec::new(), vec![scraped]).remove(0).unwrap();
     host.run(5);
     assert_eq!(host.ask(&history, "requests_total"), Some(1e6));

@@ -46,8 +46,12 @@ fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout()
 #[test]
 fn a_family_that_is_replaced_during_a_build_is_left_out() {
     let registry = Registry::new();
-    let newcomer =
-        |n| Newcomer { definition: counter("a_total"), labels: id(n), place: Place::Scalar(n) };
+    let newcomer = |n| Newcomer {
+        definition: counter("a_total"),
+        labels: id(n),
+        place: Place::Scalar(n),
+        baseline: None,
+    };
     exchange(&registry, &Arc::default(), Vec::new(), (0..SERIES).map(newcomer).collect());
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
     assert!(reader.step() && reader.step());

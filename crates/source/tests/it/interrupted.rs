@@ -1,0 +1,145 @@
+//! Counters and histograms that return after a failure are not counted twice.
+
+use crate::Stand;
+use crate::set::fed;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer::query::{Answer, Query, Settings};
+use tachometer::source::{self, PageFormat, PollSettings, Samples};
+use tachometer::{
+    Encoder, History, JsonEncoder, OtlpEncoder, Snapshot, StatsdEncoder, Temporality,
+};
+use tachometer_engine::columns::{Gone, Outgoing};
+
+/// A counter and a histogram that have both counted to `count`.
+fn page(count: u64) -> String {
+    format!(
+        "# TYPE n_total counter\nn_total {count}\n# TYPE h histogram\n\
+         h_bucket{{le=\"1\"}} {count}\nh_bucket{{le=\"+Inf\"}} {count}\nh_sum {}\nh_count {count}\n",
+        count / 2
+    )
+}
+
+/// The same from another engine, whose histogram stays whole when it is polled.
+fn samples(count: u64) -> Samples {
+    let peer = Stand::new(false);
+    peer.registry.counter("n_total", "Events.").unwrap().add(count);
+    peer.registry.histogram("h", "Sizes.").unwrap().record_n(7, count);
+    Samples::parse(PageFormat::Json, &JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap()
+}
+
+/// One snapshot for each of the `counts` of a source. `None` is a failed poll.
+fn polled(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
+    let (stand, (next, source)) = (Stand::new(false), fed("a"));
+    stand.sources.add(source, settings.interval(Duration::from_secs(1))).unwrap();
+    let poll = |count: &Option<u64>| {
+        *next.lock().unwrap() = count.map(samples);
+        stand.after(10);
+        stand.engine.refresh()
+    };
+    counts.iter().map(poll).collect()
+}
+
+/// The same for an included registry, with a snapshot every second.
+fn included(stand: &Stand, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
+    let next = Arc::new(Mutex::new(None));
+    let read = next.clone();
+    source::include(&stand.registry, move |text| {
+        read.lock().unwrap().map(|count| text.push_str(&page(count))).ok_or("on purpose")
+    });
+    let take = |count: &Option<u64>| {
+        *next.lock().unwrap() = *count;
+        stand.after(1);
+        stand.engine.refresh()
+    };
+    counts.iter().map(take).collect()
+}
+
+/// What a push target is sent if it takes one snapshot in `every`, and the last.
+fn pushed(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
+    let (mut gone, mut outgoing, mut sent) = (Gone::default(), Outgoing::default(), Vec::new());
+    for (at, now) in all.iter().enumerate() {
+        gone.add(&all[at.saturating_sub(1)], now, 10);
+        let is_last = at + 1 == all.len();
+        if is_last || (at + 1) % every == 0 {
+            sent.push(outgoing.of(now, &std::mem::take(&mut gone), is_last).0);
+        }
+    }
+    sent
+}
+
+/// The totals of the counter and of the histogram that a StatsD server receives.
+fn statsd_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
+    let (mut encoder, mut totals) = (StatsdEncoder::new(), [0.0; 2]);
+    for snapshot in sent {
+        for line in String::from_utf8(encoder.to_vec(snapshot)).unwrap().lines() {
+            let fields: Vec<_> = line.split([':', '|']).collect();
+            let rate = fields.iter().find_map(|field| field.strip_prefix('@')).unwrap_or("1");
+            match fields[2] {
+                "c" => totals[0] += fields[1].parse::<f64>().unwrap(),
+                _ => totals[1] += (1.0 / rate.parse::<f64>().unwrap()).round(),
+            }
+        }
+        encoder.acknowledge(snapshot);
+    }
+    totals
+}
+
+/// The same for a receiver of OTLP deltas.
+fn otlp_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
+    let (mut encoder, mut totals) = (OtlpEncoder::json().temporality(Temporality::Delta), [0.0; 2]);
+    for snapshot in sent {
+        let json = String::from_utf8(encoder.to_vec(snapshot)).unwrap();
+        for (total, key) in totals.iter_mut().zip(["\"asInt\":\"", "\"count\":\""]) {
+            let values = json.split(key).skip(1).filter_map(|rest| rest.split('"').next());
+            *total += values.map(|value| value.parse::<f64>().unwrap()).sum::<f64>();
+        }
+        encoder.commit();
+    }
+    totals
+}
+
+#[test]
+fn deltas_add_up_to_what_was_counted() {
+    let cases: [(&[_], _); 3] = [
+        (&[Some(100), None, Some(110), Some(120)], 120.0),
+        (&[Some(100), Some(102), None, None, Some(110), None, Some(110), None, Some(130)], 130.0),
+        // The process has restarted during the failure.
+        (&[Some(100), None, Some(4), None, Some(10)], 110.0),
+    ];
+    for (counts, total) in cases {
+        let expiring = PollSettings::new().stale_after(Duration::from_secs(5));
+        let ways = [
+            ("polled", polled(counts, PollSettings::new())),
+            ("stale_after", polled(counts, expiring)),
+            ("included", included(&Stand::new(false), counts)),
+        ];
+        for (way, all) in ways {
+            for every in 1..=counts.len() {
+                let (sent, case) = (pushed(&all, every), format!("{way}, {counts:?}, {every}"));
+                assert_eq!(statsd_totals(&sent), [total; 2], "StatsD: {case}");
+                assert_eq!(otlp_totals(&sent), [total; 2], "OTLP: {case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_cumulative_target_gets_the_value_of_the_source() {
+    let all = polled(&[Some(100), None, Some(110), None, Some(120)], PollSettings::new());
+    let last = pushed(&all, all.len()).remove(0);
+    assert_eq!((last.counter("n_total"), last.histogram("h").unwrap().count()), (Ok(120), 120));
+}
+
+#[test]
+fn an_included_counter_does_not_increase_by_returning() {
+    let stand = Stand::new(false);
+    let history = History::builder().start(&stand.engine).unwrap();
+    let counts = [vec![Some(1_000); 20], vec![None, Some(1_000), Some(1_000)]].concat();
+    let now_ms = included(&stand, &counts).pop().unwrap().unix_time().as_millis() as i64;
+    for query in ["increase(n_total[10s])", "histogram_count(increase(h[10s]))"] {
+        let answer = Query::parse(query).unwrap().instant(&history, now_ms, &Settings::default());
+        let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
+        assert_eq!(samples[0].value.as_float(), Some(0.0), "{query}");
+    }
+}
