@@ -92,9 +92,11 @@ impl Domain {
     /// A shard for `thread`. Returns `None` at the limit, or if there is no memory.
     pub(crate) fn take_shard(&self, thread: u32) -> Option<&'static Shard> {
         let shard = self.shards.iter().find(|shard| shard.claim(thread)).or_else(|| {
-            let existing = self.shards.len();
-            let shard =
-                self.shards.add(thread, sizes::shard_plan(existing), sizes::max_shards())?;
+            let (shard, existing) = sizes::while_creating(|concurrent| {
+                let existing = self.shards.len() + concurrent;
+                let plan = sizes::shard_plan(existing);
+                Some((self.shards.add(thread, plan, sizes::max_shards())?, existing))
+            })?;
             if existing >= sizes::MEDIUM_SHARDS {
                 shard.arena.open_all();
             }

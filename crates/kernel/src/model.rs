@@ -63,6 +63,10 @@ pub(crate) mod sizes {
         MAX_SHARDS
     }
 
+    pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
+        create(0)
+    }
+
     pub(crate) fn shard_plan(_existing: usize) -> Plan {
         let (pool, has_journal) = (settings().pool, settings().has_journal);
         Plan { capacity: Extent::LARGE, columns: Shard::COLUMNS, pool, has_journal }

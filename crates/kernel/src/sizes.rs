@@ -57,6 +57,17 @@ fn capacity(arena_bytes: usize) -> Extent {
     }
 }
 
+/// Calls `create` with the number of shards that other threads are creating, and that may not be listed yet.
+///
+/// These must count as existing. Otherwise, threads that start together would all reserve a shard of the largest size.
+pub(crate) fn while_creating<T>(create: impl FnOnce(usize) -> T) -> T {
+    static CREATING: AtomicUsize = AtomicUsize::new(0);
+    // Acquire, with the release below: a shard that is no longer counted here is in the list.
+    let result = create(CREATING.fetch_add(1, Ordering::Acquire));
+    CREATING.fetch_sub(1, Ordering::Release);
+    result
+}
+
 /// The plan of the shard that follows `existing` ones. All shards and the shared storage fit in half of a 39-bit address space.
 pub(crate) fn shard_plan(existing: usize) -> Plan {
     let bytes = arena_bytes().min(match existing {
@@ -79,4 +90,15 @@ pub(crate) fn shared_plans() -> impl Iterator<Item = Plan> {
     let sizes = std::iter::successors(Some(largest), |bytes| Some(bytes / 4));
     let plans = sizes.map(move |bytes| Plan::within(bytes, capacity(bytes), Shared::COLUMNS));
     plans.take_while(|plan| plan.bytes() >= MEDIUM_BYTES)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shard_that_is_being_created_is_counted() {
+        // Other tests can only raise the count.
+        assert!(while_creating(|_| while_creating(|concurrent| concurrent)) >= 1);
+    }
 }
