@@ -114,6 +114,7 @@ impl Binding {
         Binding(AtomicU32::new(route.0))
     }
 
+    /// Like the regular constructor, but not `const`, because loom's atomics are not.
     #[cfg(tachometer_loom)]
     pub fn new(route: Route) -> Binding {
         Binding(AtomicU32::new(route.0))

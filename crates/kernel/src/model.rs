@@ -10,7 +10,9 @@ use std::cell::Cell;
 /// What a real process takes from its configuration and its system. Each word of a pool makes an execution slower.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
+    /// How recording threads and cuts are ordered.
     pub mode: Mode,
+    /// Whether shards have a journal.
     pub has_journal: bool,
     /// The bytes of each pool of a shard.
     pub pool: usize,

@@ -6,14 +6,17 @@ use super::weaken::{Site, order};
 use super::{AtomicPtr, Ordering};
 use std::sync::Arc;
 
+/// A shared value that can be replaced atomically.
 #[derive(Debug)]
 pub struct ArcSwap<T>(AtomicPtr<T>);
 
 impl<T> ArcSwap<T> {
+    /// Creates one that holds `first`.
     pub fn new(first: Arc<T>) -> Self {
         ArcSwap(AtomicPtr::new(Arc::into_raw(first).cast_mut()))
     }
 
+    /// Returns the current value.
     pub fn load_full(&self) -> Arc<T> {
         // Acquire, partner `store`: everything that made the value is visible.
         let latest = self.0.load(order(Site::Publish, Ordering::Acquire));
@@ -24,6 +27,7 @@ impl<T> ArcSwap<T> {
         }
     }
 
+    /// Replaces the value.
     pub fn store(&self, next: Arc<T>) {
         // Release, partner `load_full`.
         self.0.store(Arc::into_raw(next).cast_mut(), order(Site::Publish, Ordering::Release));
