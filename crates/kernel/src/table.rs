@@ -87,6 +87,17 @@ impl<V: Hashed> Table<V> {
         self.search(hash, is_it).map(|(_, entry)| unsafe { &*entry })
     }
 
+    /// Finds an entry, and returns a reference that outlasts the update.
+    #[inline(always)]
+    pub fn share(&self, _: &impl Inside, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<Arc<V>> {
+        let (_, entry) = self.search(hash, is_it)?;
+        // SAFETY: the array's reference is not dropped before the caller's update has ended.
+        unsafe {
+            Arc::increment_strong_count(entry);
+            Some(Arc::from_raw(entry))
+        }
+    }
+
     /// Finds an entry, under the mutex.
     pub fn find(&self, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<Arc<V>> {
         let _used = lock(&self.used);

@@ -273,3 +273,31 @@ fn threads_race_for_the_first_record() {
         }
     });
 }
+
+#[test]
+fn a_label_value_is_read_once_and_before_the_lookup() {
+    struct Label<F>(F);
+
+    impl<F: Fn() -> &'static str> AsRef<str> for Label<F> {
+        fn as_ref(&self) -> &str {
+            self.0()
+        }
+    }
+
+    own_process(|| {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]);
+        let spent = spent.unwrap();
+        spent.at(&["north"]).add(1.0);
+        let calls = std::cell::Cell::new(0);
+        let label = Label(|| {
+            calls.set(calls.get() + 1);
+            // Inside an update, the cut would give up on this thread.
+            assert!(engine.refresh().is_complete());
+            "north"
+        });
+        spent.at(&[label]).add(1.0);
+        assert_eq!((calls.get(), spent.at(&["north"]).value()), (1, 2.0));
+    });
+}

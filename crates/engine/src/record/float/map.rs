@@ -1,6 +1,7 @@
 //! Handles by their label values, found without a lock.
 
 use super::sums::{IntSum, note_retired, reclaim_if_due};
+use crate::record::label_values::with_text;
 use foldhash::fast::RandomState;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -69,26 +70,30 @@ impl<M: Clone + Send + Sync + 'static> LabelMap<M> {
     /// Returns a clone of the handle of `values`.
     #[inline]
     pub fn get(&self, values: &[impl AsRef<str>]) -> Option<M> {
-        let hash = self.hash(values);
-        match Entry::try_enter() {
-            Some(entry) => self.find(&entry, hash, values),
-            None => self.get_slowly(hash, values),
-        }
+        let member = with_text(values, |values| {
+            let hash = self.hash(values);
+            match Entry::try_enter() {
+                Some(entry) => self.find(&entry, hash, values),
+                None => self.get_slowly(hash, values),
+            }
+        });
+        // After the update has ended, because this may be the application's code.
+        member.map(|member| member.handle.clone())
     }
 
     #[cold]
     #[inline(never)]
-    fn get_slowly(&self, hash: u64, values: &[impl AsRef<str>]) -> Option<M> {
+    fn get_slowly(&self, hash: u64, values: &[&str]) -> Option<Arc<Member<M>>> {
         self.find(&Access::enter(), hash, values)
     }
 
     #[inline(always)]
-    fn find(&self, inside: &impl Inside, hash: u64, values: &[impl AsRef<str>]) -> Option<M> {
+    fn find(&self, inside: &impl Inside, hash: u64, values: &[&str]) -> Option<Arc<Member<M>>> {
         let is_it = |member: &Member<M>| {
             member.values.len() == values.len()
-                && member.values.iter().zip(values).all(|(own, value)| own == value.as_ref())
+                && member.values.iter().zip(values).all(|(own, value)| own == value)
         };
-        self.table.get(inside, hash, is_it).map(|member| member.handle.clone())
+        self.table.share(inside, hash, is_it)
     }
 
     /// Returns the handle of `values`, which is `handle` unless there already is one. Returns `None` instead of exceeding `limit`.
