@@ -175,7 +175,8 @@ pub use tachometer_engine::{
 };
 #[doc(inline)]
 pub use tachometer_engine::{
-    FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer, OwnedTimer,
+    ExplicitBuckets, FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer,
+    OwnedTimer,
 };
 #[doc(inline)]
 pub use tachometer_export::{

@@ -8,7 +8,10 @@
 //! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
 pub use crate::collected::is_summary;
-pub use crate::registry::definition::{is_gauge, precision_of, shape_of};
+pub use crate::registry::definition::{
+    add_scalars, explicit_definition, is_counter, is_cumulative, is_gauge, is_histogram,
+    precision_of, shape_of,
+};
 pub use crate::registry::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
 };

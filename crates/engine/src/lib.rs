@@ -71,7 +71,9 @@ pub use crate::registry::{
 };
 #[cfg(feature = "hdr-v2")]
 pub use crate::snapshot::hdr_log::HdrInterval;
-pub use crate::snapshot::{Delta, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value};
+pub use crate::snapshot::{
+    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value,
+};
 pub use crate::summary::{Summary, SummarySettings};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;

@@ -6,12 +6,13 @@
 use super::paired;
 use super::sources::{Column, Source, Sources};
 use crate::page::{PageReader, Versioned};
+use crate::registry::definition::is_histogram;
 use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use crate::registry::outside::Place;
 use crate::snapshot::columns::{Columns, HistogramRow, Leftovers};
 use crate::snapshot::gain::Gains;
 use crate::snapshot::histogram::HistogramExt as _;
-use crate::{HistogramSnapshot, Kind, Precision, Unit};
+use crate::{HistogramSnapshot, Precision, Unit};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +48,7 @@ pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
 }
 
 fn histograms(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
-    let families = layout.families.iter().filter(|it| it.definition.kind == Kind::Histogram);
+    let families = layout.families.iter().filter(|it| is_histogram(it.definition.kind));
     families.flat_map(|family| &family.series)
 }
 

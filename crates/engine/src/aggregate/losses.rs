@@ -172,7 +172,9 @@ impl FullFamilies {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
                 // An update need not change these, so any overflow in the process counts.
-                Value::UpDownCounter(_) | Value::Gauge(_) => self.overflows.1,
+                Value::UpDownCounter(_) | Value::Gauge(_) | Value::FloatCounter(_) => {
+                    self.overflows.1
+                }
             };
             let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);

@@ -1,6 +1,7 @@
 //! Where each value in a snapshot's columns comes from. These tables follow the engine's layout, and change only where it does.
 
 use crate::Kind;
+use crate::registry::definition::is_histogram;
 use crate::registry::layout::{Changes, Layout, Position, SeriesLayout, ValueSource};
 use crate::snapshot::columns::grow;
 use std::sync::Arc;
@@ -106,7 +107,7 @@ impl Sources {
                 grow(&mut self.places, slot + 1, || NONE);
                 (self.cells[series.value], self.places[slot]) = (slot as u32, series.value as u32);
             }
-            _ if kind == Kind::Histogram => self.histograms[series.value] = Some(source()),
+            _ if is_histogram(kind) => self.histograms[series.value] = Some(source()),
             _ => self.others.push((series.value, source())),
         }
     }
@@ -137,7 +138,7 @@ impl Sources {
 fn column(layout: &Layout, Position { family, at }: Position) -> Column {
     let family = &layout.families[family];
     match family.definition.kind {
-        Kind::Histogram => Column::Histogram(family.series[at].value as u32),
+        kind if is_histogram(kind) => Column::Histogram(family.series[at].value as u32),
         _ => Column::Scalar(family.series[at].value as u32),
     }
 }

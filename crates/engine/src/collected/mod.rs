@@ -56,7 +56,8 @@ const SUMMARY: Buckets = Buckets::Fixed(&[]);
 /// Whether `definition` is the gauge that holds the quantiles of a summary. The metrics whose names add `_sum` and `_count` to its
 /// name hold the rest.
 pub fn is_summary(definition: &Definition) -> bool {
-    definition.kind == Kind::Gauge && definition.buckets == SUMMARY
+    definition.kind == Kind::Summary
+        || definition.kind == Kind::Gauge && definition.buckets == SUMMARY
 }
 
 /// A set of series whose values are replaced as a whole. They are removed when it is dropped.

@@ -196,10 +196,10 @@ const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999",
 pub(super) fn defaults(series: &Series) -> Defaults {
     let name = series.full_name();
     let (kind, targets) = match series.kind() {
-        Kind::Counter => {
+        Kind::Counter | Kind::FloatCounter => {
             (PanelKind::Lines, vec![Target::new(format!("rate({name}[{WINDOW}])"), "")])
         }
-        Kind::Histogram => {
+        Kind::Histogram | Kind::FloatHistogram => {
             let quantiles = QUANTILES.map(|(quantile, legend)| {
                 // The first half finds the engine's own and native histograms, the second those scraped as text.
                 let text = format!(
@@ -211,15 +211,17 @@ pub(super) fn defaults(series: &Series) -> Defaults {
             (PanelKind::Heatmap, quantiles.into())
         }
         Kind::StateSet => (PanelKind::Timeline, vec![Target::new(name, "")]),
-        Kind::Gauge | Kind::UpDownCounter | Kind::Info => {
+        Kind::Gauge | Kind::UpDownCounter | Kind::Info | Kind::Summary => {
             (PanelKind::Lines, vec![Target::new(name, "")])
         }
     };
     let unit = match (series.recorded_unit(), series.kind()) {
-        (Unit::Bytes, Kind::Counter) => PanelUnit::BytesPerSecond,
+        (Unit::Bytes, Kind::Counter | Kind::FloatCounter) => PanelUnit::BytesPerSecond,
         // Seconds a second: the mean number of operations at a time.
-        (Unit::Nanoseconds | Unit::Seconds, Kind::Counter) => PanelUnit::Number,
-        (_, Kind::Counter) => PanelUnit::PerSecond,
+        (Unit::Nanoseconds | Unit::Seconds, Kind::Counter | Kind::FloatCounter) => {
+            PanelUnit::Number
+        }
+        (_, Kind::Counter | Kind::FloatCounter) => PanelUnit::PerSecond,
         (Unit::Bytes, _) => PanelUnit::Bytes,
         (Unit::Nanoseconds | Unit::Seconds, _) => PanelUnit::Seconds,
         (Unit::Ratio, _) => PanelUnit::Ratio,

@@ -3,6 +3,7 @@
 use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
 use super::prefix::Rename;
+use crate::registry::definition::is_histogram;
 use crate::registry::members::Options;
 use crate::{Buckets, Kind, Precision, Unit};
 use std::time::Duration;
@@ -335,7 +336,7 @@ impl Series {
             targets: Vec::new(),
             thresholds: Vec::new(),
             states: self.0.states.to_vec(),
-            histogram: (self.0.kind == Kind::Histogram).then(|| self.0.full_name.clone()),
+            histogram: is_histogram(self.0.kind).then(|| self.0.full_name.clone()),
         }];
         for alert in &self.0.alerts {
             let Some(bound) = alert.bound() else { continue };

@@ -26,6 +26,13 @@ pub enum Kind {
     /// The current state out of a fixed set, with one series per state. Exported as a gauge where
     /// a format has no such type.
     StateSet,
+    /// A total of `f64` values that only increases.
+    FloatCounter,
+    /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at explicit bounds.
+    FloatHistogram,
+    /// The quantiles of a summary, with one series for each. The counter and the gauge whose names add `_count` and `_sum` hold
+    /// the rest.
+    Summary,
 }
 
 impl Kind {
@@ -38,6 +45,9 @@ impl Kind {
             Kind::Histogram => "histogram",
             Kind::Info => "info metric",
             Kind::StateSet => "state set",
+            Kind::FloatCounter => "float counter",
+            Kind::FloatHistogram => "float histogram",
+            Kind::Summary => "summary",
         }
     }
 }
@@ -45,7 +55,51 @@ impl Kind {
 /// Returns `true` if formats that lack the type `kind` export it as a gauge whose value is set.
 #[inline]
 pub fn is_gauge(kind: Kind) -> bool {
-    matches!(kind, Kind::Gauge | Kind::Info | Kind::StateSet)
+    matches!(kind, Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary)
+}
+
+/// Returns `true` for a counter of integers or of floats.
+#[inline]
+pub fn is_counter(kind: Kind) -> bool {
+    matches!(kind, Kind::Counter | Kind::FloatCounter)
+}
+
+/// Returns `true` if the values of `kind` are in a snapshot's histogram columns.
+#[inline]
+pub fn is_histogram(kind: Kind) -> bool {
+    matches!(kind, Kind::Histogram | Kind::FloatHistogram)
+}
+
+/// Returns `true` if a series of `kind` accumulates its updates, so that readers take differences.
+#[inline]
+pub fn is_cumulative(kind: Kind) -> bool {
+    is_counter(kind) || is_histogram(kind)
+}
+
+/// Adds the bits of two scalars of `kind`.
+#[inline]
+pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
+    match kind {
+        Kind::FloatCounter => (f64::from_bits(left) + f64::from_bits(right)).to_bits(),
+        _ => left.wrapping_add(right),
+    }
+}
+
+/// The detail of a float histogram is in billionths if no bound is above this, and otherwise in whole units.
+const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
+
+/// Returns the definition of a float histogram with the default precision. Its unit is that of its HDR buckets.
+pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
+    let stem = name.strip_suffix("_total").unwrap_or(name);
+    let unit = if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
+        Unit::None
+    } else if stem.ends_with("_seconds") {
+        Unit::Nanoseconds
+    } else {
+        Unit::Billionths
+    };
+    let buckets = Buckets::computed(bounds);
+    Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
 
 /// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
@@ -156,6 +210,17 @@ impl Buckets {
     }
 
     pub(super) fn check_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
+        if let Some(bound) = bounds.iter().find(|bound| **bound < 0.0) {
+            let reason = format!(
+                "{name} has the bound {bound}; bounds must be finite and not negative, except in \
+                 a float histogram"
+            );
+            return Err(Error::InvalidSetting { setting: "buckets", reason });
+        }
+        Buckets::check_float_bounds(bounds, name)
+    }
+
+    pub(crate) fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
         let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
         if bounds.len() > MAX_BUCKETS {
             return Err(invalid(format!(
@@ -164,10 +229,9 @@ impl Buckets {
                 bounds.len()
             )));
         }
-        if let Some(bound) = bounds.iter().find(|b| !b.is_finite() || **b < 0.0) {
+        if let Some(bound) = bounds.iter().find(|bound| !bound.is_finite()) {
             return Err(invalid(format!(
-                "{name} has the bound {bound}; bounds must be finite and not negative (+Inf is \
-                 added automatically)"
+                "{name} has the bound {bound}; bounds must be finite (+Inf is added automatically)"
             )));
         }
         match bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
@@ -250,7 +314,7 @@ pub struct Definition {
 impl fmt::Display for Definition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {:?}, unit {:?}", self.kind.name(), self.name, self.unit)?;
-        if self.kind == Kind::Histogram {
+        if is_histogram(self.kind) {
             write!(
                 f,
                 ", {} significant figures, buckets {:?}",
@@ -295,7 +359,15 @@ impl Definition {
                 advice: "shorten the help text",
             });
         }
-        self.buckets.check(&self.name)
+        match self.kind {
+            Kind::FloatHistogram => Buckets::check_float_bounds(self.bounds(), &self.name),
+            _ => self.buckets.check(&self.name),
+        }
+    }
+
+    /// The bounds that a histogram exports, in the exported unit.
+    pub(crate) fn bounds(&self) -> &'static [f64] {
+        self.buckets.bounds(self.unit)
     }
 
     /// Whether this is a histogram of nanoseconds whose name does not contradict that it is exported in seconds.
@@ -309,20 +381,13 @@ impl Definition {
 
     /// The bounds that a histogram exports, in the unit that is recorded.
     pub(crate) fn recorded_bounds(&self) -> Box<[u64]> {
-        match self.kind {
-            Kind::Histogram => self
-                .buckets
-                .bounds(self.unit)
-                .iter()
-                .map(|&bound| recorded(bound, self.unit))
-                .collect(),
-            _ => Box::default(),
-        }
+        let bounds = if is_histogram(self.kind) { self.bounds() } else { &[] };
+        bounds.iter().map(|&bound| recorded(bound, self.unit)).collect()
     }
 
     /// The names of the series that the page shows: a histogram's suffixes must not meet another metric's name.
     pub(crate) fn claims(&self) -> impl Iterator<Item = String> + '_ {
-        let suffixes: &[&str] = if self.kind == Kind::Histogram { &RESERVED } else { &[""] };
+        let suffixes: &[&str] = if is_histogram(self.kind) { &RESERVED } else { &[""] };
         suffixes.iter().map(|suffix| format!("{}{suffix}", self.name))
     }
 }
@@ -345,7 +410,7 @@ pub fn canonical_bound(bound: f64) -> String {
 }
 
 /// The largest recorded value that a bound of the exported unit counts.
-fn recorded(bound: f64, unit: Unit) -> u64 {
+pub(crate) fn recorded(bound: f64, unit: Unit) -> u64 {
     let exact = bound * unit.divisor() as f64;
     // 2.5 µs are 2500 ns, whatever the product of the floats says; 2.5 items count those of two.
     let nearest = exact.round();
@@ -398,7 +463,7 @@ pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
     if name.starts_with("__") {
         return refuse("label names that start with __ are reserved by Prometheus");
     }
-    if kind == Kind::Histogram && name == "le" {
+    if is_histogram(kind) && name == "le" {
         return refuse("le is reserved for histogram buckets");
     }
     Ok(())

@@ -14,6 +14,7 @@ pub(super) use edits::{Edit, EditLog};
 pub use list::{SeriesIter, SeriesList};
 pub use update::{Changes, Position};
 
+use super::definition::is_histogram;
 use super::outside::Foreign;
 use super::{Definition, Kind};
 use crate::HistogramSnapshot;
@@ -63,10 +64,10 @@ impl fmt::Debug for ValueSource {
 impl ValueSource {
     pub(crate) fn of(kind: Kind, slot: usize) -> ValueSource {
         match kind {
-            Kind::Counter | Kind::UpDownCounter | Kind::Gauge => ValueSource::Cells(slot),
             Kind::Histogram => ValueSource::Head(slot),
             Kind::Info => ValueSource::One,
             Kind::StateSet => ValueSource::State(slot, 0),
+            _ => ValueSource::Cells(slot),
         }
     }
 
@@ -252,7 +253,7 @@ impl Layout {
 
     /// Returns a free index in the column for series of `kind`.
     fn take_index(&mut self, kind: Kind) -> usize {
-        let is_histogram = kind == Kind::Histogram;
+        let is_histogram = is_histogram(kind);
         self.unused[usize::from(is_histogram)].pop().unwrap_or_else(|| {
             let len = if is_histogram { &mut self.histograms } else { &mut self.scalars };
             *len += 1;
@@ -261,7 +262,7 @@ impl Layout {
     }
 
     fn free_index(&mut self, kind: Kind, index: usize) {
-        self.unused[usize::from(kind == Kind::Histogram)].push(index);
+        self.unused[usize::from(is_histogram(kind))].push(index);
     }
 
     /// All series, with their definitions.

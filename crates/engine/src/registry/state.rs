@@ -11,6 +11,7 @@ use super::scope::Scopes;
 use super::sorted_map::SortedMap;
 use super::{Definition, Kind, Rejected, expiry, settings};
 use crate::error::Error;
+use crate::registry::definition::is_cumulative;
 use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -279,10 +280,7 @@ impl Tables {
                 }
                 // What the ended series has counted must be shown first.
                 // The sum of a summary is a gauge from outside, and stays with its count.
-                Some(ended)
-                    if matches!(definition.kind, Kind::Counter | Kind::Histogram)
-                        || ended.is_foreign() =>
-                {
+                Some(ended) if is_cumulative(definition.kind) || ended.is_foreign() => {
                     family.waiting.entry(Key::of(labels)).or_default().push(series);
                 }
                 // A newer value supersedes the final one.

@@ -2,8 +2,9 @@
 
 use super::HistogramSnapshot;
 use super::gain::Gains;
+use crate::Exemplar;
+use crate::registry::definition::is_histogram;
 use crate::registry::layout::{Layout, Position};
-use crate::{Exemplar, Kind};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_kernel::histogram::Extremes;
@@ -168,7 +169,7 @@ impl Columns {
                 for (layout, all) in [(&old, &changes.removed), (&newer.layout, &changes.added)] {
                     for &Position { family, at } in all {
                         let family = &layout.families[family];
-                        if family.definition.kind != Kind::Histogram {
+                        if !is_histogram(family.definition.kind) {
                             let index = family.series[at].value;
                             self.scalars[index] = newer.scalars[index];
                         }

@@ -25,7 +25,8 @@ impl<'a> Delta<'a> {
         self.later.elapsed().saturating_sub(self.earlier.elapsed())
     }
 
-    /// Returns the increase of a counter, summed over its series.
+    /// Returns the increase of a counter, summed over its series. Of a float counter, this is the whole part; see
+    /// [`Delta::float_counter`].
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no counter with that name.
@@ -38,20 +39,46 @@ impl<'a> Delta<'a> {
     /// # Errors
     /// Returns an error if the later snapshot has no such series.
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
+        let (whole, float) = self.increases(name, labels)?;
+        Ok(whole.wrapping_add(float as u64))
+    }
+
+    /// Returns the increase of a counter of floats or of integers, summed over its series.
+    ///
+    /// # Errors
+    /// Returns an error if the later snapshot has no counter with that name.
+    pub fn float_counter(&self, name: &str) -> Result<f64, Error> {
+        self.float_counter_with(name, &[])
+    }
+
+    /// Returns the increase of a counter of floats or of integers, summed over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if the later snapshot has no such series.
+    pub fn float_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
+        self.increases(name, labels).map(|(whole, float)| whole as f64 + float)
+    }
+
+    /// The increase of a counter of integers, and that of a counter of floats. One of them is zero.
+    fn increases(&self, name: &str, labels: &[(&str, &str)]) -> Result<(u64, f64), Error> {
         // For the error, and its advice.
-        self.later.counter_with(name, labels)?;
-        // A scraped counter changes to billionths at its first fraction.
-        let had = self.earlier.select(name, &[]).next().map(|one| one.definition.unit.divisor());
-        let rise = |series: super::SeriesView<'_>| {
-            let factor = series.definition.unit.divisor() / had.unwrap_or(1);
-            let Value::Counter(now) = series.value else { return 0 };
-            let then = match self.before(&series) {
-                Some(Value::Counter(then)) => then.saturating_mul(factor),
-                _ => 0,
-            };
-            now.checked_sub(then).unwrap_or(now)
-        };
-        Ok(self.later.select(name, labels).map(rise).fold(0, u64::wrapping_add))
+        self.later.float_counter_with(name, labels)?;
+        let (mut whole, mut float) = (0_u64, 0.0);
+        for series in self.later.select(name, labels) {
+            match (series.value, self.before(&series)) {
+                (Value::Counter(now), Some(Value::Counter(then))) if now >= then => {
+                    whole = whole.wrapping_add(now - then);
+                }
+                (Value::Counter(now), _) => whole = whole.wrapping_add(now),
+                (Value::FloatCounter(now), Some(Value::FloatCounter(then))) if now >= then => {
+                    // The difference of two infinite values is NaN.
+                    float += if now == then { 0.0 } else { now - then };
+                }
+                (Value::FloatCounter(now), _) => float += now,
+                _ => {}
+            }
+        }
+        Ok((whole, float))
     }
 
     /// Returns the increase of a counter per second, or zero if no time passed.
@@ -60,7 +87,7 @@ impl<'a> Delta<'a> {
     /// Returns an error if the later snapshot has no counter with that name.
     pub fn rate(&self, name: &str) -> Result<f64, Error> {
         let seconds = self.span().as_secs_f64();
-        let rise = self.counter(name)? as f64;
+        let rise = self.float_counter(name)?;
         Ok(if seconds > 0.0 { rise / seconds } else { 0.0 })
     }
 

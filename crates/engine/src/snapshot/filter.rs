@@ -1,7 +1,7 @@
 //! A snapshot of some of a snapshot's series.
 
 use super::{Columns, Snapshot};
-use crate::Kind;
+use crate::registry::definition::is_histogram;
 use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout};
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ impl Snapshot {
                 .filter(|one| keep(&definition.name, one.labels.in_buffer(&mut buffer)));
             let series: Vec<SeriesLayout> = wanted
                 .map(|one| {
-                    let value = if definition.kind == Kind::Histogram {
+                    let value = if is_histogram(definition.kind) {
                         some.push(all.histogram(one.value));
                         some.histograms.len() - 1
                     } else {

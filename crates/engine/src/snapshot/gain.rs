@@ -4,7 +4,7 @@ use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
 use std::sync::Arc;
 
-/// The observations that were added to a histogram between two points in time.
+/// The observations that were added to a histogram's HDR buckets between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Gain {
     /// The ordinal and the increase of each bucket whose count rose, in ascending order of ordinal.
@@ -35,7 +35,7 @@ impl Gain {
     pub fn whole(of: &HistogramSnapshot) -> Gain {
         let buckets =
             of.cells().ordinals().map(|(ordinal, count)| (ordinal as u32, count)).collect();
-        Gain { buckets, sum: of.sum() }
+        Gain { buckets, sum: of.counts().sum() }
     }
 
     /// Sets this to the difference between `later` and `earlier`. If any count decreased, sets it
@@ -79,7 +79,7 @@ fn gained(
     }
     // An octave that only the earlier histogram has is left over.
     let lost = fell || before.next().is_some();
-    (!lost).then(|| later.sum().wrapping_sub(earlier.sum()))
+    (!lost).then(|| later.counts().sum().wrapping_sub(earlier.counts().sum()))
 }
 
 /// The gain of each histogram since the previous snapshot. It is computed while the snapshot is

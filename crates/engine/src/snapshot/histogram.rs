@@ -1,13 +1,16 @@
 //! A histogram as a snapshot has it: sparse HDR buckets with exact count, sum, minimum and maximum.
 
 mod combine;
+mod explicit;
 pub(crate) mod parts;
 mod scale;
+
+pub use explicit::ExplicitBuckets;
 
 use crate::Error;
 use crate::registry::bounds::Received;
 use crate::registry::durations::DurationScale;
-use crate::registry::{Definition, Precision, Unit};
+use crate::registry::{Definition, Kind, Precision, Unit};
 use parts::HistogramCells;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +22,10 @@ use tachometer_kernel::histogram::{Counts, Shape};
 /// `hdrhistogram` crate at the same precision, so [`HistogramSnapshot::to_hdr`] and
 /// [`HistogramSnapshot::from_hdr`] keep every count. Merging snapshots from other threads, times or
 /// machines is lossless.
+///
+/// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR buckets lack the values that are
+/// negative or NaN, that do not fit its [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If any value is
+/// missing there, the histogram has no known minimum or maximum, and its quantiles and buckets are those of the explicit bounds.
 #[derive(Clone, Debug)]
 pub struct HistogramSnapshot {
     precision: Precision,
@@ -27,12 +34,16 @@ pub struct HistogramSnapshot {
     scale: DurationScale,
     /// The bounds that the process that sent it exports.
     bounds: Option<Received>,
+    /// In a float histogram these are its *detail*, which can lack values.
     counts: Arc<Counts>,
+    explicit: Option<Arc<ExplicitBuckets>>,
 }
 
 impl PartialEq for HistogramSnapshot {
     fn eq(&self, other: &Self) -> bool {
-        (self.precision, self.unit) == (other.precision, other.unit) && self.counts == other.counts
+        (self.precision, self.unit) == (other.precision, other.unit)
+            && self.counts == other.counts
+            && self.explicit == other.explicit
     }
 }
 
@@ -46,7 +57,14 @@ impl HistogramSnapshot {
 
     pub(crate) fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self {
         let scale = DurationScale::NANOSECONDS;
-        HistogramSnapshot { precision, unit, scale, bounds: None, counts: counts.into() }
+        HistogramSnapshot {
+            precision,
+            unit,
+            scale,
+            bounds: None,
+            counts: counts.into(),
+            explicit: None,
+        }
     }
 
     /// A histogram of the metric `definition` that shares `counts`.
@@ -54,10 +72,10 @@ impl HistogramSnapshot {
         let Definition { precision, unit, .. } = *definition;
         debug_assert_eq!(counts.shape(), precision.shape());
         let scale = match unit {
-            Unit::Billionths => DurationScale::of(definition),
+            Unit::Billionths => DurationScale::named(&definition.name, unit),
             _ => DurationScale::NANOSECONDS,
         };
-        HistogramSnapshot { precision, unit, scale, bounds: None, counts }
+        HistogramSnapshot { precision, unit, scale, bounds: None, counts, explicit: None }
     }
 
     /// The buckets and totals.
@@ -67,7 +85,33 @@ impl HistogramSnapshot {
 
     /// An empty histogram of the metric `definition`.
     pub(crate) fn empty_of(definition: &Definition) -> Self {
+        if definition.kind == Kind::FloatHistogram {
+            return Self::from_explicit(
+                definition,
+                vec![0; definition.bounds().len()].into(),
+                0,
+                0.0,
+            );
+        }
         Self::from_counts(definition, Arc::new(Counts::new(definition.precision.shape())))
+    }
+
+    /// Returns the exact bucket counts and the sum of a float histogram, or `None` for a histogram of integers.
+    pub fn explicit(&self) -> Option<&ExplicitBuckets> {
+        self.explicit.as_deref()
+    }
+
+    /// The explicit buckets, if the HDR buckets do not hold all values.
+    fn coarse(&self) -> Option<&ExplicitBuckets> {
+        self.explicit().filter(|explicit| explicit.count() != self.counts.count())
+    }
+
+    /// HDR buckets with all values, at the upper bounds of their explicit buckets if nothing better is known.
+    fn all_counts(&self) -> Arc<Counts> {
+        match self.coarse() {
+            Some(explicit) => Arc::new(explicit.to_counts(self.precision, self.unit)),
+            None => self.counts.clone(),
+        }
     }
 
     /// Returns the precision of the histogram.
@@ -86,7 +130,7 @@ impl HistogramSnapshot {
 
     /// Returns the number of recorded values.
     pub fn count(&self) -> u64 {
-        self.counts.count()
+        self.explicit().map_or(self.counts.count(), ExplicitBuckets::count)
     }
 
     /// Returns `true` if nothing was recorded. An empty histogram has no minimum, maximum, mean or
@@ -100,28 +144,37 @@ impl HistogramSnapshot {
     /// The sum is exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the
     /// histogram's precision are recorded between two snapshots: for example, 500 million durations
     /// of an hour in nanoseconds. Beyond that it is a lower bound.
+    ///
+    /// The sum of a float histogram is rounded, and is zero if it is negative; use [`HistogramSnapshot::sum_exported`].
     pub fn sum(&self) -> u128 {
-        self.counts.sum()
+        self.explicit().map_or(self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
     }
 
     /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
     pub fn sum_exported(&self) -> f64 {
-        self.sum() as f64 / self.unit.divisor() as f64
+        match self.explicit() {
+            Some(explicit) => explicit.sum(),
+            None => self.sum() as f64 / self.unit.divisor() as f64,
+        }
     }
 
     /// Returns the mean value, in the recorded unit.
     pub fn mean(&self) -> Option<f64> {
-        (!self.is_empty()).then(|| self.sum() as f64 / self.count() as f64)
+        let sum = match self.explicit() {
+            Some(explicit) => explicit.sum() * self.unit.divisor() as f64,
+            None => self.sum() as f64,
+        };
+        (!self.is_empty()).then(|| sum / self.count() as f64)
     }
 
-    /// Returns the exact smallest value.
+    /// Returns the exact smallest value, if it is known.
     pub fn min(&self) -> Option<u64> {
-        (!self.is_empty()).then_some(!self.counts.extremes().not_min)
+        (!self.is_empty() && self.has_detail()).then_some(!self.counts.extremes().not_min)
     }
 
-    /// Returns the exact largest value.
+    /// Returns the exact largest value, if it is known.
     pub fn max(&self) -> Option<u64> {
-        (!self.is_empty()).then_some(self.counts.extremes().max)
+        (!self.is_empty() && self.has_detail()).then_some(self.counts.extremes().max)
     }
 
     /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
@@ -133,10 +186,17 @@ impl HistogramSnapshot {
         if self.is_empty() || q.is_nan() {
             return None;
         }
+        let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
+        if let Some(explicit) = self.coarse() {
+            let mut below = 0_u64;
+            return explicit.upper_bounds(self.unit).find_map(|(value, count)| {
+                below = below.saturating_add(count);
+                (below >= rank).then_some(value)
+            });
+        }
         if q <= 0.0 {
             return self.min();
         }
-        let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
         Some(self.counts.bound_at_rank(rank)?.max(self.min()?).min(self.max()?))
     }
 
@@ -149,12 +209,16 @@ impl HistogramSnapshot {
     /// Returns the non-empty buckets in ascending order, as smallest value, largest value and
     /// count.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
-        self.counts.buckets()
+        let coarse = self.coarse().into_iter().flat_map(|explicit| explicit.ranges(self.unit));
+        coarse.chain(self.has_detail().then(|| self.counts.buckets()).into_iter().flatten())
     }
 
     /// For each bound (ascending, in the recorded unit) the number of values in the buckets up to the one that holds it.
     pub(crate) fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
-        self.counts.cumulative(bounds).collect()
+        match self.explicit().filter(|explicit| explicit.bounds().len() == bounds.len()) {
+            Some(explicit) => explicit.cumulative.clone(),
+            None => self.all_counts().cumulative(bounds).collect(),
+        }
     }
 
     /// Converts the counts to an `hdrhistogram::Histogram` that covers the whole 64-bit range. The
@@ -163,7 +227,7 @@ impl HistogramSnapshot {
         let figures = self.precision.figures();
         let mut hdr = hdrhistogram::Histogram::new_with_bounds(1, u64::MAX, figures)
             .expect("1..=u64::MAX at 1 to 3 figures is what the crate allows");
-        for (low, _, count) in self.buckets() {
+        for (low, _, count) in self.all_counts().buckets() {
             hdr.record_n(low, count).expect("every 64-bit value is within its bounds");
         }
         hdr
@@ -198,7 +262,26 @@ impl HistogramSnapshot {
 
 /// The methods of a [`HistogramSnapshot`] that are not part of the public API.
 pub trait HistogramExt {
-    /// Returns the buckets.
+    /// Returns a histogram of the float histogram `definition` that has no detail. `cumulative` has one count for each bound.
+    fn from_explicit(definition: &Definition, cumulative: Arc<[u64]>, count: u64, sum: f64)
+    -> Self;
+
+    /// Makes this HDR histogram the detail of a float histogram with the given buckets.
+    fn with_explicit(
+        self,
+        definition: &Definition,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self;
+
+    /// Returns `true` if the HDR buckets hold all values, which they do unless this is a float histogram.
+    fn has_detail(&self) -> bool;
+
+    /// Returns the HDR buckets alone.
+    fn detail(&self) -> HistogramSnapshot;
+
+    /// Returns the HDR buckets. They lack values unless the histogram [has detail](HistogramExt::has_detail).
     fn cells(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the process that sent this histogram exports. Invalid bounds are ignored.
@@ -218,6 +301,36 @@ pub trait HistogramExt {
 }
 
 impl HistogramExt for HistogramSnapshot {
+    fn from_explicit(
+        definition: &Definition,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        let none = Arc::new(Counts::new(definition.precision.shape()));
+        Self::from_counts(definition, none).with_explicit(definition, cumulative, count, sum)
+    }
+
+    fn with_explicit(
+        self,
+        definition: &Definition,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        let explicit = ExplicitBuckets::new(definition.bounds(), cumulative, count, sum);
+        HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
+    }
+
+    #[inline]
+    fn has_detail(&self) -> bool {
+        self.coarse().is_none()
+    }
+
+    fn detail(&self) -> HistogramSnapshot {
+        HistogramSnapshot { counts: self.counts.clone(), explicit: None, ..*self }
+    }
+
     #[inline]
     fn cells(&self) -> HistogramCells<'_> {
         HistogramCells(&self.counts)
@@ -238,7 +351,7 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot> {
-        self.scaled_to(unit)
+        self.scaled_to(unit).filter(|_| self.explicit.is_none())
     }
 }
 

@@ -18,11 +18,12 @@ pub(crate) mod sums;
 
 pub use columns::Columns;
 pub use delta::Delta;
-pub use histogram::HistogramSnapshot;
+pub use histogram::{ExplicitBuckets, HistogramSnapshot};
 pub use series::{SeriesView, Value};
 pub use straggler::Straggler;
 
 use crate::moment::Moment;
+use crate::registry::definition::is_histogram;
 use crate::registry::layout::SeriesLayout;
 use crate::registry::{Kind, REJECTED_RECORDS};
 use crate::{Definition, Error};
@@ -107,16 +108,20 @@ impl Snapshot {
         match definition.kind {
             Kind::Counter => Value::Counter(self.columns.scalars[series.value]),
             Kind::UpDownCounter => Value::UpDownCounter(self.columns.scalars[series.value] as i64),
-            Kind::Gauge | Kind::Info | Kind::StateSet => {
+            Kind::FloatCounter => {
+                Value::FloatCounter(f64::from_bits(self.columns.scalars[series.value]))
+            }
+            Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary => {
                 Value::Gauge(f64::from_bits(self.columns.scalars[series.value]))
             }
-            Kind::Histogram => Value::Histogram(&self.columns.histograms[series.value]),
+            Kind::Histogram | Kind::FloatHistogram => {
+                Value::Histogram(&self.columns.histograms[series.value])
+            }
         }
     }
 
     fn view<'a>(&'a self, definition: &'a Definition, series: &'a SeriesLayout) -> SeriesView<'a> {
-        let extremes =
-            (definition.kind == Kind::Histogram).then(|| self.columns.extremes[series.value]);
+        let extremes = is_histogram(definition.kind).then(|| self.columns.extremes[series.value]);
         let exemplars = match definition.kind {
             Kind::Histogram => self.columns.exemplars[series.value].as_deref().unwrap_or_default(),
             _ => &[],
@@ -162,7 +167,8 @@ impl Snapshot {
         })
     }
 
-    /// Returns the value of a counter, summed over its series.
+    /// Returns the value of a counter, summed over its series. Of a float counter, this is the whole part; see
+    /// [`Snapshot::float_counter`].
     ///
     /// # Errors
     /// Returns an error if there is no counter with that name.
@@ -177,6 +183,27 @@ impl Snapshot {
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
         self.total(name, labels, Kind::Counter, u64::wrapping_add, |value| match value {
             Value::Counter(count) => Some(count),
+            _ => None,
+        })
+        .or_else(|_| self.float_counter_with(name, labels).map(|total| total as u64))
+    }
+
+    /// Returns the value of a counter of floats or of integers, summed over its series.
+    ///
+    /// # Errors
+    /// Returns an error if there is no counter with that name.
+    pub fn float_counter(&self, name: &str) -> Result<f64, Error> {
+        self.float_counter_with(name, &[])
+    }
+
+    /// Returns the value of a counter of floats or of integers, summed over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if there is no such series.
+    pub fn float_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
+        self.total(name, labels, Kind::Counter, f64::add, |value| match value {
+            Value::Counter(count) => Some(count as f64),
+            Value::FloatCounter(total) => Some(total),
             _ => None,
         })
     }
@@ -270,7 +297,7 @@ impl Snapshot {
             _ if refused.is_some() => {
                 refused.map(|(_, why)| format!("the metric is refused: {why}")).unwrap_or_default()
             }
-            Some(series) if series.definition.kind != kind => {
+            Some(series) if !is_read_as(series.definition.kind, kind) => {
                 format!("{name} is a {}", series.definition.kind.name())
             }
             Some(_) => "the metric exists, but none of its series has these labels".to_owned(),
@@ -291,6 +318,16 @@ impl Snapshot {
     /// Returns the change between `earlier` and this snapshot.
     pub fn since<'a>(&'a self, earlier: &'a Snapshot) -> Delta<'a> {
         Delta::new(earlier, self)
+    }
+}
+
+/// Whether the accessors for the kind `asked` also read series of `kind`.
+fn is_read_as(kind: Kind, asked: Kind) -> bool {
+    match kind {
+        Kind::FloatCounter => asked == Kind::Counter,
+        Kind::FloatHistogram => asked == Kind::Histogram,
+        Kind::Summary => asked == Kind::Gauge,
+        _ => kind == asked,
     }
 }
 

@@ -7,6 +7,7 @@
 use super::columns::HistogramRow;
 use super::gain::Gains;
 use super::{Columns, Snapshot};
+use crate::registry::definition::{add_scalars, is_cumulative};
 use crate::registry::layout::{
     FamilyLayout, Identity, Labels, Layout, SeriesLayout, ValueSource, with_constants,
 };
@@ -66,7 +67,7 @@ enum Recorded {
 impl Recorded {
     fn of(columns: &Columns, kind: Kind, at: usize) -> Recorded {
         match kind {
-            Kind::Histogram => Recorded::Histogram(columns.histogram(at)),
+            Kind::Histogram | Kind::FloatHistogram => Recorded::Histogram(columns.histogram(at)),
             _ => Recorded::Scalar(columns.scalars[at]),
         }
     }
@@ -81,7 +82,13 @@ impl Recorded {
         match (self, other) {
             (Recorded::Scalar(count), Recorded::Scalar(more)) => {
                 let baseline = series.baseline_count(definition).unwrap_or(0);
-                *count = count.wrapping_add(more.saturating_sub(baseline));
+                let own = match definition.kind {
+                    Kind::FloatCounter => {
+                        (f64::from_bits(*more) - f64::from_bits(baseline)).to_bits()
+                    }
+                    _ => more.saturating_sub(baseline),
+                };
+                *count = add_scalars(definition.kind, *count, own);
             }
             (Recorded::Histogram(row), Recorded::Histogram(more)) => {
                 let own = series.baseline_histogram().and_then(|it| more.histogram.since(it).ok());
@@ -126,7 +133,7 @@ impl Gone {
         let live: HashSet<Identity> = now.series().map(|(_, series)| series.identity()).collect();
         let mut later = Gone::default();
         for FamilyLayout { definition, bounds, series } in &then.layout.families {
-            let counts = matches!(definition.kind, Kind::Counter | Kind::Histogram);
+            let counts = is_cumulative(definition.kind);
             let has_final_value = |one: &&SeriesLayout| {
                 counts || !matches!(one.source, ValueSource::One | ValueSource::Outside(_))
             };
@@ -212,8 +219,9 @@ struct Draft {
 }
 
 /// What two definitions must share for their values to be added.
-fn shape(of: &Definition) -> (Kind, Unit, Precision) {
-    (of.kind, of.unit, of.precision)
+fn shape(of: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
+    let explicit = if of.kind == Kind::FloatHistogram { of.bounds() } else { &[] };
+    (of.kind, of.unit, of.precision, explicit)
 }
 
 /// Whether a family counts something of tachometer's own.
@@ -322,7 +330,7 @@ impl Last {
             return false;
         }
         let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
-        if live.is_ok() && !matches!(definition.kind, Kind::Counter | Kind::Histogram) {
+        if live.is_ok() && !is_cumulative(definition.kind) {
             return false;
         }
         let mut value = self.value.clone();

@@ -62,8 +62,10 @@ pub enum Value<'a> {
     Counter(u64),
     /// A count that can increase and decrease.
     UpDownCounter(i64),
-    /// A value that was set. It is 1 for an info metric, and 0 or 1 for a state.
+    /// A value that was set. It is 1 for an info metric, and 0 or 1 for a state. A summary's quantiles are such values too.
     Gauge(f64),
-    /// A distribution.
+    /// A distribution of integers or of floats.
     Histogram(&'a Arc<HistogramSnapshot>),
+    /// A total of `f64` values that only increases.
+    FloatCounter(f64),
 }

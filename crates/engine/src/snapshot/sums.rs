@@ -9,6 +9,7 @@ use crate::aggregate::handle::EngineHandle;
 use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
+use crate::registry::definition::{add_scalars, is_histogram};
 use crate::registry::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::tell::Level;
@@ -47,8 +48,10 @@ impl SumOver {
         };
         let is_cumulative = match definition.kind {
             // The parts of a summary stay with its quantiles and its sum, which are gauges.
-            Kind::Counter => !name.ends_with("_count") && !name.ends_with("_bucket"),
-            kind => kind == Kind::Histogram,
+            Kind::Counter | Kind::FloatCounter => {
+                !name.ends_with("_count") && !name.ends_with("_bucket")
+            }
+            kind => is_histogram(kind),
         };
         let rules = self.0.iter().filter(|(_, pattern)| is_cumulative && matches(pattern));
         rules.map(|(label, _)| label.as_str()).collect()
@@ -92,6 +95,7 @@ struct Ended {
 struct EndedSum {
     /// The oldest of the series.
     series: SeriesLayout,
+    /// The bits of a counter.
     count: u64,
     histogram: HistogramSnapshot,
 }
@@ -102,6 +106,7 @@ impl Ended {
         let own = &self.definition;
         (own.kind, own.precision) == (other.kind, other.precision)
             && (own.kind == Kind::Histogram || own.unit == other.unit)
+            && (own.kind != Kind::FloatHistogram || own.buckets == other.buckets)
     }
 
     fn add(&mut self, series: &SeriesLayout, over: &[&str], columns: &Columns) {
@@ -113,10 +118,10 @@ impl Ended {
         });
         sum.series.created_ns = sum.series.created_ns.min(series.created_ns);
         match self.definition.kind {
-            Kind::Histogram => {
+            Kind::Histogram | Kind::FloatHistogram => {
                 merge(&mut sum.histogram, &columns.histograms[series.value], &self.definition);
             }
-            _ => sum.count = sum.count.wrapping_add(columns.scalars[series.value]),
+            kind => sum.count = add_scalars(kind, sum.count, columns.scalars[series.value]),
         }
     }
 }
@@ -253,7 +258,7 @@ impl Plan {
             let (definition, over) = (&family.definition, over.labels(&family.definition));
             let mut series = Vec::new();
             let mut place = |mut sum: SeriesLayout, parts: &[usize]| {
-                if definition.kind == Kind::Histogram {
+                if is_histogram(definition.kind) {
                     sum.value = plan.histograms.len();
                     plan.histograms.push(parts.to_vec());
                 } else {
@@ -296,20 +301,19 @@ impl Plan {
         let mut columns = Columns::with_room_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
         // A scalar that is not summed is added to zero, which copies its bits.
-        for series in all.layout.series().filter(|(of, _)| of.kind != Kind::Histogram) {
-            let at = series.1.value;
-            let sum = &mut columns.scalars[self.scalars[at]];
-            *sum = sum.wrapping_add(all.scalars[at]);
+        for (of, series) in all.layout.series().filter(|(of, _)| !is_histogram(of.kind)) {
+            let sum = &mut columns.scalars[self.scalars[series.value]];
+            *sum = add_scalars(of.kind, *sum, all.scalars[series.value]);
         }
         for family in &self.layout.families {
             let ended = seen.ended_of(&family.definition);
             for series in &family.series {
                 let ended = ended.and_then(|ended| ended.sums.get(&series.labels));
-                if family.definition.kind == Kind::Histogram {
+                if is_histogram(family.definition.kind) {
                     columns.push(sum_of(family, all, &self.histograms[series.value], ended));
                 } else if let Some(ended) = ended {
                     let sum = &mut columns.scalars[series.value];
-                    *sum = sum.wrapping_add(ended.count);
+                    *sum = add_scalars(family.definition.kind, *sum, ended.count);
                 }
             }
         }

@@ -1,9 +1,10 @@
 //! Adding and subtracting histograms, and when two of them can be combined.
 
-use super::HistogramSnapshot;
+use super::{ExplicitBuckets, HistogramSnapshot};
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Error, Unit};
 use std::sync::Arc;
+use tachometer_kernel::histogram::Counts;
 
 impl HistogramSnapshot {
     /// Adds another histogram's values.
@@ -12,6 +13,8 @@ impl HistogramSnapshot {
     /// no quantity. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
     /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
     /// takes that of `other`, so it can serve as an accumulator.
+    ///
+    /// The result keeps [explicit buckets](HistogramSnapshot::explicit) only if all of its values were counted at the same bounds.
     ///
     /// # Errors
     /// [`Error::ShapeMismatch`] if the precisions differ, [`Error::UnitMismatch`] if the units do. `self` is then unchanged.
@@ -27,10 +30,19 @@ impl HistogramSnapshot {
         if self.is_blank() {
             self.unit = other.unit;
         }
+        if other.is_empty() && self.explicit.is_some() {
+            return Ok(());
+        }
         if self.is_empty() {
             (self.scale, self.counts) = (other.scale, other.counts.clone());
-        } else if !other.is_empty() {
+            self.explicit.clone_from(&other.explicit);
+        } else if let Some((own, more)) = self.explicit_pair(other) {
+            self.explicit = Some(Arc::new(own.plus(more)));
             Arc::make_mut(&mut self.counts).merge(&other.counts);
+        } else if !other.is_empty() {
+            self.counts = self.all_counts();
+            self.explicit = None;
+            Arc::make_mut(&mut self.counts).merge(&other.all_counts());
         }
         Ok(())
     }
@@ -44,6 +56,17 @@ impl HistogramSnapshot {
     /// The change of unit that a histogram's first [duration](crate::Histogram::record_duration)
     /// causes is not an error.
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
+        if let Some((now, then)) = self.explicit_pair(earlier) {
+            self.check_compatible(earlier)?;
+            let Some(added) = now.since(then) else { return Ok(self.clone()) };
+            let detail = self.counts.since(&earlier.counts);
+            let counts = Arc::new(detail.unwrap_or_else(|| Counts::new(self.precision.shape())));
+            return Ok(HistogramSnapshot { counts, explicit: Some(Arc::new(added)), ..*self });
+        }
+        if self.explicit.is_some() || earlier.explicit.is_some() {
+            // One with other bounds is another series.
+            return self.check_compatible(earlier).map(|()| self.clone());
+        }
         // The series may have had its first duration in between.
         let converted = earlier.to_billionths(self.unit);
         let converted = converted.filter(|it| it.precision == self.precision);
@@ -60,7 +83,15 @@ impl HistogramSnapshot {
         };
         let Some(added) = added else { return Ok(self.clone()) };
         let scale = if self.is_empty() { earlier.scale } else { self.scale };
-        Ok(HistogramSnapshot { scale, counts: Arc::new(added), ..*self })
+        Ok(HistogramSnapshot { scale, counts: Arc::new(added), explicit: None, ..*self })
+    }
+
+    /// The explicit buckets of both, if they have the same bounds.
+    fn explicit_pair<'a>(
+        &'a self,
+        other: &'a Self,
+    ) -> Option<(&'a ExplicitBuckets, &'a ExplicitBuckets)> {
+        self.explicit().zip(other.explicit()).filter(|(own, other)| own.bounds() == other.bounds())
     }
 
     /// Whether it has neither values nor a unit.
