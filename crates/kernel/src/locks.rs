@@ -12,7 +12,7 @@ use crate::platform;
 use crate::retired::RETIRED;
 use crate::slots::Slots;
 use crate::sync::fork_lock::{AcrossForks, ForkLock};
-use crate::sync::held::Held;
+use crate::sync::held::{Busy, Held};
 use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -62,6 +62,22 @@ pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
 pub fn reclaim(timeout: Duration) -> bool {
     let mut cutter = cutter();
     cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
+}
+
+/// Frees what was retired if that is much. Only a cut frees it, and a process without an engine makes no others.
+///
+/// Does nothing if the calling thread holds one of these locks.
+pub fn reclaim_if_due() {
+    const MOST_RETIRED: usize = 1 << 10;
+    // Short, because the caller may have a group open. The next call frees what this one could not.
+    const TIMEOUT: Duration = Duration::from_millis(1);
+    let Some(_busy) = Busy::begin() else { return };
+    let retired = RETIRED.lock();
+    let is_due = retired.slots.len() + retired.memory.len() >= MOST_RETIRED;
+    drop(retired);
+    if is_due {
+        cut(&mut cutter(), TIMEOUT);
+    }
 }
 
 /// Makes `fork` hold these locks too. Call it before one of them is taken. Only the first call has an effect.

@@ -99,6 +99,11 @@ impl Slots {
         Ok(range)
     }
 
+    /// Allocates `len` neighbouring counters, the first of which is a [float cell](Slots::allot_sums).
+    pub fn allot_float(&mut self, len: usize) -> Result<Range, Full> {
+        self.allot(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
+    }
+
     /// Allocates `len` neighbouring counters for a caller that can do without them, and so leaves the last quarter of the slots to
     /// others. With `has_float`, the first is a *float cell*: it holds the bits of an `f64`, and takes float additions only.
     pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {

@@ -138,7 +138,10 @@ impl Generations {
                     Place::Scalar(at) => definition.bits_of(pages.values(foreign).scalars[at]),
                     Place::Histogram(_) => continue,
                 },
-                ValueSource::Cells(_) | ValueSource::Head(_) | ValueSource::Pair(_) => continue,
+                ValueSource::Cells(_)
+                | ValueSource::Head(_)
+                | ValueSource::Pair(_)
+                | ValueSource::Buckets { .. } => continue,
             };
         }
         (all.layout, all.turn, all.gains) =

@@ -3,8 +3,8 @@
 //! The columns start as those of the last complete snapshot. Most histograms have not changed since, and are passed on without a look
 //! at their memory.
 
-use super::paired;
 use super::sources::{Column, Source, Sources};
+use super::{explicit, paired};
 use crate::page::{PageReader, Versioned};
 use crate::registry::definition::is_histogram;
 use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
@@ -95,9 +95,17 @@ pub(super) fn read(
         let (family, known) = (&sources.layout.families[*family as usize], columns.versions[at]);
         match source {
             ValueSource::Head(slot) if cutter.version(*slot) != known => {
-                changed.push(Changed { at, slot: *slot, family });
-                if changed.len() == prefetch::BATCH {
-                    read_changed(&mut changed, cutter, now, columns, gains.as_deref_mut());
+                changed.push(Changed { at, slot: *slot, cells: None, family });
+            }
+            ValueSource::Buckets { slot, detail } => {
+                let words = words(cutter, family, *slot);
+                if known == UNREAD || explicit::has_changed(words, &columns.histograms[at]) {
+                    changed.push(Changed {
+                        at,
+                        slot: *detail as usize,
+                        cells: Some(*slot),
+                        family,
+                    });
                 }
             }
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != known => {
@@ -110,15 +118,26 @@ pub(super) fn read(
             }
             _ => {}
         }
+        if changed.len() == prefetch::BATCH {
+            read_changed(&mut changed, cutter, now, columns, gains.as_deref_mut());
+        }
     }
     read_changed(&mut changed, cutter, now, columns, gains);
     columns.leftovers = Leftovers::default();
 }
 
-/// A row whose slot has a new version.
+/// The sum and the buckets of the float histogram whose cells begin at `slot`.
+fn words(cutter: &Cutter, family: &FamilyLayout, slot: usize) -> impl Iterator<Item = u64> {
+    (slot..slot + family.bounds.len() + 2).map(|slot| cutter.scalar(slot))
+}
+
+/// A row that has new values.
 struct Changed<'a> {
     at: usize,
+    /// The slot of its HDR buckets.
     slot: usize,
+    /// The first cell of a float histogram.
+    cells: Option<usize>,
     family: &'a FamilyLayout,
 }
 
@@ -144,8 +163,22 @@ fn read_changed(
     }
     changed.iter().filter_map(|row| cutter.counts(row.slot)).for_each(|counts| counts.prefetch());
 
-    for Changed { at, slot, family } in changed.drain(..) {
+    for Changed { at, slot, cells, family } in changed.drain(..) {
         let last = &mut columns.histograms[at];
+        if let Some(cells) = cells {
+            let words = words(cutter, family, cells);
+            let next = explicit::histogram(&family.definition, words, cutter.counts(slot));
+            if let Some(gains) = &mut gains {
+                gains.push(at, &next, last);
+            }
+            let extremes = cutter.take_extremes(slot);
+            let row = row(Arc::new(next), &family.bounds, cutter.cuts());
+            // The extremes of the detail are those of all new values only if it has all of them.
+            let omitted = |of: &HistogramSnapshot| of.count().wrapping_sub(of.counts().count());
+            let is_exact = omitted(&row.histogram) == omitted(last);
+            columns.set(at, if is_exact { HistogramRow { extremes, ..row } } else { row });
+            continue;
+        }
         let counts = cutter.counts(slot).filter(|it| !Arc::ptr_eq(it, last.counts()));
         if let Some(counts) = counts {
             let next = HistogramSnapshot::from_counts(&family.definition, counts.clone());

@@ -22,7 +22,7 @@ use tachometer_kernel::Statistic;
 #[must_use = "the metric is not registered until a method such as `counter` is called"]
 pub struct MetricBuilder<'a> {
     pub(crate) registry: &'a Registry,
-    name: String,
+    pub(crate) name: String,
     help: String,
     pub(crate) labels: Vec<(String, String)>,
     pub(crate) keys: Vec<String>,
@@ -295,7 +295,7 @@ impl MetricBuilder<'_> {
     }
 
     /// What all families with `width` keys have in common, compiled once.
-    fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
+    pub(crate) fn members(mut self, kind: Kind, width: usize) -> Result<Arc<Members>, Error> {
         if self.keys.len() != width {
             return Err(Error::InvalidSetting {
                 setting: "keys",

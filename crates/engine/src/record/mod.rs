@@ -26,7 +26,7 @@ mod label_values;
 pub(crate) mod lease;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;
-mod read;
+pub(crate) mod read;
 pub(crate) mod sampler;
 mod slice;
 pub(crate) mod state_set;

@@ -1,5 +1,6 @@
 //! Timers that do not borrow a histogram's handle.
 
+use crate::registry::members::Reservation;
 use crate::{Histogram, Lookup, Stamp};
 use std::time::Duration;
 
@@ -14,15 +15,27 @@ pub struct OwnedTimer {
     start: Stamp,
 }
 
-/// A running timer of a series in a [`Family`](crate::Family). The series is looked up when the timer stops.
+/// A running timer of a series in a [`Family`](crate::Family). The series is created when the timer starts.
+/// If it is removed before the timer stops, it stays removed and nothing is recorded.
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct LookupTimer<'a, const N: usize> {
     /// `None` once the timer has stopped.
-    histogram: Option<Lookup<'a, Histogram, N>>,
+    histogram: Option<Reserved<'a, N>>,
     start: Stamp,
+}
+
+/// A series that a timer has created or found.
+#[derive(Debug)]
+struct Reserved<'a, const N: usize>(Lookup<'a, Histogram, N>, Reservation);
+
+impl<const N: usize> Reserved<'_, N> {
+    #[inline]
+    fn record_duration(self, duration: Duration) {
+        self.0.record_reserved(duration, self.1);
+    }
 }
 
 macro_rules! timer {
@@ -105,7 +118,8 @@ impl<'a, const N: usize> Lookup<'a, Histogram, N> {
     /// ```
     #[inline]
     pub fn start(self) -> LookupTimer<'a, N> {
-        LookupTimer { histogram: Some(self), start: Stamp::now() }
+        let reservation = self.reserve();
+        LookupTimer { histogram: Some(Reserved(self, reservation)), start: Stamp::now() }
     }
 
     /// Runs `f` and records its [duration](Histogram::record_duration).

@@ -3,6 +3,7 @@
 use super::histogram::HistogramRef;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
 use crate::{Counter, CounterRef, Unit, UpDownCounter, UpDownCounterRef};
+use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::{NOWHERE, SINK};
 
@@ -47,8 +48,15 @@ impl UpDownCounterRef<'_> {
 }
 
 /// The sink is shared by unrelated handles, so it has no value.
-fn latest(slot: u32) -> u64 {
+pub(crate) fn latest(slot: u32) -> u64 {
     if slot as usize == SINK { 0 } else { locks::cutter().latest(slot as usize) }
+}
+
+/// Makes a cut, and passes its totals to `read`.
+pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter) -> T) -> T {
+    let mut cutter = locks::cutter();
+    locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
+    read(&cutter)
 }
 
 impl HistogramRef<'_> {
@@ -57,8 +65,10 @@ impl HistogramRef<'_> {
         if [SINK, NOWHERE].contains(&(self.slot as usize)) {
             return (0, 0.0);
         }
-        let mut cutter = locks::cutter();
-        locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
+        with_cut(|cutter| self.totals_in(cutter))
+    }
+
+    fn totals_in(self, cutter: &Cutter) -> (u64, f64) {
         let read = |slot: u32| {
             let counts = cutter.counts(slot as usize);
             counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))

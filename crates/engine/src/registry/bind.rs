@@ -1,8 +1,7 @@
 //! How a metric gets its series and their slots: found, made, or refused.
 
 use super::definition::{check_label_name, check_label_value};
-use super::durations::DurationScale;
-use super::held::Flag;
+use super::held::{Allotted, Flag, class_of};
 use super::interner::borrowed;
 use super::layout::{Labels, ValueSource};
 use super::{Definition, HeldSlot, Kind, Life, REJECTED_RECORDS, Registry, Rejected, Unit};
@@ -53,14 +52,11 @@ impl Registry {
         if let Some(found) = state.find(definition, &labels)? {
             return Ok(found);
         }
-        let class = class_of(definition);
-        let width = DurationScale::of(definition).width();
-        let len = if definition.kind == Kind::StateSet { 1 } else { labels.len() * width };
-        let range = slots.allot(class, len)?;
+        let allotted = Allotted::new(&mut slots, definition, labels.len())?;
         // Only now, so that a metric for which there was no room leaves no claim to its name behind.
         let registered = state.checked_family(definition).definition.clone();
         let contents = state.scopes.enter(self);
-        let held = HeldSlot::owning(registered, range, &contents.scope, &labels);
+        let held = HeldSlot::owning(registered, allotted, &contents.scope, &labels);
         contents.add(held.life());
         state.insert(held.life());
         Ok(held)
@@ -213,14 +209,6 @@ impl Registry {
             state.edits.stop();
         }
         (bound, is_new)
-    }
-}
-
-/// The class of slots that a metric needs.
-pub(crate) fn class_of(definition: &Definition) -> Class {
-    match definition.kind {
-        Kind::Histogram => Class::Histogram(definition.precision.figures()),
-        _ => Class::Scalar,
     }
 }
 

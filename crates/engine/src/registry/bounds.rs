@@ -51,6 +51,8 @@ impl Buckets {
     pub fn computed(bounds: &[f64]) -> Buckets {
         static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
+        // `fork` holds this lock, so a child never inherits the other one locked.
+        let _setup = tachometer_kernel::locks::setup();
         let mut lists = LISTS.lock().unwrap_or_else(PoisonError::into_inner);
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
     }

@@ -6,8 +6,7 @@
 //! Handles keep the life, and with it the slots, so they cannot reach a series that is registered later. The slots are reused once the
 //! series is removed and the last handle is dropped.
 
-use super::durations::DurationScale;
-use super::held::Flag;
+use super::held::{Flag, NO_DETAIL, width_of};
 use super::interner::Key;
 use super::layout::ValueSource;
 use super::scan::CHUNK;
@@ -33,8 +32,8 @@ impl Registry {
     /// that has all of its labels: series, families, gauge callbacks and [collectors](Registry::before_snapshots).
     ///
     /// The series appear with their final values in one more snapshot, and are then removed. For
-    /// that snapshot, gauge callbacks are called once more, and collectors are not. Float metrics
-    /// and summaries are read for the last time during this call. If no engine is running, the
+    /// that snapshot, gauge callbacks are called once more, and collectors are not. Summaries
+    /// are read for the last time during this call. If no engine is running, the
     /// series are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer shown after that snapshot. Their memory is freed
@@ -103,12 +102,6 @@ impl Registry {
             series.map(|series| series.life.clone()).is_some_and(|life| tables.end(&life, removed))
         })
     }
-
-    /// Returns `true` if an engine takes snapshots of this registry.
-    pub(crate) fn has_engine(&self) -> bool {
-        let _setup = locks::setup();
-        self.inner.lock().running == Some(locks::forks())
-    }
 }
 
 impl HeldSlot {
@@ -125,13 +118,18 @@ impl HeldSlot {
 impl Inner {
     /// Calls `end` under the locks. Without an engine, no snapshot would ever remove what has ended, so that is done at once.
     pub(super) fn unregister<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
-        // Declared first, so that it is dropped last.
         let mut removed = Removed::default();
-        let _setup = locks::setup();
+        let setup = locks::setup();
         let mut tables = self.lock();
         let result = end(&mut tables, &mut removed);
-        if tables.running != Some(locks::forks()) {
+        let has_engine = tables.running == Some(locks::forks());
+        if !has_engine {
             removed.lives = tables.remove_ended(usize::MAX).lives;
+        }
+        drop((tables, setup));
+        drop(removed);
+        if !has_engine {
+            locks::reclaim_if_due();
         }
         result
     }
@@ -155,7 +153,7 @@ impl Inner {
                 if is_summary(&life.definition) {
                     continue;
                 }
-                let width = DurationScale::of(&life.definition).width();
+                let width = width_of(&life.definition);
                 for (index, labels) in life.labels().enumerate() {
                     let shown = family
                         .series
@@ -168,7 +166,19 @@ impl Inner {
             for merge in merges {
                 match merge {
                     (ValueSource::Cells(from), ValueSource::Cells(to), _) => {
-                        cutter.transfer(from, to, cutter.scalar(from));
+                        cutter.merge_scalar(from, to);
+                    }
+                    (
+                        ValueSource::Buckets { slot: from, detail: from_detail },
+                        ValueSource::Buckets { slot: to, detail: to_detail },
+                        width,
+                    ) => {
+                        for offset in 0..width {
+                            cutter.merge_scalar(from + offset, to + offset);
+                        }
+                        if to_detail != NO_DETAIL {
+                            cutter.merge(from_detail as usize, to_detail as usize);
+                        }
                     }
                     (ValueSource::Head(from), ValueSource::Head(to), width) => {
                         (0..width).for_each(|offset| cutter.merge(from + offset, to + offset));

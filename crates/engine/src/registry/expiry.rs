@@ -5,7 +5,7 @@
 //! *in use* → idle for its time: its lease is revoked → *leaving* → a settled cut that began since shows nothing new, and the lease
 //! ends: *gone*. An update or a lookup meanwhile keeps the series. [`tachometer_kernel::lease`] explains why nothing is lost.
 
-use super::held::Flag;
+use super::held::{Flag, width_of};
 use super::interner::Key;
 use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
 use std::fmt;
@@ -22,6 +22,16 @@ pub struct Generation<'a> {
     pub settled: bool,
     /// Returns the count in a slot, given its index and metric type.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
+}
+
+impl Generation<'_> {
+    /// Returns a number that changes when a counter or histogram is updated.
+    pub fn count_of(&self, held: &HeldSlot) -> u64 {
+        let (of, first) = (held.definition(), held.slot());
+        (first..first + width_of(of))
+            .map(|slot| (self.value)(slot, of.kind))
+            .fold(0, u64::wrapping_add)
+    }
 }
 
 impl fmt::Debug for Generation<'_> {

@@ -1,17 +1,79 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 
-use super::bind::class_of;
 use super::durations::DurationScale;
 use super::layout::{Labels, ValueSource};
 use super::scope::Scope;
-use super::{Definition, Kind};
+use super::{Definition, Kind, Precision};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::retire;
-use tachometer_kernel::slots::{Range, SINK};
+use tachometer_kernel::slots::{Class, Full, Range, SINK, Slots};
+
+/// In place of the slot of a float histogram's detail, if the process had none left.
+pub(crate) const NO_DETAIL: u32 = u32::MAX;
+
+/// The class of slots that a metric needs.
+pub(super) fn class_of(definition: &Definition) -> Class {
+    match definition.kind {
+        Kind::Histogram => Class::Histogram(definition.precision.figures()),
+        _ => Class::Scalar,
+    }
+}
+
+/// The number of neighbouring slots that one series of a metric takes.
+pub(super) fn width_of(definition: &Definition) -> usize {
+    match definition.kind {
+        Kind::FloatHistogram => definition.bounds().len() + 2,
+        _ => DurationScale::of(definition).width(),
+    }
+}
+
+/// Whether the first slot of a series of `kind` is a float cell.
+pub(super) fn is_float(kind: Kind) -> bool {
+    matches!(kind, Kind::FloatCounter | Kind::FloatHistogram)
+}
+
+/// Slots that were just allocated, and that a [`HeldSlot`] is about to own.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Allotted {
+    range: Range,
+    detail: u32,
+}
+
+impl Allotted {
+    /// Allocates the slots of `series` series. Float metrics are registered one series at a time.
+    pub(super) fn new(slots: &mut Slots, of: &Definition, series: usize) -> Result<Self, Full> {
+        let len = if of.kind == Kind::StateSet { 1 } else { series * width_of(of) };
+        let range = if is_float(of.kind) {
+            slots.allot_float(len)
+        } else {
+            slots.allot(class_of(of), len)
+        }?;
+        let detail =
+            if of.kind == Kind::FloatHistogram { allot_detail(slots, of) } else { NO_DETAIL };
+        Ok(Allotted { range, detail })
+    }
+}
+
+/// Allocates the detail of a float histogram. Without it, the histogram still counts exactly at its bounds.
+pub(crate) fn allot_detail(slots: &mut Slots, of: &Definition) -> u32 {
+    let range = slots.allot(Class::Histogram(of.precision.figures()), 1);
+    range.map_or(NO_DETAIL, |range| narrow(range.slot))
+}
+
+/// Gives up the result of [`allot_detail`].
+pub(crate) fn retire_detail(detail: u32, precision: Precision) {
+    if detail != NO_DETAIL {
+        retire(Range {
+            class: Class::Histogram(precision.figures()),
+            slot: detail as usize,
+            len: 1,
+        });
+    }
+}
 
 /// What the series of one registration share. Retires their slots when the last series and the last handle are gone.
 #[derive(Debug)]
@@ -53,6 +115,8 @@ pub(super) enum Flag {
 enum Other {
     /// The labels and the source of a series that has no slot.
     Source(Labels, ValueSource),
+    /// The labels and the detail of a float histogram whose slots it owns.
+    Buckets(Labels, u32),
     /// The labels of several series whose slots it owns, in the order of their slots or states.
     Several(Box<[Labels]>),
     /// The number of slots that it owns, which have no labels.
@@ -128,7 +192,9 @@ impl Life {
         let all = match &self.content {
             Content::Series(_, labels) => std::slice::from_ref(labels),
             Content::Other(_, other) => match &**other {
-                Other::Source(labels, _) => std::slice::from_ref(labels),
+                Other::Source(labels, _) | Other::Buckets(labels, _) => {
+                    std::slice::from_ref(labels)
+                }
                 Other::Several(all) => all,
                 _ => &[],
             },
@@ -138,11 +204,12 @@ impl Life {
 
     /// The source of the series at `index`.
     pub(super) fn source(&self, index: usize) -> ValueSource {
-        if let Some(Other::Source(_, source)) = self.other() {
-            return source.clone();
+        let (kind, slot) = (self.definition.kind, self.slot());
+        match self.other() {
+            Some(Other::Source(_, source)) => source.clone(),
+            Some(&Other::Buckets(_, detail)) => ValueSource::Buckets { slot, detail },
+            _ => ValueSource::nth(kind, slot, index * width_of(&self.definition)),
         }
-        let offset = index * DurationScale::of(&self.definition).width();
-        ValueSource::nth(self.definition.kind, self.slot(), offset)
     }
 
     fn range(&self) -> Option<Range> {
@@ -150,7 +217,7 @@ impl Life {
             Some(Other::Source(..) | Other::Sink | Other::Owners(_)) => return None,
             Some(Other::Slots(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
-            _ => self.labels().len() * DurationScale::of(&self.definition).width(),
+            _ => self.labels().len() * width_of(&self.definition),
         };
         Some(Range { class: class_of(&self.definition), slot: self.slot(), len })
     }
@@ -161,6 +228,9 @@ impl Drop for Life {
         // Each allocated range has one owning `Life`, and whatever records in the range keeps it.
         if let Some(range) = self.range() {
             retire(range);
+        }
+        if let Some(&Other::Buckets(_, detail)) = self.other() {
+            retire_detail(detail, self.definition.precision);
         }
     }
 }
@@ -174,7 +244,9 @@ pub struct HeldSlot {
 impl Drop for HeldSlot {
     #[allow(unsafe_code)]
     fn drop(&mut self) {
-        let scope = self.life.scope.clone();
+        // Each lookup in a float family makes a handle, so sweeps watch those series without being told.
+        let is_watched = is_float(self.life.definition.kind);
+        let scope = self.life.scope.as_ref().filter(|_| !is_watched).cloned();
         // SAFETY: the field is not used again.
         unsafe { ManuallyDrop::drop(&mut self.life) };
         // Afterwards, so that the sweep which this causes sees one holder less.
@@ -183,7 +255,7 @@ impl Drop for HeldSlot {
 }
 
 impl HeldSlot {
-    fn of(life: Arc<Life>) -> HeldSlot {
+    pub(super) fn of(life: Arc<Life>) -> HeldSlot {
         HeldSlot { life: ManuallyDrop::new(life) }
     }
 
@@ -191,14 +263,17 @@ impl HeldSlot {
         &self.life
     }
 
-    /// Takes ownership of `range`, which was just allocated for the series of `labels`.
+    /// Takes ownership of the slots that were just allocated for the series of `labels`.
     pub(super) fn owning(
         definition: Arc<Definition>,
-        range: Range,
+        Allotted { range, detail }: Allotted,
         scope: &Arc<Scope>,
         labels: &[Labels],
     ) -> HeldSlot {
         let content = match labels {
+            [one] if definition.kind == Kind::FloatHistogram => {
+                Content::other(range.slot, Other::Buckets(one.clone(), detail))
+            }
             [one] => Content::Series(narrow(range.slot), one.clone()),
             _ => Content::other(range.slot, Other::Several(labels.into())),
         };
@@ -235,7 +310,7 @@ impl HeldSlot {
     /// The registration and the labels of the series in the first slot, which is not that of a rejected metric.
     pub(super) fn series(&self) -> (&Arc<Life>, &Labels) {
         let owner = self.owners().next().expect("there is at least one");
-        let index = (self.slot() - owner.slot()) / DurationScale::of(&owner.definition).width();
+        let index = (self.slot() - owner.slot()) / width_of(&owner.definition);
         (owner, owner.labels().nth(index).expect("each slot has a series"))
     }
 
@@ -254,7 +329,17 @@ impl HeldSlot {
         self.life.slot()
     }
 
+    /// The slot of a float histogram's detail, or [`NO_DETAIL`].
+    #[inline]
+    pub(crate) fn detail(&self) -> u32 {
+        match self.life.other() {
+            Some(&Other::Buckets(_, detail)) => detail,
+            _ => NO_DETAIL,
+        }
+    }
+
     /// What the slot was allocated for.
+    #[inline]
     pub(crate) fn definition(&self) -> &Arc<Definition> {
         &self.life.definition
     }

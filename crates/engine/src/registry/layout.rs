@@ -36,6 +36,8 @@ pub(crate) enum ValueSource {
     Head(usize),
     /// In a layout only: the first of a histogram's [pair of slots](super::durations), both of which are shown.
     Pair(usize),
+    /// A float histogram: the first of its [cells](crate::record::float::cells), and its detail.
+    Buckets { slot: usize, detail: u32 },
     /// One state of a set: 1 if the gauge in the slot has its index.
     State(usize, u32),
     /// Always 1.
@@ -53,6 +55,7 @@ impl fmt::Debug for ValueSource {
             ValueSource::Head(slot) => write!(f, "Head({slot})"),
             ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
             ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
+            ValueSource::Buckets { slot, detail } => write!(f, "Buckets({slot}, {detail})"),
             ValueSource::One => write!(f, "One"),
             ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
             ValueSource::Callback(_) => write!(f, "Callback"),
@@ -95,6 +98,7 @@ impl ValueSource {
             ValueSource::Cells(slot)
             | ValueSource::Head(slot)
             | ValueSource::Pair(slot)
+            | ValueSource::Buckets { slot, .. }
             | ValueSource::State(slot, _) => Some(*slot),
             ValueSource::Process(_)
             | ValueSource::One

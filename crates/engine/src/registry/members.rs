@@ -6,28 +6,30 @@
 //!
 //! A full family says so in a flag, so that a flood of label values reaches the overflow series without a lock.
 
+mod hold;
 mod key;
 mod overflow;
 mod register;
 mod remove;
 mod sweep;
 
+pub(crate) use hold::Reservation;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 pub(crate) use register::Options;
 
 use super::durations::DurationScale;
 use super::expiry::Idle;
-use super::held::Flag;
+use super::held::{Allotted, Flag, Life};
 use super::layout::Labels;
 use super::scope::Scope;
-use super::{Definition, HeldSlot, class_of};
+use super::{Definition, HeldSlot};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use key::{is_key, nth_value};
 use once_cell::race::OnceBox;
 use overflow::Filter;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::locks;
@@ -53,6 +55,8 @@ pub(crate) struct Members {
     /// When a member may have to go though the family has no expiry: [`NONE`], [`SOME`], or, as all that may are held, once
     /// [`Scope::releases`] is another number than this.
     departures: AtomicU64,
+    /// The number of members that have expired for being idle, modulo 2³².
+    expired: AtomicU32,
     /// No member can join, and the overflow series is shown. Released after the last member was inserted.
     is_full: AtomicBool,
     /// It became full below its limit, because the process had no slot. Released after `is_full` was set.
@@ -81,9 +85,12 @@ pub(crate) struct Member {
     hash: u64,
     key: Arc<[u8]>,
     pub(crate) lease: Lease,
+    /// What keeps its slots. It is weak, because an expiring series must have no holders.
+    life: Weak<Life>,
     /// The index of its tenant. Used under the mutex.
     position: AtomicU32,
-    /// Whether a gauge was updated since the last sweep. Its value does not tell: it can be set to the same value again and again.
+    /// Whether a gauge was updated, or a float metric looked up, since the last sweep. A gauge's value does not tell: it can be set to
+    /// the same value again and again.
     is_touched: AtomicBool,
 }
 
@@ -138,6 +145,10 @@ impl Members {
         &self.definition.name
     }
 
+    pub(crate) fn definition(&self) -> &Definition {
+        &self.definition
+    }
+
     /// Whether the family was unregistered.
     pub(crate) fn has_ended(&self) -> bool {
         self.has_ended.load(Ordering::Acquire)
@@ -190,7 +201,9 @@ impl Members {
     }
 
     fn may_join(&self, values: &[&str]) -> bool {
-        !self.refused && values.iter().all(|value| value.len() <= MAX_LABEL_VALUE_BYTES)
+        !self.refused
+            && values.len() == self.keys.len()
+            && values.iter().all(|value| value.len() <= MAX_LABEL_VALUE_BYTES)
     }
 
     fn keep(&self, values: &[&str], handle: Option<bool>) -> Option<HeldSlot> {
@@ -204,8 +217,8 @@ impl Members {
     }
 
     fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
-        let range = slots.allot(class_of(&self.definition), self.scale.width()).ok()?;
-        Some(HeldSlot::owning(self.definition.clone(), range, &self.home, &[labels]))
+        let allotted = Allotted::new(slots, &self.definition, 1).ok()?;
+        Some(HeldSlot::owning(self.definition.clone(), allotted, &self.home, &[labels]))
     }
 
     /// The labels of a member apart from the constant ones, in the canonical form: see [`checked_labels`](super::checked_labels).
@@ -300,6 +313,7 @@ impl Members {
             hash,
             key: state.member_keys.share(hash, values),
             lease: Lease::new(bound.slot() as u32),
+            life: Arc::downgrade(bound.life()),
             position: AtomicU32::new(tenants.all.len() as u32),
             is_touched: AtomicBool::new(!had_handle),
         });

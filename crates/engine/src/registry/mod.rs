@@ -12,7 +12,7 @@ pub(crate) mod definition;
 pub(crate) mod durations;
 mod end;
 pub(crate) mod expiry;
-mod held;
+pub(crate) mod held;
 mod interner;
 pub(crate) mod layout;
 pub(crate) mod members;
@@ -28,7 +28,6 @@ pub use definition::{Buckets, Definition, Kind, Precision, Unit};
 pub use settings::RegistrySettings;
 
 pub use bind::checked_labels;
-pub(crate) use bind::class_of;
 pub use collectors::Collector;
 pub(crate) use collectors::Hook;
 pub use held::HeldSlot;

@@ -247,7 +247,8 @@ impl Tables {
         let expected = |index| ValueSource::nth(definition.kind, slots[0], index * width);
         let mut sources = found.iter().map(|series| series.source()).enumerate();
         let mut whole = slots.len() == labels.len()
-            && sources.all(|(index, source)| source.is_same(&expected(index)));
+            && (definition.kind == Kind::FloatHistogram
+                || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
             // Not some of the states of another set.
             whole &= found[0].life.labels().count() == labels.len();

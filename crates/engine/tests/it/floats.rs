@@ -88,7 +88,6 @@ fn invalid_float_metrics_are_refused() {
         metric("a").float_histogram(&[1.0, 1.0]).unwrap_err(),
         metric("a").float_histogram(&[f64::NAN]).unwrap_err(),
         metric("a").unit(Unit::Billionths).float_counter().unwrap_err(),
-        metric("a").expire_after(Duration::MAX).float_counter().unwrap_err(),
     ] {
         assert!(matches!(error, Error::InvalidSetting { .. }), "{error}");
     }

@@ -18,6 +18,11 @@ impl Cutter {
         self.add_deltas(slot, self.scalars.drained(slot))
     }
 
+    /// Adds the total of one counter or float cell to that of another of the same type. Call it right after a cut.
+    pub fn merge_scalar(&mut self, from: usize, to: usize) {
+        self.scalars.merge(from, to);
+    }
+
     /// Whether a bank holds a change of `slot`.
     pub fn is_pending(&self, slot: usize) -> bool {
         self.deltas(slot).any(|delta| delta != 0)

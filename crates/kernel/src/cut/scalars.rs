@@ -106,6 +106,16 @@ impl Scalars {
         [from, to].into_iter().for_each(|slot| self.changes.push(slot));
     }
 
+    /// Adds the total of one counter or float cell to that of another of the same type.
+    pub(super) fn merge(&mut self, from: usize, to: usize) {
+        self.make_room(from.max(to) / LINE * LINE);
+        self.values[to] = match floats::is_float(to) {
+            true => floats::add(self.values[to], f64::from_bits(self.values[from])),
+            false => self.values[to].wrapping_add(self.values[from]),
+        };
+        self.changes.push(to);
+    }
+
     /// The total of a counter or float cell, without what is still in a bank.
     pub(super) fn drained(&self, slot: usize) -> u64 {
         let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);

@@ -78,6 +78,21 @@ pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     true
 }
 
+/// Like [`try_observe`], and also records `whole` in the histogram `detail`, in the same update.
+#[inline(always)]
+pub fn try_observe_in_detail(slot: u32, offset: u16, value: f64, detail: u32, whole: u64) -> bool {
+    let Some((bank, detail)) = enter::<HISTOGRAM_GATE>(detail) else { return false };
+    let counter = u64::from(slot) + u64::from(offset);
+    if !bank.is_above::<SCALAR_GATE>(counter) {
+        leave(bank, 0);
+        return false;
+    }
+    scalars::add(bank, counter as usize, 1);
+    scalars::add_float(bank, slot as usize, value);
+    record(bank, detail, whole, 1, 0);
+    true
+}
+
 /// Changes a gauge.
 #[inline(always)]
 pub fn try_change_gauge(slot: u32, change: GaugeChange) -> bool {

@@ -16,7 +16,7 @@ pub use crate::update::{GaugeChange, Traced, Update};
 pub use access::{Access, apply, gauge};
 pub use fast::{
     Entry, record_all, try_add, try_add_float, try_add_leased, try_change_gauge, try_observe,
-    try_record,
+    try_observe_in_detail, try_record,
 };
 pub use group::Group;
 #[cfg(any(test, tachometer_loom))]

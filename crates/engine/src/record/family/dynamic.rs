@@ -7,7 +7,7 @@ use crate::record::handle::HandleSlot;
 use crate::record::histogram::Histogram;
 use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::record::updown::UpDownCounter;
-use crate::registry::members::{Members, Options, hash_of};
+use crate::registry::members::{Members, Options, Reservation, hash_of};
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
@@ -338,12 +338,12 @@ impl<M: Metric, const N: usize> Lookup<'_, M, N> {
     #[inline(always)]
     fn apply(self, update: impl Fn(u32) -> Update) {
         if let Some(members) = self.family.members_for_record() {
-            self.apply_to(members, update);
+            self.apply_to(members, Reservation::NONE, update);
         }
     }
 
     #[inline(always)]
-    fn apply_to(self, members: &Members, update: impl Fn(u32) -> Update) {
+    fn apply_to(self, members: &Members, reserved: Reservation, update: impl Fn(u32) -> Update) {
         let hash = hash_of(&self.values);
         if let Some(entry) = Entry::try_enter()
             && let Some(member) = members.get(&entry, hash, &self.values)
@@ -354,19 +354,37 @@ impl<M: Metric, const N: usize> Lookup<'_, M, N> {
             }
             return;
         }
-        self.apply_slowly(members, hash, update);
+        self.apply_slowly(members, hash, reserved, update);
     }
 
     #[cold]
     #[inline(never)]
-    fn apply_slowly(self, members: &Members, hash: u64, update: impl Fn(u32) -> Update) {
-        apply_slowly(members, hash, &self.values, &update);
+    fn apply_slowly(
+        self,
+        members: &Members,
+        hash: u64,
+        reserved: Reservation,
+        update: impl Fn(u32) -> Update,
+    ) {
+        apply_slowly(members, hash, &self.values, reserved, &update);
     }
 }
 
 /// Updates the series of `values` by the general path, and creates it if necessary.
-fn apply_slowly(members: &Members, hash: u64, values: &[&str], update: &dyn Fn(u32) -> Update) {
+fn apply_slowly(
+    members: &Members,
+    hash: u64,
+    values: &[&str],
+    reserved: Reservation,
+    update: &dyn Fn(u32) -> Update,
+) {
     let access = Access::enter();
+    if reserved.is_made()
+        && members.get(&access, hash, values).is_none()
+        && !members.may_create(reserved)
+    {
+        return;
+    }
     if let Some(slot) = members.claim(&access, hash, values) {
         return access.apply(update(slot));
     }
@@ -439,9 +457,25 @@ impl<const N: usize> Lookup<'_, Histogram, N> {
     /// Records a duration; see [`Histogram::record_duration`].
     #[inline(always)]
     pub fn record_duration(self, duration: Duration) {
+        self.record_reserved(duration, Reservation::NONE);
+    }
+
+    /// Creates the series for a duration that is recorded later.
+    #[inline]
+    pub(crate) fn reserve(&self) -> Reservation {
+        self.family.members_for_record().map_or(Reservation::NONE, |it| it.reserve(&self.values))
+    }
+
+    /// Records a duration, unless the series was removed after it was `reserved`.
+    #[inline(always)]
+    pub(crate) fn record_reserved(self, duration: Duration, reserved: Reservation) {
         let Some(members) = self.family.members_for_record() else { return };
         let (offset, value) = (members.scale.slot(0), members.scale.value(duration));
-        self.apply_to(members, |slot| Update::Record { slot: slot + offset, value, n: 1 });
+        self.apply_to(members, reserved, |slot| Update::Record {
+            slot: slot + offset,
+            value,
+            n: 1,
+        });
     }
 }
 
@@ -453,7 +487,10 @@ pub fn record_duration_with_exemplar<const N: usize>(
 ) {
     let Some(members) = series.family.members_for_record() else { return };
     let traced = Traced::new(members.scale.value(duration), trace, span);
-    series.apply_to(members, |slot| Update::Traced { slot: members.scale.slot(slot), traced });
+    series.apply_to(members, Reservation::NONE, |slot| Update::Traced {
+        slot: members.scale.slot(slot),
+        traced,
+    });
 }
 
 impl<const N: usize> Lookup<'_, Gauge, N> {

@@ -1,5 +1,11 @@
 //! Finds the bucket of a value.
 
+use crate::{Definition, Kind};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use tachometer_kernel::locks;
+use tachometer_kernel::sync::held::lock;
+
 /// The most entries of a lookup table.
 const MOST_STARTS: i64 = 1024;
 /// At best, the table tells apart values that differ in their sign, their exponent or the next four bits.
@@ -42,6 +48,18 @@ impl Bounds {
         };
         let starts = [0].into_iter().chain((first_key + 1..=key(high, shift) + 1).map(start));
         Bounds { bounds: bounds.into(), starts: starts.collect(), first_key, shift }
+    }
+
+    /// The search in the bounds of a float metric. Like each distinct list of bounds, it is stored once and never freed.
+    pub(crate) fn of(definition: &Definition) -> &'static Bounds {
+        static TABLES: Mutex<BTreeMap<(usize, usize), &'static Bounds>> =
+            Mutex::new(BTreeMap::new());
+        let bounds =
+            if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
+        // `fork` holds this lock, so a child never inherits the other one locked.
+        let _setup = locks::setup();
+        let key = (bounds.as_ptr().addr(), bounds.len());
+        lock(&TABLES).entry(key).or_insert_with(|| Box::leak(Box::new(Bounds::new(bounds))))
     }
 
     /// The bounds.

@@ -1,12 +1,12 @@
 //! Metrics with the data model of Prometheus: `f64` values, and histograms that count exactly at given bounds.
 //!
-//! They record in the threads' shards like other metrics, in [`sums`] that belong to no registry. A registry reads them before each
-//! snapshot. The `prometheus` packages under `compat/` are built from the same parts.
+//! They are registered, recorded and read like integer metrics. Their totals are *float cells*: scalars that hold the bits of an `f64`.
 
 pub(crate) mod bounds;
+pub(crate) mod cells;
+pub(crate) mod family;
 pub(crate) mod handles;
 pub(crate) mod map;
 pub(crate) mod publish;
 mod register;
-mod removed;
 pub(crate) mod sums;

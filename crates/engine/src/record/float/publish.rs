@@ -50,11 +50,6 @@ impl Publisher {
     pub fn interrupt(&self) {
         self.lock().collected.interrupt();
     }
-
-    /// See [`Collected::end`].
-    pub(super) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
-        self.0.get_mut().unwrap_or_else(PoisonError::into_inner).collected.end(read);
-    }
 }
 
 /// Several libraries in one program may export the standard metrics of the process. One copy is enough.

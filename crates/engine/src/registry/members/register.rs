@@ -3,16 +3,17 @@
 use super::{Members, NONE};
 use crate::adapter::configured_buckets;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
+use crate::registry::definition::explicit_definition;
 use crate::registry::durations::DurationScale;
-use crate::registry::held::Flag;
+use crate::registry::held::{Allotted, Flag};
 use crate::registry::interner::Key;
 use crate::registry::layout::Labels;
 use crate::registry::scope::Scope;
-use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables, class_of};
+use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_kernel::locks::{self, reclaim};
@@ -47,6 +48,10 @@ impl Options {
     ) -> Definition {
         let (name, help) = (name.into(), help.into());
         let precision = registry.precision_of(kind, &name, self.precision);
+        if kind == Kind::FloatHistogram {
+            let bounds = self.buckets.bounds(self.unit);
+            return Definition { precision, ..explicit_definition(&name, &help, bounds) };
+        }
         let configured = (kind == Kind::Histogram).then(|| configured_buckets(registry, &name));
         let buckets = configured.flatten().unwrap_or(self.buckets);
         Definition { name, help, kind, unit: self.unit, precision, buckets }
@@ -96,7 +101,7 @@ impl Members {
             let refused = format!("{definition} with labels {keys:?}");
             return Err(Error::Conflict { existing, refused });
         }
-        let range = slots.allot(class_of(definition), DurationScale::of(definition).width())?;
+        let allotted = Allotted::new(&mut slots, definition, 1)?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
         let labels = state.labels.intern_in(&scope, &[("overflow", "true")]);
         let registered = state.checked_family(definition).definition.clone();
@@ -105,7 +110,7 @@ impl Members {
         let contents = scopes.enter(home);
         let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
         let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
-        let overflow = HeldSlot::owning(registered, range, &contents.scope, &[labels]);
+        let overflow = HeldSlot::owning(registered, allotted, &contents.scope, &[labels]);
         // It ends only with its family.
         overflow.life().set(Flag::Pinned);
         contents.scope.request_sweep();
@@ -170,6 +175,7 @@ impl Members {
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
             home,
+            expired: AtomicU32::new(0),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_shown: AtomicBool::new(false),

@@ -7,13 +7,13 @@
 //! that never had any stays until it is forgotten.
 
 use super::{Member, Members, NONE, SOME, Tenant, Tenants};
-use crate::registry::durations::second_of_pair;
 use crate::registry::expiry::{Generation, Step};
+use crate::registry::held::is_float;
 use crate::registry::interner::Key;
 use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{Ordering, fence};
 use tachometer_kernel::locks;
 
 impl Members {
@@ -55,8 +55,9 @@ impl Members {
                     continue;
                 }
                 let held = tenant.bound.has_other_holders();
-                // The handles of an adopted series notify its own scope when they are dropped.
-                all_held &= held && !tenant.is_adopted || !(tenant.owned || tenant.forgotten);
+                // The handles of an adopted series notify its own scope when they are dropped, and float handles notify none.
+                let will_notify = !tenant.is_adopted && !is_float(self.definition.kind);
+                all_held &= held && will_notify || !(tenant.owned || tenant.forgotten);
                 match self.step(tenant, generation, (held, was_quiet)) {
                     Step::Stays => {}
                     Step::Leaves => tenant.member.lease.revoke(),
@@ -81,13 +82,11 @@ impl Members {
         generation: &Generation<'_>,
         (held, was_quiet): (bool, bool),
     ) -> Step {
-        let (kind, slot) = (self.definition.kind, tenant.bound.slot());
-        let mut value = (generation.value)(slot, kind);
-        if self.scale.is_paired() {
-            value = value.wrapping_add((generation.value)(second_of_pair(slot), kind));
-        }
+        let (kind, value) = (self.definition.kind, generation.count_of(&tenant.bound));
+        let take_touch = || tenant.member.is_touched.swap(false, Ordering::Relaxed);
         let is_new = match kind {
-            Kind::Gauge => tenant.member.is_touched.swap(false, Ordering::Relaxed),
+            Kind::Gauge => take_touch(),
+            _ if is_float(kind) => take_touch() | tenant.idle.count(value),
             _ => tenant.idle.count(value),
         };
         if kind == Kind::Gauge && is_new {
@@ -122,6 +121,11 @@ impl Members {
                 continue;
             }
             self.is_full.store(false, Ordering::Relaxed);
+            if !(tenant.owned || tenant.forgotten) {
+                self.expired.fetch_add(1, Ordering::Relaxed);
+                // A lookup that misses the member has acquired its removal, and then sees the count.
+                fence(Ordering::Release);
+            }
             // Dropping the tenant's and the series' hold on the slots retires them.
             let tenant = tenants.take(position, &self.table);
             let (life, labels) = tenant.bound.series();

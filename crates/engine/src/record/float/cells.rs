@@ -1,0 +1,89 @@
+//! The cells of a float histogram, and how a value is added to them.
+//!
+//! A series has neighbouring scalars: a float cell for the sum, and a counter for each bucket. Its *detail* is an HDR histogram that
+//! gets the same values in the same update, so a complete cut has each value in both or in neither.
+
+use super::bounds::Bounds;
+use crate::registry::held::NO_DETAIL;
+use tachometer_kernel::record::{Access, Update, try_observe, try_observe_in_detail};
+
+/// Where a float histogram records.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BucketCells {
+    /// The slot of the sum. The buckets follow it.
+    pub(crate) slot: u32,
+    /// The slot of the HDR histogram, or [`NO_DETAIL`].
+    pub(crate) detail: u32,
+    /// The recorded units of the detail in one exported unit.
+    pub(crate) scale: f64,
+}
+
+impl BucketCells {
+    /// Adds `value` once.
+    #[inline(always)]
+    pub(crate) fn observe(self, bounds: &Bounds, value: f64) {
+        // There are at most `MAX_BUCKETS` bounds.
+        let offset = (bounds.bucket(value) + 1) as u16;
+        let is_recorded = match self.in_detail(value) {
+            Some(whole) => try_observe_in_detail(self.slot, offset, value, self.detail, whole),
+            None => try_observe(self.slot, offset, value),
+        };
+        if !is_recorded {
+            self.observe_n(bounds, value, 1);
+        }
+    }
+
+    /// Adds `value` `n` times, by the general path.
+    #[cold]
+    #[inline(never)]
+    pub(crate) fn observe_n(self, bounds: &Bounds, value: f64, n: u64) {
+        if n == 0 {
+            return;
+        }
+        let access = Access::enter();
+        access.apply(Update::AddFloat { slot: self.slot, value: value * n as f64 });
+        access.apply(Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n });
+        if let Some(value) = self.in_detail(value) {
+            access.apply(Update::Record { slot: self.detail, value, n });
+        }
+    }
+
+    /// `value` in the unit of the detail, unless there is no detail or it cannot hold the value.
+    ///
+    /// Rounding may move a value by 0.2 %. With buckets that are 0.8 % wide, quantiles are then within 1 %.
+    #[inline(always)]
+    pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
+        if self.detail == NO_DETAIL {
+            return None;
+        }
+        let exact = value * self.scale;
+        let whole = (exact + 0.5) as i64;
+        let fits = exact < i64::MAX as f64 && (whole as f64 - exact).abs() <= exact / 512.0;
+        fits.then_some(whole as u64)
+    }
+}
+
+/// Turns the count of each bucket, the last of which is that of `+Inf`, into cumulative counts. Returns the number of values.
+pub(crate) fn accumulate(buckets: &mut [u64]) -> u64 {
+    let mut count = 0_u64;
+    for bucket in buckets {
+        count = count.wrapping_add(*bucket);
+        *bucket = count;
+    }
+    count
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_detail_takes_only_values_that_it_can_represent() {
+        let cells = BucketCells { slot: 0, detail: 2, scale: 1e9 };
+        let kept = [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| cells.in_detail(value).unwrap());
+        assert_eq!(kept, [0, 0, 37, 490_000_000, 9_000_000_000_000_000_000]);
+        for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
+            assert_eq!(cells.in_detail(value), None, "{value}");
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Families of float metrics.
+
+use super::bounds::Bounds;
+use super::handles::{FloatCounter, FloatHistogram};
+use crate::Kind;
+use crate::record::label_values::with_text;
+use crate::registry::HeldSlot;
+use crate::registry::members::Members;
+use std::fmt;
+use std::marker::PhantomData;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
+
+/// A metric type that a [`FloatFamily`] can contain: [`FloatCounter`] or [`FloatHistogram`].
+///
+/// This trait is sealed and cannot be implemented for other types.
+pub trait FloatMetric: Sealed {}
+impl FloatMetric for FloatCounter {}
+impl FloatMetric for FloatHistogram {}
+
+pub trait Sealed: Clone + Send + Sync + 'static {
+    const SERIES_KIND: Kind;
+    /// Other crates cannot call this, because they cannot construct the argument.
+    fn of_series(series: Series) -> Self;
+}
+
+/// A series of a family, whose kind and bounds it has.
+#[derive(Debug)]
+pub struct Series(HeldSlot, &'static Bounds);
+
+impl Sealed for FloatCounter {
+    const SERIES_KIND: Kind = Kind::FloatCounter;
+
+    #[inline]
+    fn of_series(Series(held, _): Series) -> Self {
+        FloatCounter::new(held)
+    }
+}
+
+impl Sealed for FloatHistogram {
+    const SERIES_KIND: Kind = Kind::FloatHistogram;
+
+    #[inline]
+    fn of_series(Series(held, bounds): Series) -> Self {
+        FloatHistogram::new(held, bounds)
+    }
+}
+
+/// Float counters or histograms by label values. The number of labels is not part of the type.
+///
+/// Like a [`Family`](crate::Family), it has a [limit](crate::MetricBuilder::limit), and further label values share a series
+/// labelled `overflow="true"`. So do values that are too long, or of which there are too few or too many. Series that have no handle
+/// can [expire](crate::MetricBuilder::expire_after).
+///
+/// ```
+/// let registry = tachometer::Registry::new();
+/// let spent = registry.metric("spent_euros_total", "Money spent.").float_counter_family(&["shop"])?;
+/// let values = vec!["north".to_owned()];
+/// spent.at(&values).add(0.25);
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+#[derive(Clone)]
+pub struct FloatFamily<M: FloatMetric> {
+    members: Arc<Members>,
+    bounds: &'static Bounds,
+    metric: PhantomData<fn() -> M>,
+}
+
+// No code of the application runs while the family changes.
+impl<M: FloatMetric> UnwindSafe for FloatFamily<M> {}
+impl<M: FloatMetric> RefUnwindSafe for FloatFamily<M> {}
+
+impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("FloatFamily").field(&self.members.name()).finish()
+    }
+}
+
+impl<M: FloatMetric> FloatFamily<M> {
+    /// `members` are of the kind of `M`.
+    pub(super) fn new(members: Arc<Members>) -> Self {
+        FloatFamily { bounds: Bounds::of(members.definition()), members, metric: PhantomData }
+    }
+
+    /// Returns a handle to the series with the label values `values`, and creates it if necessary.
+    ///
+    /// Finding an existing series takes no lock. In a hot loop, keep the handle. The series does not expire while a handle exists.
+    #[inline]
+    pub fn at(&self, values: &[impl AsRef<str>]) -> M {
+        M::of_series(Series(with_text(values, |values| self.members.hold(values)), self.bounds))
+    }
+
+    /// Removes a series, and returns whether it existed; see [`Family::remove`](crate::Family::remove).
+    ///
+    /// The next snapshot shows its final value. Its handles keep working, but are not exported after that.
+    pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
+        with_text(values, |values| self.members.remove(values))
+    }
+
+    /// Removes all series whose label `label` has the value `value`; see [`Family::forget`](crate::Family::forget).
+    pub fn forget(&self, label: &str, value: &str) {
+        self.members.forget(label, value);
+    }
+
+    /// [Removes](FloatFamily::remove) every series except the overflow series. The family stays registered.
+    pub fn clear(&self) {
+        self.members.clear();
+    }
+
+    /// Unregisters the family and all of its series, as described for [`Registry::unregister`](crate::Registry::unregister).
+    pub fn unregister(&self) {
+        self.members.unregister();
+    }
+}

@@ -1,0 +1,100 @@
+//! Finds a member and holds its slots, without a lock if it exists.
+//!
+//! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it. From then on, sweeps see the holder.
+//! An update through a handle that is dropped again in between is therefore in a cut before the series can expire.
+
+use super::{Member, Members, hash_of};
+use crate::registry::HeldSlot;
+use std::sync::atomic::Ordering;
+use tachometer_kernel::record::{Access, Entry, Inside};
+use tachometer_kernel::sync::held::Busy;
+
+impl Members {
+    /// The series of `values`, which is created if necessary, or else the overflow series.
+    #[inline]
+    pub(crate) fn hold(&self, values: &[&str]) -> HeldSlot {
+        let hash = hash_of(values);
+        let held = Entry::try_enter().and_then(|entry| self.hold_existing(&entry, hash, values));
+        held.unwrap_or_else(|| self.hold_slowly(hash, values))
+    }
+
+    #[inline(always)]
+    fn hold_existing(&self, inside: &impl Inside, hash: u64, values: &[&str]) -> Option<HeldSlot> {
+        let member = self.keep_existing(inside, hash, values)?;
+        member.touch();
+        member.life.upgrade().map(HeldSlot::of)
+    }
+
+    /// The member of `values`, unless it has expired. If it was about to, it stays.
+    #[inline(always)]
+    fn keep_existing<'a>(
+        &'a self,
+        inside: &'a impl Inside,
+        hash: u64,
+        values: &[&str],
+    ) -> Option<&'a Member> {
+        self.get(inside, hash, values).filter(|member| member.lease.claim().is_some())
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn hold_slowly(&self, hash: u64, values: &[&str]) -> HeldSlot {
+        let access = Access::enter();
+        if let Some(held) = self.hold_existing(&access, hash, values) {
+            return held;
+        }
+        if self.claim(&access, hash, values) == Some(self.overflow.slot() as u32) {
+            return self.overflow.clone();
+        }
+        drop(access);
+        // Inside the engine, as a global allocator can be, joining would wait for this thread's own locks.
+        let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
+        let held = self.handle(values);
+        self.settle();
+        // The overflow series of a family that has ended is not shown.
+        held.unwrap_or_else(|| self.overflow.clone())
+    }
+
+    /// Creates the series of `values` for an update that follows later, such as that of a timer.
+    #[inline]
+    pub(crate) fn reserve(&self, values: &[&str]) -> Reservation {
+        // Relaxed: a stale count only makes the later update create the series again.
+        let expired = self.expired.load(Ordering::Relaxed);
+        let hash = hash_of(values);
+        let exists = Entry::try_enter()
+            .is_some_and(|entry| self.keep_existing(&entry, hash, values).is_some())
+            || self.reserve_slowly(hash, values);
+        Reservation(exists.then_some(expired))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn reserve_slowly(&self, hash: u64, values: &[&str]) -> bool {
+        if self.keep_existing(&Access::enter(), hash, values).is_some() {
+            return true;
+        }
+        // Relaxed: if the family has room after all, the later update creates the series.
+        let has_room = !self.is_full.load(Ordering::Relaxed) && self.may_join(values);
+        has_room && Busy::begin().is_some_and(|_busy| self.join(values, None).is_some())
+    }
+
+    /// Whether the later update may create its series. It must not if the application has removed that since the reservation.
+    pub(crate) fn may_create(&self, Reservation(expired): Reservation) -> bool {
+        // Relaxed: the caller has found the series missing, and the count rises before a series that expires is taken out.
+        expired != Some(self.expired.load(Ordering::Relaxed))
+    }
+}
+
+/// The number of a family's series that had expired when one was [reserved](Members::reserve). `None` if it had no room.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reservation(Option<u32>);
+
+impl Reservation {
+    /// For an update that has not reserved its series.
+    pub(crate) const NONE: Reservation = Reservation(None);
+
+    /// Whether the series existed after the reservation.
+    pub(crate) fn is_made(self) -> bool {
+        self.0.is_some()
+    }
+}
