@@ -79,6 +79,7 @@ mod shard;
 mod shared;
 #[cfg(not(tachometer_loom))]
 pub mod sizes;
+mod slot_set;
 pub mod slots;
 mod storage;
 pub mod sync;

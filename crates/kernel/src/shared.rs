@@ -22,7 +22,7 @@ use crate::epoch::{EpochCell, parity};
 use crate::histogram::Shape;
 use crate::storage::Cells;
 use crate::storage::arena::{Arena, Plan};
-use crate::storage::layout::Extent;
+use crate::storage::layout::{Extent, LINE};
 use crate::sync::weaken::{Site, is_weak, order};
 use crate::sync::{AtomicU64, Ordering, fence};
 use crate::update::GaugeChange;
@@ -40,11 +40,15 @@ pub enum Statistic {
     LostRecords,
 }
 
-/// A saved gauge is stored XORed with this, so that zero means that none is saved. It is a NaN; another NaN is saved in its place.
+/// A saved gauge is stored XORed with this, so that zero means that none is saved. It is a NaN; the next NaN is saved in its place,
+/// which for a gauge of integers is the next number.
 const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 
+/// The number of distinct versions of lines.
+const VERSIONS: usize = 4_096;
+
 fn encode(bits: u64) -> u64 {
-    UNSAVED ^ if bits == UNSAVED { f64::NAN.to_bits() } else { bits }
+    UNSAVED ^ if bits == UNSAVED { UNSAVED + 1 } else { bits }
 }
 
 /// Changes a gauge's word, and releases whatever was saved before.
@@ -53,6 +57,7 @@ pub(crate) fn change_gauge(gauges: Cells, slot: usize, change: GaugeChange) {
     let word = gauges.word(8 * slot);
     match change {
         GaugeChange::Set(bits) => word.store(bits, Ordering::Release),
+        GaugeChange::AddInteger(n) => _ = word.fetch_add(n, Ordering::AcqRel),
         GaugeChange::Add(_) => {
             let _ =
                 word.fetch_update(Ordering::AcqRel, Ordering::Relaxed, |b| Some(change.apply(b)));
@@ -68,8 +73,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// The gauges, and their saved values for each parity.
-    pub(crate) const COLUMNS: Extent = Extent { scalars: 3, histograms: 0 };
+    /// The gauges, their saved values for each parity, the totals of counters, and the versions of those.
+    pub(crate) const COLUMNS: Extent = Extent { scalars: 5, histograms: 0 };
+
+    /// The index of the totals among the columns.
+    pub(crate) const TOTALS: usize = 3;
 
     pub(crate) fn create(plan: Plan) -> Option<&'static mut Shared> {
         Arena::create(plan, |arena| Shared {
@@ -128,6 +136,18 @@ impl Shared {
         if slot < self.arena.scalars() { self.gauges.load(8 * slot) } else { 0 }
     }
 
+    /// The total of an open counter without what is still in banks, for [`latest`](crate::cut::latest).
+    #[inline]
+    pub(crate) fn total(&self, slot: usize) -> &AtomicU64 {
+        self.arena.column(Shared::TOTALS).word(8 * slot)
+    }
+
+    /// The version of the line that holds an open counter. Distant lines share one, so that the versions take little memory.
+    #[inline]
+    pub(crate) fn version(&self, slot: usize) -> &AtomicU64 {
+        self.arena.column(Shared::TOTALS + 1).word(8 * (slot / LINE % VERSIONS))
+    }
+
     fn saved(&self, epoch: u64, slot: usize) -> &AtomicU64 {
         self.arena.column(1 + parity(epoch)).word(8 * slot)
     }
@@ -174,7 +194,7 @@ impl Shared {
             if self.save(after.number(), slot) {
                 return true;
             }
-            if let GaugeChange::Add(_) = change {
+            if !matches!(change, GaugeChange::Set(_)) {
                 return false;
             }
         }

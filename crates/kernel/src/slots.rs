@@ -84,19 +84,26 @@ impl Slots {
 
     /// Allocates `len` neighbouring slots whose values are zero, and prepares the calling thread to use them.
     pub fn allot(&mut self, class: Class, len: usize) -> Result<Range, Full> {
+        self.allot_unprepared(class, len).inspect(|range| self.prepare_for(*range))
+    }
+
+    /// Like [`Slots::allot`], but makes no memory of the calling thread resident.
+    pub fn allot_unprepared(&mut self, class: Class, len: usize) -> Result<Range, Full> {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
-        let range = match self.take_free(class, len) {
-            Some(range) => range,
+        match self.take_free(class, len) {
+            Some(range) => Ok(range),
             None => self.allot_fresh(shared, class, len).or_else(|full| {
                 self.divide_free(class, len);
                 self.take_free(class, len).ok_or(full)
-            })?,
-        };
+            }),
+        }
+    }
+
+    /// Prepares the calling thread to use `range`.
+    pub fn prepare_for(&self, Range { class, slot, len }: Range) {
         // A thread that adds one series to a large process should not pay for all the others.
         let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
-        let scalars = if class == Class::Scalar { range.slot..range.slot + len } else { 0..0 };
-        prepare_thread(scalars, journal_bytes);
-        Ok(range)
+        prepare_thread(if class == Class::Scalar { slot..slot + len } else { 0..0 }, journal_bytes);
     }
 
     /// Allocates `len` neighbouring counters, the first of which is a [float cell](Slots::allot_sums).
@@ -106,10 +113,12 @@ impl Slots {
 
     /// Allocates `len` neighbouring counters for a caller that can do without them, and so leaves the last quarter of the slots to
     /// others. With `has_float`, the first is a *float cell*: it holds the bits of an `f64`, and takes float additions only.
+    ///
+    /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn allot_sums(&mut self, len: usize, has_float: bool) -> Option<Range> {
         let capacity = domain().create_shared()?.arena.plan.capacity.scalars;
         let range = if self.used.scalars.saturating_add(len) <= capacity - capacity / 4 {
-            self.allot(Class::Scalar, len).ok()?
+            self.allot_unprepared(Class::Scalar, len).ok()?
         } else {
             self.take_free(Class::Scalar, len)?
         };

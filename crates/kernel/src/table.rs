@@ -92,10 +92,7 @@ impl<V: Hashed> Table<V> {
     pub fn share(&self, _: &impl Inside, hash: u64, is_it: impl Fn(&V) -> bool) -> Option<Arc<V>> {
         let (_, entry) = self.search(hash, is_it)?;
         // SAFETY: the array's reference is not dropped before the caller's update has ended.
-        unsafe {
-            Arc::increment_strong_count(entry);
-            Some(Arc::from_raw(entry))
-        }
+        Some(unsafe { share(entry) })
     }
 
     /// Finds an entry, under the mutex.
@@ -103,10 +100,14 @@ impl<V: Hashed> Table<V> {
         let _used = lock(&self.used);
         let (_, entry) = self.search(hash, is_it)?;
         // SAFETY: the array owns a reference, and keeps it while the mutex is held.
-        unsafe {
-            Arc::increment_strong_count(entry);
-            Some(Arc::from_raw(entry))
-        }
+        Some(unsafe { share(entry) })
+    }
+
+    /// Returns all entries, in no particular order.
+    pub fn to_vec(&self) -> Vec<Arc<V>> {
+        let _used = lock(&self.used);
+        // SAFETY: the array owns a reference to each, and keeps it while the mutex is held.
+        self.entries().map(|entry| unsafe { share(entry) }).collect()
     }
 
     /// Adds an entry whose key the table does not have.
@@ -139,6 +140,19 @@ impl<V: Hashed> Table<V> {
             // SAFETY: takes over the array's reference.
             drop_later(Box::new(unsafe { Arc::from_raw(entry) }));
         }
+    }
+}
+
+/// Returns a new reference to an entry.
+///
+/// # Safety
+/// `entry` is from `Arc::into_raw`, and that reference outlasts the call.
+#[inline(always)]
+unsafe fn share<V>(entry: *mut V) -> Arc<V> {
+    // SAFETY: the caller's promise.
+    unsafe {
+        Arc::increment_strong_count(entry);
+        Arc::from_raw(entry)
     }
 }
 

@@ -25,15 +25,18 @@ pub enum GaugeChange {
     Set(u64),
     /// Adds to the bits of an `f64`.
     Add(f64),
+    /// Adds to an integer, wrapping.
+    AddInteger(u64),
 }
 
 impl GaugeChange {
     /// The bits after the change.
     #[inline(always)]
-    pub(crate) fn apply(self, bits: u64) -> u64 {
+    pub fn apply(self, bits: u64) -> u64 {
         match self {
             GaugeChange::Set(bits) => bits,
             GaugeChange::Add(value) => (f64::from_bits(bits) + value).to_bits(),
+            GaugeChange::AddInteger(n) => bits.wrapping_add(n),
         }
     }
 }

@@ -50,22 +50,26 @@ pub(crate) fn set_mark(bank: Cells, slot: usize) {
     }
 }
 
-/// Calls `line` with the first slot and the deltas of each marked line among the first `scalars`.
+/// Calls `line` with the first slot of each marked line among the first `scalars`.
 #[inline]
-pub(crate) fn read(
-    bank: Cells,
-    scalars: usize,
-    how: Read,
-    mut line: impl FnMut(usize, [u64; LINE]),
-) {
-    let get = |offset| if how == Read::Drain { bank.take(offset) } else { bank.load(offset) };
+pub(crate) fn for_each_marked(bank: Cells, scalars: usize, how: Read, mut line: impl FnMut(usize)) {
     for first in (0..scalars).step_by(LINE * 8 / MARK_BYTES) {
-        let marks = get(mark(first));
+        let marks = get(bank, mark(first), how);
         let mut marks = if cfg!(tachometer_loom) { marks } else { u64::from_le(marks) };
         while marks != 0 {
-            let first = first + marks.trailing_zeros() as usize / 8 * LINE;
-            line(first, std::array::from_fn(|at| get(cell(first + at))));
+            line(first + marks.trailing_zeros() as usize / 8 * LINE);
             marks &= marks - 1;
         }
     }
+}
+
+/// The deltas of the line that begins at the slot `first`.
+#[inline]
+pub(crate) fn read_line(bank: Cells, first: usize, how: Read) -> [u64; LINE] {
+    std::array::from_fn(|at| get(bank, cell(first + at), how))
+}
+
+#[inline(always)]
+fn get(bank: Cells, offset: usize, how: Read) -> u64 {
+    if how == Read::Drain { bank.take(offset) } else { bank.load(offset) }
 }

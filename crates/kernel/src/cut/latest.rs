@@ -1,21 +1,103 @@
-//! Reading one counter without a cut.
+//! Reading counters without a cut, and without waiting for one.
 //!
-//! Only a cut moves deltas from banks to the totals, and the caller has the cutter. So each update is either in the total or in one
-//! bank for the whole read. An update that happens before the read has stamped its bank and stored its cell, and the loads here see
-//! those stores or later ones. No bank is written, so the protocol is unaffected.
+//! Only a cut moves deltas from banks to the totals, one line of one bank at a time. It publishes each total in the shared storage,
+//! and makes the line's *version* odd for the duration of the move. A reader adds the total and the deltas, and starts again if the
+//! version was odd or has changed: a sequence lock. So it counts each update in the total or in one bank, and never in both.
+//!
+//! An update that happens before the read has stamped its bank and stored its cell, and the loads here see those stores or later
+//! ones. A reader that finds a bank freed has acquired the moves out of it, and so sees their versions. No bank is written, so the
+//! protocol is unaffected. A move neither allocates nor blocks, so a reader waits only while the cutting thread is preempted in one.
 
 use super::Cutter;
 use super::wait::Stamped;
 use crate::domain::domain;
 use crate::floats;
-use crate::storage::layout::cell;
+use crate::shared::Shared;
+use crate::storage::layout::{LINE, cell};
+use crate::sync::weaken::{Site, is_weak};
+use crate::sync::{Ordering, fence, relax};
+use std::ops::Range;
+
+/// A reader that has failed this often yields, in case the cutting thread needs its CPU.
+const SPINS: u32 = 64;
+
+/// The banks that can hold updates of some slots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Banks {
+    /// Those of all threads, and the shared ones.
+    All,
+    /// Only the shared ones, because every update has gone through [`apply_shared`](crate::record::apply_shared).
+    Shared,
+}
+
+/// The sum of the counters in `slots`, or the bits of one float cell, with every update that happens before this call.
+///
+/// The values of different slots do not form a consistent cut. Slots that are not open are zero.
+pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
+    let Some(shared) = domain().shared().filter(|it| slots.end <= it.arena.scalars()) else {
+        return 0;
+    };
+    // Versions only rise, so their sum is unchanged only if each is.
+    let versions = |order| {
+        let lines = slots.start / LINE..slots.end.div_ceil(LINE);
+        lines
+            .map(|line| shared.version(line * LINE).load(order))
+            .try_fold(0_u64, |sum, version| (version % 2 == 0).then(|| sum.wrapping_add(version)))
+    };
+    let mut attempts = 0;
+    loop {
+        if let Some(before) = versions(Ordering::Acquire) {
+            let totals = slots.clone().map(|slot| shared.total(slot).load(Ordering::Relaxed));
+            let sum = add(slots.start, totals.chain(deltas(shared, slots.clone(), banks)));
+            // Pairs with the fence in `move_line`: if a load has seen a part of a move, the next ones see its version.
+            fence(Ordering::Acquire);
+            if versions(Ordering::Relaxed) == Some(before) || is_weak(Site::ReadVersion) {
+                return sum;
+            }
+        }
+        attempts += 1;
+        if attempts % SPINS == 0 {
+            std::thread::yield_now();
+        }
+        relax();
+    }
+}
+
+/// Calls `write`, which changes the totals or the deltas of the line that holds `slot`, as one step for readers.
+#[inline]
+pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
+    let version = shared.version(slot);
+    // Relaxed: only the holder of the cutter writes versions.
+    let before = version.load(Ordering::Relaxed);
+    version.store(before + 1, Ordering::Relaxed);
+    fence(Ordering::Release);
+    write();
+    // Release: pairs with the first load in `latest`.
+    version.store(before + 2, Ordering::Release);
+}
+
+/// Adds words that are of the type of `slot`.
+fn add(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
+    if floats::is_float(slot) {
+        words.fold(0, |total, word| floats::add(total, f64::from_bits(word)))
+    } else {
+        words.fold(0, u64::wrapping_add)
+    }
+}
+
+/// The cells of `slots`, which are open, in each bank that can hold updates.
+fn deltas(shared: &Shared, slots: Range<usize>, banks: Banks) -> impl Iterator<Item = u64> {
+    let own = (banks == Banks::All).then(|| Stamped::up_to(domain().epoch.load().number()));
+    let own = own.into_iter().flatten().map(|bank| (bank.cells(), bank.shard.arena.scalars()));
+    own.chain(shared.arena.banks.map(|bank| (bank, usize::MAX))).flat_map(move |(bank, open)| {
+        (slots.start..slots.end.min(open)).map(move |slot| bank.load(cell(slot)))
+    })
+}
 
 impl Cutter {
-    /// The value of a counter or the bits of a float cell, with every update that happens before this call.
-    ///
-    /// The values of different slots do not form a consistent cut.
+    /// The [`latest`] value of one slot.
     pub fn latest(&self, slot: usize) -> u64 {
-        self.add_deltas(slot, self.scalars.drained(slot))
+        latest(slot..slot + 1, Banks::All)
     }
 
     /// Adds the total of one counter or float cell to that of another of the same type. Call it right after a cut.
@@ -23,16 +105,21 @@ impl Cutter {
         self.scalars.merge(from, to);
     }
 
-    /// Whether a bank holds a change of `slot`.
-    pub fn is_pending(&self, slot: usize) -> bool {
-        self.deltas(slot).any(|delta| delta != 0)
+    /// The [scalars](Cutter::scalar) in `slots`, without those at the end that have never been updated.
+    pub fn scalars(&self, slots: Range<usize>) -> &[u64] {
+        self.scalars.values(slots)
     }
 
-    /// Makes the [latest](Cutter::latest) value of a slot from `allot_sums` zero, by cancelling what is pending.
+    /// Whether a bank holds a change of `slot`.
+    pub fn is_pending(&self, slot: usize) -> bool {
+        self.pending(slot).any(|delta| delta != 0)
+    }
+
+    /// Makes the [`latest`] value of a counter or float cell zero, by cancelling what is pending.
     ///
     /// In a float cell, that can leave a rounding error unless nothing [is pending](Cutter::is_pending).
     pub fn clear(&mut self, slot: usize) {
-        let pending = self.add_deltas(slot, 0);
+        let pending = add(slot, self.pending(slot));
         let total = match floats::is_float(slot) {
             true => floats::add(0, -f64::from_bits(pending)),
             false => pending.wrapping_neg(),
@@ -40,21 +127,8 @@ impl Cutter {
         self.scalars.set_drained(slot, total);
     }
 
-    fn add_deltas(&self, slot: usize, total: u64) -> u64 {
-        let deltas = self.deltas(slot);
-        match floats::is_float(slot) {
-            true => deltas.fold(total, |total, delta| floats::add(total, f64::from_bits(delta))),
-            false => deltas.fold(total, u64::wrapping_add),
-        }
-    }
-
-    /// The cell of `slot` in each bank that can hold updates.
-    fn deltas(&self, slot: usize) -> impl Iterator<Item = u64> {
-        let own = Stamped::up_to(domain().epoch.load().number())
-            .filter(move |bank| slot < bank.shard.arena.scalars())
-            .map(Stamped::cells);
+    fn pending(&self, slot: usize) -> impl Iterator<Item = u64> {
         let shared = domain().shared().filter(|shared| slot < shared.arena.scalars());
-        let shared = shared.into_iter().flat_map(|shared| shared.arena.banks);
-        own.chain(shared).map(move |bank| bank.load(cell(slot)))
+        shared.into_iter().flat_map(move |shared| deltas(shared, slot..slot + 1, Banks::All))
     }
 }

@@ -14,3 +14,4 @@ mod wait;
 pub use crate::bank::exemplars::magnitude;
 pub use cutter::{Cut, Cutter};
 pub use exemplars::Exemplar;
+pub use latest::{Banks, latest};

@@ -1,14 +1,29 @@
 //! The totals of all counters and the values of all gauges.
 
 use super::changes::Changes;
+use super::latest::move_line;
 use crate::bank::{Read, scalars};
+use crate::domain::domain;
 use crate::floats;
 use crate::shared::Shared;
+use crate::slot_set::INHERITED;
 use crate::slots::SINK;
 use crate::storage::Cells;
 use crate::storage::layout::LINE;
+use crate::sync::Ordering;
+use std::ops::Range;
 
 const _: () = assert!(LINE <= u8::BITS as usize);
+
+/// Adds two words of the type of `slot`.
+#[inline]
+fn add(slot: usize, left: u64, right: u64) -> u64 {
+    if floats::is_float(slot) {
+        floats::add(left, f64::from_bits(right))
+    } else {
+        left.wrapping_add(right)
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct Scalars {
@@ -52,26 +67,45 @@ impl Scalars {
         how: Read,
         mut marked: impl FnMut(usize),
     ) {
-        scalars::read(bank, open, how, |first, deltas| {
+        let Some(shared) = domain().shared() else { return };
+        scalars::for_each_marked(bank, open, how, |first| {
             self.make_room(first);
             if !std::mem::replace(&mut self.is_marked[first / LINE], true) {
                 self.marked.push(first as u32);
             }
             marked(first);
-            for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
-                let total = &mut self.values[slot];
-                *total = match (floats::is_float(slot), how) {
-                    (false, _) => total.wrapping_add(delta),
-                    (true, Read::Drain) => floats::add(*total, f64::from_bits(delta)),
-                    // A float addition cannot be taken back exactly, so it waits for the drain.
-                    (true, Read::Peek) => continue,
-                };
-                self.changes.push(slot);
-                if how == Read::Peek {
-                    self.provisional.push((slot, delta));
-                }
+            match how {
+                Read::Drain => self.drain_line(shared, bank, first),
+                Read::Peek => self.peek_line(bank, first),
             }
         });
+    }
+
+    fn drain_line(&mut self, shared: &Shared, bank: Cells, first: usize) {
+        let mut deltas = [0; LINE];
+        move_line(shared, first, || {
+            deltas = scalars::read_line(bank, first, Read::Drain);
+            for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
+                // Nothing is provisional yet: a cut peeks only after its last drain.
+                self.values[slot] = add(slot, self.values[slot], delta);
+                shared.total(slot).store(self.values[slot], Ordering::Relaxed);
+            }
+        });
+        // Afterwards, because this allocates, and the allocator may read a counter.
+        for (slot, _) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
+            self.changes.push(slot);
+        }
+    }
+
+    fn peek_line(&mut self, bank: Cells, first: usize) {
+        for (slot, delta) in (first..).zip(scalars::read_line(bank, first, Read::Peek)) {
+            // A float addition cannot be taken back exactly, so it waits for the drain.
+            if delta != 0 && !floats::is_float(slot) {
+                self.values[slot] = self.values[slot].wrapping_add(delta);
+                self.changes.push(slot);
+                self.provisional.push((slot, delta));
+            }
+        }
     }
 
     /// Reads the gauges of the lines that were marked: as of the end of `epoch`, or else their latest values.
@@ -98,35 +132,35 @@ impl Scalars {
         self.values.get(slot).copied().unwrap_or(0)
     }
 
+    pub(super) fn values(&self, slots: Range<usize>) -> &[u64] {
+        self.values.get(slots.start..slots.end.min(self.values.len())).unwrap_or_default()
+    }
+
     /// Moves `n` from the total of one counter to that of another.
     pub(super) fn transfer(&mut self, from: usize, to: usize, n: u64) {
-        self.make_room(from.max(to) / LINE * LINE);
-        self.values[from] = self.values[from].wrapping_sub(n);
-        self.values[to] = self.values[to].wrapping_add(n);
-        [from, to].into_iter().for_each(|slot| self.changes.push(slot));
+        self.set_drained(from, self.drained(from).wrapping_sub(n));
+        self.set_drained(to, self.drained(to).wrapping_add(n));
     }
 
     /// Adds the total of one counter or float cell to that of another of the same type.
     pub(super) fn merge(&mut self, from: usize, to: usize) {
-        self.make_room(from.max(to) / LINE * LINE);
-        self.values[to] = match floats::is_float(to) {
-            true => floats::add(self.values[to], f64::from_bits(self.values[from])),
-            false => self.values[to].wrapping_add(self.values[from]),
-        };
-        self.changes.push(to);
+        self.set_drained(to, add(to, self.drained(to), self.value(from)));
     }
 
     /// The total of a counter or float cell, without what is still in a bank.
-    pub(super) fn drained(&self, slot: usize) -> u64 {
+    fn drained(&self, slot: usize) -> u64 {
         let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
         provisional.fold(self.value(slot), |total, (_, delta)| total.wrapping_sub(*delta))
     }
 
     /// Replaces the [drained](Scalars::drained) total of a counter or float cell.
     pub(super) fn set_drained(&mut self, slot: usize, total: u64) {
+        let Some(shared) = domain().shared().filter(|it| slot < it.arena.scalars()) else { return };
         self.make_room(slot / LINE * LINE);
         let provisional = self.values[slot].wrapping_sub(self.drained(slot));
         self.values[slot] = total.wrapping_add(provisional);
+        move_line(shared, slot, || shared.total(slot).store(total, Ordering::Relaxed));
+        self.changes.push(slot);
     }
 
     #[inline]
@@ -141,10 +175,12 @@ impl Scalars {
     /// Makes a retired slot zero.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         floats::set(slot, false);
+        INHERITED.set(slot, false);
         if slot < self.values.len() {
             self.values[slot] = 0;
             self.set_gauges[slot / LINE] &= !(1 << (slot % LINE));
             shared.gauges.take(8 * slot);
+            shared.arena.column(Shared::TOTALS).take(8 * slot);
             self.changes.push(slot);
         }
     }

@@ -1,16 +1,30 @@
 //! What `fork` does to recorded data: the child starts from zero, so it never reports what its parent has recorded.
 
 use super::local::{LOCAL, Ownership};
+use crate::bank::scalars;
 use crate::domain::domain;
 use crate::platform;
 use crate::shared::Visit;
+use crate::slot_set::INHERITED;
 use crate::storage::layout::STATE;
 use std::cell::Cell;
+use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 thread_local! {
     /// The state of the forking thread's bank, which the system wipes before the child can read it.
     static STATE_AT_FORK: Cell<u64> = const { Cell::new(0) };
+    /// The slots and values of the gauges that the child keeps. Without a destructor, a thread that is exiting can still fork.
+    static GAUGES_AT_FORK: Cell<ManuallyDrop<Vec<(usize, u64)>>> = const { Cell::new(ManuallyDrop::new(Vec::new())) };
+}
+
+/// Lets a forked child keep the value of the gauge in a slot that was just allocated.
+pub fn keep_across_forks(slot: usize) {
+    INHERITED.set(slot, true);
+}
+
+fn replace_gauges(gauges: Vec<(usize, u64)>) -> Vec<(usize, u64)> {
+    ManuallyDrop::into_inner(GAUGES_AT_FORK.replace(ManuallyDrop::new(gauges)))
 }
 
 /// Installs the handlers. Threads that race here both do, which is harmless; waiting for each other would hang a forked child.
@@ -23,10 +37,16 @@ pub(super) fn watch() {
 }
 
 extern "C" fn prepare() {
+    if let Some(shared) = domain().shared() {
+        let gauges = INHERITED.below(shared.arena.scalars()).map(|slot| (slot, shared.gauge(slot)));
+        replace_gauges(gauges.collect());
+    }
     STATE_AT_FORK.set(LOCAL.with(|local| local.seat()).map_or(0, |seat| seat.bank.load(STATE)));
 }
 
-extern "C" fn parent() {}
+extern "C" fn parent() {
+    replace_gauges(Vec::new());
+}
 
 /// Empties everything, and reopens the groups that the forking thread had open.
 extern "C" fn child() {
@@ -37,6 +57,15 @@ extern "C" fn child() {
     // A cut in the parent may have been under way.
     domain.epoch.store(domain.epoch.load().flipped().finished());
     let epoch = domain.epoch.load().number();
+    let gauges = replace_gauges(Vec::new());
+    if let Some(shared) = domain.shared() {
+        for &(slot, bits) in gauges.iter().filter(|(slot, _)| *slot < shared.arena.scalars()) {
+            shared.gauges.store(8 * slot, bits);
+            scalars::set_mark(shared.pool(epoch).bank, slot);
+        }
+    }
+    // The handlers can be installed twice, and the second wipes everything again.
+    replace_gauges(gauges);
     LOCAL.with(|local| {
         if let Ownership::Owns(shard) | Ownership::Orphan(shard) = local.ownership.get() {
             shard.claim(platform::thread::id());

@@ -11,6 +11,7 @@ mod fork;
 mod group;
 mod local;
 mod prepare;
+mod sparse;
 
 pub use crate::update::{GaugeChange, Traced, Update};
 pub use access::{Access, apply, gauge};
@@ -18,6 +19,7 @@ pub use fast::{
     Entry, record_all, try_add, try_add_float, try_add_leased, try_change_gauge, try_observe,
     try_observe_in_detail, try_record,
 };
+pub use fork::keep_across_forks;
 pub use group::Group;
 #[cfg(any(test, tachometer_loom))]
 pub use local::end_thread;
@@ -25,6 +27,7 @@ pub use local::sampling_word;
 #[cfg(tachometer_loom)]
 pub use local::{ThreadState, is_staging};
 pub(crate) use prepare::prepare_thread;
+pub use sparse::apply_shared;
 
 /// Proof that the thread is inside an update, which every cut waits for. What it reads meanwhile is not freed.
 pub trait Inside: sealed::Sealed {}

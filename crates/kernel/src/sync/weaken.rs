@@ -54,6 +54,8 @@ pub enum Site {
     Lease,
     /// The release that publishes an entry of a lookup table.
     TablePublish,
+    /// The second load of a line's version by a reader that makes no cut.
+    ReadVersion,
     /// The swap of a snapshot.
     Publish,
     /// Passing through the lock between publishing a snapshot and waking its waiters.

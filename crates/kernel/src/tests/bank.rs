@@ -75,7 +75,9 @@ fn only_marked_lines_of_scalars_are_read() {
     let bank = pool(0).bank;
     let read = |how| {
         let mut lines = Vec::new();
-        scalars::read(bank, 256, how, |first, deltas| lines.push((first, deltas)));
+        scalars::for_each_marked(bank, 256, how, |first| {
+            lines.push((first, scalars::read_line(bank, first, how)));
+        });
         lines
     };
     scalars::add(bank, 1, u64::MAX);

@@ -1,0 +1,46 @@
+//! Updates of counters that are too many, and too rarely updated, to deserve memory in every thread's shard.
+//!
+//! They go to the shared bank of the thread's epoch, with an atomic addition. The thread enters its own bank as for any update, and
+//! the cut drains a shared bank only after it has waited for all threads of that epoch. So the protocol's claims hold for them. A slot
+//! can take both kinds of update at once, because the cut adds up all banks.
+
+use super::access::{Access, Exit, Target};
+use super::fast::Entry;
+use super::local::LOCAL;
+use crate::bank::scalars;
+use crate::domain::domain;
+use crate::storage::layout::STAGED;
+use crate::update::Update;
+
+/// Makes `updates` as one, with the additions in a shared bank, and returns the number of their epoch.
+///
+/// Returns `None` without an effect if the thread is holding back a group, which writes its own bank when it closes.
+#[inline]
+pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
+    let entry = Entry::try_enter();
+    let seat = entry.as_ref().and_then(|_| LOCAL.with(|local| local.seat()));
+    let entry = entry.filter(|_| seat.is_some());
+    let mut access = None;
+    let target = match seat {
+        Some(seat) => Target { seat: Some(seat), epoch: seat.epoch() },
+        None => access.insert(Access::enter()).target,
+    };
+    if access.as_ref().is_some_and(|access| access.exit.get() == Exit::State(STAGED)) {
+        return None;
+    }
+    let Some(shared) = domain().shared() else { return Some(target.epoch) };
+    let (bank, open) = (shared.pool(target.epoch).bank, shared.arena.scalars());
+    for update in updates {
+        match update {
+            Update::Add { slot, n } if (slot as usize) < open => {
+                scalars::add_shared(bank, slot as usize, n);
+            }
+            Update::AddFloat { slot, value } if (slot as usize) < open => {
+                scalars::add_float_shared(bank, slot as usize, value);
+            }
+            _ if entry.as_ref().is_some_and(|entry| entry.try_apply(update)) => {}
+            _ => target.write(update, false),
+        }
+    }
+    Some(target.epoch)
+}

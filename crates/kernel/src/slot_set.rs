@@ -1,0 +1,42 @@
+//! Sets of scalar slots.
+
+use crate::limits::MAX_SCALARS;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The gauges whose values a forked child keeps.
+pub(crate) static INHERITED: SlotSet = SlotSet::new();
+
+/// One bit for each scalar.
+///
+/// Relaxed: a bit is set before its slot is handed out, so it happens before every update of the slot, and thus before the cut that
+/// acquires the update. The cut clears it before the slot can be allocated again.
+#[derive(Debug)]
+pub(crate) struct SlotSet([AtomicU64; MAX_SCALARS.div_ceil(64)]);
+
+impl SlotSet {
+    pub(crate) const fn new() -> SlotSet {
+        SlotSet([const { AtomicU64::new(0) }; MAX_SCALARS.div_ceil(64)])
+    }
+
+    #[inline]
+    pub(crate) fn contains(&self, slot: usize) -> bool {
+        self.0
+            .get(slot / 64)
+            .is_some_and(|word| word.load(Ordering::Relaxed) >> (slot % 64) & 1 == 1)
+    }
+
+    /// Adds or removes an unused slot.
+    pub(crate) fn set(&self, slot: usize, is_member: bool) {
+        if self.contains(slot) != is_member {
+            self.0[slot / 64].fetch_xor(1 << (slot % 64), Ordering::Relaxed);
+        }
+    }
+
+    /// The members below `end`, in ascending order.
+    pub(crate) fn below(&self, end: usize) -> impl Iterator<Item = usize> {
+        let words = self.0.iter().take(end.div_ceil(64)).enumerate();
+        let used = words.filter(|(_, word)| word.load(Ordering::Relaxed) != 0);
+        let slots = used.flat_map(|(at, _)| at * 64..(at + 1) * 64);
+        slots.filter(move |&slot| slot < end && self.contains(slot))
+    }
+}
