@@ -1,16 +1,33 @@
 //! Shows a registry in the snapshots of tachometer's engine.
+//!
+//! Nothing is shown, and no memory is spent, until an engine runs on the target. The metrics of this crate then become ordinary series
+//! of the target. Each custom collector is called on its own before each snapshot.
 
+use super::registry::{Registered, Target};
 use crate::Registry;
 use crate::proto::{Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::Once;
-use tachometer_engine::adapter::{add_collector_of, attached};
+use std::sync::{Arc, Once};
+use tachometer_engine::adapter::{add_named_collector, attached, when_running};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+use tachometer_engine::standalone::{Description, Inclusion};
 
+/// What a target keeps of a registry. It is dropped with the target, or when the target's scope is unregistered.
 struct Bridge {
     source: Registry,
-    publisher: Publisher,
-    hooked: Once,
+    started: Once,
+}
+
+impl Bridge {
+    fn id(&self) -> usize {
+        std::ptr::from_ref(self).addr()
+    }
+}
+
+impl Drop for Bridge {
+    fn drop(&mut self) {
+        self.source.remove_target(self.id());
+    }
 }
 
 impl Registry {
@@ -19,39 +36,92 @@ impl Registry {
     /// `target` keeps this registry alive. Calling this again with the same target does nothing. The original crate does not have
     /// this method.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
-        let bridge = attached(target, &self.address().to_string(), || Bridge {
-            source: self.clone(),
-            publisher: Publisher::new(target),
-            hooked: Once::new(),
+        let new = || Bridge { source: self.clone(), started: Once::new() };
+        let bridge = attached(target, &self.address().to_string(), new);
+        bridge.started.call_once(|| {
+            let (bridge, registry) = (Arc::downgrade(&bridge), target.downgrade());
+            when_running(target, move || {
+                if let Some(bridge) = bridge.upgrade() {
+                    bridge.source.add_target(Target { id: bridge.id(), registry });
+                }
+            });
         });
-        bridge.hooked.call_once(|| _ = add_collector_of(target, &bridge, Bridge::publish));
     }
 }
 
-impl Bridge {
-    fn publish(&self) {
-        // One collector's panic must not hide the others. It is passed on below, for the engine to count.
-        let mut panic = None;
-        let families = self.source.gather_with(|collector| {
-            let collected = catch_unwind(AssertUnwindSafe(|| collector.collect()));
-            collected.map_err(|payload| panic = Some(payload)).unwrap_or_default()
-        });
-        self.publisher.publish(&Vec::from_iter(families.into_iter().map(convert)));
-        if let Some(payload) = panic {
-            resume_unwind(payload);
+/// What every series of a registry gets.
+#[derive(Clone, Default)]
+pub(super) struct Decoration {
+    pub(super) prefix: Option<String>,
+    /// Sorted by name.
+    pub(super) labels: Vec<(String, String)>,
+}
+
+impl Decoration {
+    pub(super) fn name(&self, name: &str) -> String {
+        self.prefix.as_ref().map_or_else(|| name.to_owned(), |prefix| format!("{prefix}_{name}"))
+    }
+}
+
+/// Keeps a collector's series in the snapshots of one target until it is dropped.
+pub(super) enum Shown {
+    Included(#[allow(dead_code, reason = "it is only kept")] Inclusion),
+    Collected(tachometer_engine::Collector),
+}
+
+impl Drop for Shown {
+    fn drop(&mut self) {
+        if let Shown::Collected(callback) = self {
+            callback.unregister();
         }
     }
 }
 
-fn convert(mut family: MetricFamily) -> CollectedFamily {
+impl Shown {
+    pub(super) fn new(
+        registered: &Registered,
+        decoration: &Decoration,
+        target: &tachometer_engine::Registry,
+    ) -> Shown {
+        if let Some(native) = &registered.native {
+            let desc = &native.desc;
+            let constant = desc.const_label_pairs.iter();
+            let constant =
+                constant.map(|label| (label.name().to_owned(), label.value().to_owned()));
+            let description = Description {
+                name: decoration.name(&desc.fq_name),
+                help: desc.help.clone(),
+                constant: constant.chain(decoration.labels.iter().cloned()).collect(),
+                keys: desc.variable_labels.clone(),
+            };
+            return Shown::Included(Inclusion::new(target, native.metric.clone(), description));
+        }
+        let name = registered.names.first().map_or("a collector without descriptors", |it| it);
+        let name = decoration.name(name);
+        let (collector, decoration) = (registered.collector.clone(), decoration.clone());
+        let publisher = Publisher::new(target);
+        Shown::Collected(add_named_collector(target, &name, move || {
+            let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
+            let families = families.unwrap_or_else(|panic| {
+                publisher.interrupt();
+                // For the engine to count.
+                resume_unwind(panic)
+            });
+            let families = families.into_iter();
+            publisher.publish(&Vec::from_iter(families.map(|it| convert(it, &decoration))));
+        }))
+    }
+}
+
+fn convert(mut family: MetricFamily, decoration: &Decoration) -> CollectedFamily {
     let metric_type = family.get_field_type();
     let series = family.mut_metric().iter_mut().map(|metric| {
         let labels = metric.mut_label().iter_mut();
-        let labels = labels.map(|label| (label.take_name(), label.take_value())).collect();
-        (labels, value(metric, metric_type))
+        let labels = labels.map(|label| (label.take_name(), label.take_value()));
+        (labels.chain(decoration.labels.iter().cloned()).collect(), value(metric, metric_type))
     });
     let series = series.collect();
-    CollectedFamily { name: family.take_name(), help: family.take_help(), series }
+    CollectedFamily { name: decoration.name(family.name()), help: family.take_help(), series }
 }
 
 fn value(metric: &Metric, metric_type: MetricType) -> CollectedValue {

@@ -1,18 +1,23 @@
 //! Gauges. Each is one word that all threads share.
 
-use super::metric::{Identity, family};
+use super::metric::{Native, cast, desc_of, family, is, new_series, scalar};
 use crate::core::{
-    Atomic, AtomicF64, AtomicI64, Collector, Desc, Describer, Metric, MetricVec, MetricVecBuilder,
-    Number,
+    Atomic, AtomicF64, AtomicI64, AtomicU64, Collector, Desc, Describer, Metric, MetricVec,
+    MetricVecBuilder, Number,
 };
 use crate::proto::{self, MetricType};
 use crate::{Opts, Result};
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use tachometer_engine::standalone::{Series, Type};
 
 /// A value that can go up and down. Clones share it.
 #[derive(Debug)]
-pub struct GenericGauge<P: Atomic>(Arc<Inner<P>>);
+pub struct GenericGauge<P: Atomic> {
+    series: Arc<Series>,
+    /// Holds the value instead of `series` if the engine has no such type.
+    custom: Option<Arc<P>>,
+}
 
 /// A gauge of `f64`.
 pub type Gauge = GenericGauge<AtomicF64>;
@@ -25,23 +30,34 @@ pub type GaugeVec = GenericGaugeVec<AtomicF64>;
 /// [`IntGauge`]s by label values.
 pub type IntGaugeVec = GenericGaugeVec<AtomicI64>;
 
-#[derive(Debug)]
-struct Inner<P> {
-    value: P,
-    identity: Identity,
+super::vec::scalar_metric!(GenericGauge, GaugeVecBuilder, GAUGE);
+
+/// The bits of an `f64`, an `i64` or a `u64`.
+#[inline(always)]
+fn bits(value: impl Number) -> u64 {
+    let signed = || cast(value).map(i64::cast_unsigned);
+    cast(value).map(f64::to_bits).or_else(signed).or(cast(value)).expect("it is one of these")
 }
 
-super::vec::scalar_metric!(GenericGauge, GaugeVecBuilder, GAUGE, mut_gauge);
-
 impl<P: Atomic> GenericGauge<P> {
-    fn of(identity: Identity) -> Self {
-        GenericGauge(Arc::new(Inner { value: P::new(P::T::from_i64(0)), identity }))
+    #[inline(always)]
+    fn engine_type() -> Option<Type> {
+        if is::<P, AtomicF64>() {
+            Some(Type::Gauge)
+        } else if is::<P, AtomicI64>() {
+            Some(Type::SignedGauge)
+        } else {
+            is::<P, AtomicU64>().then_some(Type::UnsignedGauge)
+        }
     }
 
     /// Sets the value.
     #[inline]
     pub fn set(&self, v: P::T) {
-        self.0.value.set(v);
+        match self.custom() {
+            Some(custom) => custom.set(v),
+            None => self.series.set(bits(v)),
+        }
     }
 
     /// Adds one.
@@ -59,19 +75,21 @@ impl<P: Atomic> GenericGauge<P> {
     /// Adds `v`, which may be negative.
     #[inline]
     pub fn add(&self, v: P::T) {
-        self.0.value.inc_by(v);
+        match (self.custom(), cast(v)) {
+            (Some(custom), _) => custom.inc_by(v),
+            (None, Some(value)) => self.series.add_to_gauge(value),
+            (None, None) => self.series.add_to_integer_gauge(bits(v)),
+        }
     }
 
     /// Subtracts `v`, which may be negative.
     #[inline]
     pub fn sub(&self, v: P::T) {
-        self.0.value.dec_by(v);
-    }
-
-    /// Returns the value.
-    #[inline]
-    pub fn get(&self) -> P::T {
-        self.0.value.get()
+        match (self.custom(), cast::<f64>(v)) {
+            (Some(custom), _) => custom.dec_by(v),
+            (None, Some(value)) => self.series.add_to_gauge(-value),
+            (None, None) => self.series.add_to_integer_gauge(bits(v).wrapping_neg()),
+        }
     }
 }
 

@@ -1,12 +1,13 @@
 //! Histograms.
 
-use super::metric::{Identity, cached, family};
+use super::metric::{Native, desc_of, family, histogram, new_series};
+use super::vec::Private;
 use crate::core::{Collector, Desc, Metric, MetricVec, MetricVecBuilder};
 use crate::proto::{self, MetricType};
 use crate::{Error, HistogramOpts, Result};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Instant;
-use tachometer_engine::adapter::{Bounds, BucketSums};
+use tachometer_engine::standalone::{Series, Type};
 
 /// The default bounds, which suit the response times of a network service in seconds.
 pub const DEFAULT_BUCKETS: &[f64; 11] =
@@ -14,16 +15,10 @@ pub const DEFAULT_BUCKETS: &[f64; 11] =
 
 /// Counts values in buckets, and keeps their sum. Clones share the counts.
 #[derive(Clone, Debug)]
-pub struct Histogram(Arc<Inner>);
+pub struct Histogram(Arc<Series>);
 
 /// [`Histogram`]s by label values.
 pub type HistogramVec = MetricVec<HistogramVecBuilder>;
-
-#[derive(Debug)]
-struct Inner {
-    sums: BucketSums,
-    identity: Identity,
-}
 
 /// Writes the timer methods of a histogram that has `observe`.
 macro_rules! timer_methods {
@@ -150,25 +145,25 @@ impl Start {
 impl Histogram {
     /// Creates a histogram. Returns an error if the options are invalid or the bounds do not ascend.
     pub fn with_opts(opts: HistogramOpts) -> Result<Histogram> {
-        HistogramVecBuilder::default().series(&opts, &[""; 0])
+        HistogramVecBuilder {}.series(&opts, &[""; 0])
     }
 
     /// Records a value.
     #[inline]
     pub fn observe(&self, v: f64) {
-        self.0.sums.observe(v);
+        self.0.observe(v);
     }
 
     timer_methods!(HistogramTimer);
 
-    /// Returns the sum of all values. This takes a lock and reads from each recording thread.
+    /// Returns the sum of all values. This takes no lock, but reads from each thread that records in it.
     pub fn get_sample_sum(&self) -> f64 {
-        self.0.sums.sum()
+        f64::from_bits(self.0.bits())
     }
 
-    /// Returns the number of values. This takes a lock and reads from each recording thread.
+    /// Returns the number of values. This takes no lock, but reads from each thread that records in it.
     pub fn get_sample_count(&self) -> u64 {
-        self.0.sums.count()
+        self.0.count()
     }
 
     fn shared(&self) -> &Histogram {
@@ -176,55 +171,42 @@ impl Histogram {
     }
 
     #[inline]
-    pub(crate) fn sums(&self) -> &BucketSums {
-        &self.0.sums
+    pub(crate) fn series(&self) -> &Series {
+        &self.0
     }
 }
 
 impl Metric for Histogram {
     fn metric(&self) -> proto::Metric {
-        let (sum, count, buckets) = self.0.sums.read();
-        let buckets = buckets.into_iter().map(|(bound, count)| {
-            let mut bucket = proto::Bucket::default();
-            bucket.set_cumulative_count(count);
-            bucket.set_upper_bound(bound);
-            bucket
-        });
-        let mut metric = self.0.identity.metric();
-        let histogram = metric.mut_histogram();
-        histogram.set_sample_sum(sum);
-        histogram.set_sample_count(count);
-        histogram.set_bucket(buckets.collect());
-        metric
+        histogram(&self.0, self.0.histogram())
     }
 }
 
 impl Collector for Histogram {
     fn desc(&self) -> Vec<&Desc> {
-        vec![&self.0.identity.desc]
+        vec![desc_of(&self.0)]
     }
 
     fn collect(&self) -> Vec<proto::MetricFamily> {
-        vec![family(&self.0.identity.desc, MetricType::HISTOGRAM, [self.metric()])]
+        vec![family(desc_of(&self.0), MetricType::HISTOGRAM, [self.metric()])]
+    }
+
+    fn tachometer_series(&self) -> Option<Native> {
+        Some(Native::one(&self.0, MetricType::HISTOGRAM))
     }
 }
 
 /// Creates the series of one vector.
 #[derive(Clone, Debug, Default)]
-pub struct HistogramVecBuilder {
-    desc: OnceLock<Arc<Desc>>,
-    bounds: OnceLock<Arc<Bounds>>,
-}
+pub struct HistogramVecBuilder {}
 
 impl HistogramVecBuilder {
     fn series(&self, opts: &HistogramOpts, values: &[impl AsRef<str>]) -> Result<Histogram> {
-        let identity = Identity::new(&self.desc, opts, values)?;
-        let sums = BucketSums::new(cached(&self.bounds, || checked_bounds(opts))?);
-        Ok(Histogram(Arc::new(Inner { sums, identity })))
+        new_series(|| checked_type(opts), opts, values).map(Histogram)
     }
 }
 
-fn checked_bounds(opts: &HistogramOpts) -> Result<Bounds> {
+fn checked_type(opts: &HistogramOpts) -> Result<Type> {
     let invalid = |reason| Err(Error::Msg(format!("the histogram {:?} {reason}", opts.fq_name())));
     let common = &opts.common_opts;
     if common.const_labels.keys().chain(&common.variable_labels).any(|name| name == "le") {
@@ -234,13 +216,23 @@ fn checked_bounds(opts: &HistogramOpts) -> Result<Bounds> {
     if let Some([low, high]) = bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
         return invalid(format!("has the bound {low} before {high}; bounds must ascend strictly"));
     }
-    Ok(Bounds::new(bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds)))
+    Ok(Type::Histogram(bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds).to_vec()))
 }
 
 impl MetricVecBuilder for HistogramVecBuilder {
     type M = Histogram;
     type P = HistogramOpts;
     super::vec::build_by_series!();
+
+    /// With invalid options there is none, so that `build` reports the error for each series.
+    fn tachometer_type(opts: &HistogramOpts) -> Option<Private<Type>> {
+        checked_type(opts).ok().map(Private)
+    }
+
+    #[inline(always)]
+    fn tachometer_handle(series: Private<Arc<Series>>) -> Histogram {
+        Histogram(series.0)
+    }
 }
 
 impl HistogramVec {
@@ -249,7 +241,7 @@ impl HistogramVec {
     /// The bounds are checked when the first series is created.
     pub fn new(mut opts: HistogramOpts, label_names: &[&str]) -> Result<HistogramVec> {
         opts.common_opts = opts.common_opts.with_label_names(label_names);
-        Self::create(MetricType::HISTOGRAM, HistogramVecBuilder::default(), opts)
+        Self::create(MetricType::HISTOGRAM, HistogramVecBuilder {}, opts)
     }
 }
 

@@ -3,7 +3,8 @@
 use crate::Result;
 use crate::core::{Desc, Describer};
 use crate::proto::{self, LabelPair, MetricFamily, MetricType};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use tachometer_engine::standalone::{self, HistogramValue, Series, Totals, Type};
 
 /// A source of metrics that can be added to a [`Registry`](crate::Registry).
 pub trait Collector: Sync + Send {
@@ -12,6 +13,12 @@ pub trait Collector: Sync + Send {
 
     /// Returns the current values. Called by each [`gather`](crate::Registry::gather), and before each snapshot of an engine.
     fn collect(&self) -> Vec<MetricFamily>;
+
+    /// Returns the series of a metric of this crate, which are read from a cut and not collected.
+    #[doc(hidden)]
+    fn tachometer_series(&self) -> Option<Native> {
+        None
+    }
 }
 
 /// A single series.
@@ -20,45 +27,94 @@ pub trait Metric: Sync + Send + Clone {
     fn metric(&self) -> proto::Metric;
 }
 
-/// The descriptor and the label values of a series.
-#[derive(Debug)]
-pub(crate) struct Identity {
+/// A metric that records in the engine. Other crates cannot name or construct this type.
+#[derive(Clone, Debug)]
+pub struct Native {
+    pub(crate) metric: standalone::Metric,
     pub(crate) desc: Arc<Desc>,
-    values: Box<[String]>,
+    pub(crate) metric_type: MetricType,
 }
 
-impl Identity {
-    /// All series of a vector pass the same `desc`, which the first one fills.
-    pub(crate) fn new(
-        desc: &OnceLock<Arc<Desc>>,
-        opts: &impl Describer,
-        values: &[impl AsRef<str>],
-    ) -> Result<Identity> {
-        let desc = cached(desc, || opts.describe())?;
-        desc.check_width(values.len())?;
-        Ok(Identity { desc, values: values.iter().map(|it| it.as_ref().to_owned()).collect() })
+impl Native {
+    pub(crate) fn one(series: &Arc<Series>, metric_type: MetricType) -> Native {
+        let metric = standalone::Metric::One(series.clone());
+        Native { metric, desc: desc_of(series).clone(), metric_type }
     }
 
-    /// A message with the labels, sorted by name, and no value.
-    pub(crate) fn metric(&self) -> proto::Metric {
-        let variable = self.desc.variable_labels.iter().zip(&self.values);
-        let variable = variable.map(|(name, value)| LabelPair::of(name.clone(), value.clone()));
-        let mut labels: Vec<_> = variable.chain(self.desc.const_label_pairs.clone()).collect();
-        labels.sort();
-        proto::Metric::from_label(labels)
+    /// Reads `series`, which are of this metric, from `totals`. They are sorted by their labels.
+    pub(crate) fn read(&self, mut series: Vec<Arc<Series>>, totals: &Totals) -> MetricFamily {
+        series.sort_unstable_by(|a, b| a.cmp_labels(b));
+        let read = |series: &Arc<Series>| match series.of() {
+            Type::Histogram(_) => histogram(series, totals.histogram(series)),
+            _ => scalar(series, self.metric_type, totals.number(series)),
+        };
+        family(&self.desc, self.metric_type, series.iter().map(read))
     }
 }
 
-/// Returns what `cell` holds, after filling it if necessary.
-pub(crate) fn cached<T>(
-    cell: &OnceLock<Arc<T>>,
-    make: impl FnOnce() -> Result<T>,
-) -> Result<Arc<T>> {
-    if let Some(value) = cell.get() {
-        return Ok(value.clone());
+/// Creates a series that belongs to no vector.
+pub(crate) fn new_series(
+    of: impl FnOnce() -> Result<Type>,
+    opts: &impl Describer,
+    values: &[impl AsRef<str>],
+) -> Result<Arc<Series>> {
+    let desc = Arc::new(opts.describe()?);
+    desc.check_width(values.len())?;
+    Ok(standalone::Metric::series_of(of()?, desc, values))
+}
+
+pub(crate) fn desc_of(series: &Series) -> &Arc<Desc> {
+    series.attachment().downcast_ref().expect("each series is created with its descriptor")
+}
+
+/// A message with the labels of `series`, sorted by name, and no value.
+fn labelled(series: &Series) -> proto::Metric {
+    let desc = desc_of(series);
+    let mut labels = Vec::with_capacity(desc.variable_labels.len() + desc.const_label_pairs.len());
+    for (name, value) in desc.variable_labels.iter().zip(series.label_values()) {
+        labels.push(LabelPair::of(name.clone(), value.to_owned()));
     }
-    let value = make()?;
-    Ok(cell.get_or_init(|| Arc::new(value)).clone())
+    labels.extend_from_slice(&desc.const_label_pairs);
+    labels.sort();
+    proto::Metric::from_label(labels)
+}
+
+/// The message of a counter or a gauge.
+pub(crate) fn scalar(series: &Series, metric_type: MetricType, value: f64) -> proto::Metric {
+    let mut metric = labelled(series);
+    match metric_type {
+        MetricType::COUNTER => metric.mut_counter().set_value(value),
+        _ => metric.mut_gauge().set_value(value),
+    }
+    metric
+}
+
+/// The message of a histogram.
+pub(crate) fn histogram(series: &Series, value: HistogramValue) -> proto::Metric {
+    let buckets = series.bounds().as_slice().iter().zip(value.cumulative).map(|(bound, count)| {
+        let mut bucket = proto::Bucket::default();
+        bucket.set_cumulative_count(count);
+        bucket.set_upper_bound(*bound);
+        bucket
+    });
+    let mut metric = labelled(series);
+    let histogram = metric.mut_histogram();
+    histogram.set_sample_sum(value.sum);
+    histogram.set_sample_count(value.count);
+    histogram.set_bucket(buckets.collect());
+    metric
+}
+
+/// `value`, if it is of type `T`. The compiler decides this.
+#[inline(always)]
+pub(crate) fn cast<T: Copy + 'static>(value: impl std::any::Any) -> Option<T> {
+    (&value as &dyn std::any::Any).downcast_ref().copied()
+}
+
+/// Whether both types are the same. The compiler decides this.
+#[inline(always)]
+pub(crate) fn is<A: 'static, B: 'static>() -> bool {
+    std::any::TypeId::of::<A>() == std::any::TypeId::of::<B>()
 }
 
 pub(crate) fn family(

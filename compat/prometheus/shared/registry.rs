@@ -1,5 +1,7 @@
 //! Registries.
 
+use super::bridge::{Decoration, Shown};
+use super::metric::Native;
 use crate::core::{Collector, Desc};
 use crate::proto::{self, LabelPair, MetricFamily};
 use crate::{Error, Result};
@@ -7,6 +9,8 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use tachometer_engine::WeakRegistry;
+use tachometer_engine::standalone::Totals;
 
 /// A set of collectors. Clones are the same registry.
 #[derive(Clone, Default)]
@@ -14,18 +18,47 @@ pub struct Registry(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    prefix: Option<String>,
-    labels: BTreeMap<String, String>,
+    decoration: Decoration,
     tables: Mutex<Tables>,
 }
 
 #[derive(Default)]
 struct Tables {
     /// By the sorted IDs of their descriptors.
-    collectors: BTreeMap<Vec<u64>, Arc<dyn Collector>>,
+    collectors: BTreeMap<Vec<u64>, Registered>,
     ids: HashSet<u64>,
     /// The [`Desc::dim_hash`] of each name that was ever registered.
     dimensions: HashMap<String, u64>,
+    /// The registries of tachometer that include this one and have had an engine.
+    targets: Vec<Target>,
+    /// The names whose collectors are not included there.
+    excluded: HashSet<String>,
+}
+
+pub(super) struct Target {
+    pub(super) id: usize,
+    pub(super) registry: WeakRegistry,
+}
+
+/// A collector in a registry.
+pub(super) struct Registered {
+    pub(super) collector: Arc<dyn Collector>,
+    /// `None` for a custom collector.
+    pub(super) native: Option<Native>,
+    /// The names in its descriptors.
+    pub(super) names: Vec<String>,
+    /// By the ID of the target.
+    shown: Vec<(usize, Shown)>,
+}
+
+impl Registered {
+    fn show_in(&mut self, target: &Target, decoration: &Decoration, excluded: &HashSet<String>) {
+        if !self.names.iter().any(|name| excluded.contains(name))
+            && let Some(registry) = target.registry.upgrade()
+        {
+            self.shown.push((target.id, Shown::new(self, decoration, &registry)));
+        }
+    }
 }
 
 fn ids(descs: &[&Desc]) -> Vec<u64> {
@@ -50,8 +83,12 @@ impl Registry {
         if prefix.as_deref() == Some("") {
             return Err(Error::Msg("the prefix of a registry is empty; pass None".to_owned()));
         }
-        let labels = labels.into_iter().flatten().collect();
-        Ok(Registry(Arc::new(Inner { prefix, labels, tables: Mutex::default() })))
+        let mut labels: Vec<_> = labels.into_iter().flatten().collect();
+        labels.sort();
+        Ok(Registry(Arc::new(Inner {
+            decoration: Decoration { prefix, labels },
+            tables: Mutex::default(),
+        })))
     }
 
     fn tables(&self) -> MutexGuard<'_, Tables> {
@@ -63,8 +100,9 @@ impl Registry {
     /// Returns [`Error::AlreadyReg`] if the registry has one of its metrics, and another error if one of its names was registered
     /// with other label names or another help text.
     pub fn register(&self, c: Box<dyn Collector>) -> Result<()> {
-        let descs = c.desc();
-        let mut tables = self.tables();
+        let collector: Arc<dyn Collector> = c.into();
+        let (descs, native) = (collector.desc(), collector.tachometer_series());
+        let tables = &mut *self.tables();
         let (mut own_ids, mut dimensions) = (HashSet::new(), HashMap::new());
         for Desc { fq_name, id, dim_hash, .. } in descs.iter().copied() {
             if tables.ids.contains(id) {
@@ -83,7 +121,13 @@ impl Registry {
         let Entry::Vacant(place) = tables.collectors.entry(ids(&descs)) else {
             return Err(Error::AlreadyReg);
         };
-        place.insert(c.into());
+        let names = descs.iter().map(|desc| desc.fq_name.clone()).collect();
+        let registered =
+            Registered { collector: collector.clone(), native, names, shown: Vec::new() };
+        let registered = place.insert(registered);
+        for target in &tables.targets {
+            registered.show_in(target, &self.0.decoration, &tables.excluded);
+        }
         tables.ids.extend(own_ids);
         tables.dimensions.extend(dimensions);
         Ok(())
@@ -95,32 +139,74 @@ impl Registry {
         let mut ids = ids(&descs);
         ids.dedup();
         let mut tables = self.tables();
-        let Some(_removed) = tables.collectors.remove(&ids) else {
+        let Some(mut removed) = tables.collectors.remove(&ids) else {
             let names: Vec<_> = descs.iter().map(|desc| &desc.fq_name).collect();
             return Err(Error::Msg(format!("the collector of {names:?} is not registered")));
         };
         for id in &ids {
             tables.ids.remove(id);
         }
+        // Under the lock, so that its series have ended before they can be registered again.
+        removed.shown.clear();
         // The collector's destructor may use the registry.
         drop(tables);
         Ok(())
     }
 
-    /// Collects all metrics. Families are sorted by name and their series by label values; those without series are left out.
-    pub fn gather(&self) -> Vec<MetricFamily> {
-        self.gather_with(|collector| collector.collect())
+    /// Keeps each collector that describes the metric `name` out of tachometer's snapshots, now and when it is registered later.
+    ///
+    /// An engine calls custom collectors before each snapshot. Use this for one that must be called only by
+    /// [`gather`](Registry::gather), for example because it resets a value when it is read. `name` is without the registry's prefix.
+    /// The original crate does not have this method.
+    pub fn exclude_from_snapshots(&self, name: &str) {
+        let mut tables = self.tables();
+        tables.excluded.insert(name.to_owned());
+        for registered in tables.collectors.values_mut() {
+            if registered.names.iter().any(|own| own == name) {
+                registered.shown.clear();
+            }
+        }
     }
 
-    /// Calls `collect` without a lock, so a collector may use the registry.
-    pub(crate) fn gather_with(
-        &self,
-        collect: impl FnMut(Arc<dyn Collector>) -> Vec<MetricFamily>,
-    ) -> Vec<MetricFamily> {
-        let collectors: Vec<_> = self.tables().collectors.values().cloned().collect();
+    pub(super) fn add_target(&self, target: Target) {
+        let tables = &mut *self.tables();
+        for registered in tables.collectors.values_mut() {
+            registered.show_in(&target, &self.0.decoration, &tables.excluded);
+        }
+        tables.targets.push(target);
+    }
+
+    pub(super) fn remove_target(&self, id: usize) {
+        let mut tables = self.tables();
+        tables.targets.retain(|target| target.id != id);
+        for registered in tables.collectors.values_mut() {
+            registered.shown.retain(|(target, _)| *target != id);
+        }
+    }
+
+    /// Collects all metrics. Families are sorted by name and their series by label values; those without series are left out.
+    ///
+    /// The counters, gauges and histograms that are registered directly are read as one consistent cut: if one update happened
+    /// before another, the result does not have the later one without the earlier one. Custom collectors are called before that.
+    pub fn gather(&self) -> Vec<MetricFamily> {
+        let tables = self.tables();
+        let custom = tables.collectors.values().filter(|it| it.native.is_none());
+        let custom: Vec<_> = custom.map(|it| it.collector.clone()).collect();
+        // A collector may use the registry.
+        drop(tables);
+        let mut collected: Vec<_> = custom.iter().flat_map(|it| it.collect()).collect();
+
+        let totals = Totals::of_all();
+        let native = self
+            .tables()
+            .collectors
+            .values()
+            .filter_map(|it| it.native.clone())
+            .collect::<Vec<_>>();
+        collected.extend(native.iter().map(|it| it.read(it.metric.series(), &totals)));
+
         let mut families = BTreeMap::new();
-        let collected = collectors.into_iter().flat_map(collect);
-        for mut family in collected.filter(|family| !family.get_metric().is_empty()) {
+        for mut family in collected.into_iter().filter(|family| !family.get_metric().is_empty()) {
             match families.entry(family.name().to_owned()) {
                 Entry::Vacant(place) => drop(place.insert(family)),
                 Entry::Occupied(known) => {
@@ -142,11 +228,9 @@ impl Registry {
                 .then_with(|| values(a).cmp(values(b)))
                 .then(a.timestamp_ms().cmp(&b.timestamp_ms()))
         });
-        if let Some(prefix) = &self.0.prefix {
-            family.set_name(format!("{prefix}_{}", family.name()));
-        }
+        family.set_name(self.0.decoration.name(family.name()));
         for metric in family.mut_metric().iter_mut() {
-            let labels = self.0.labels.iter();
+            let labels = self.0.decoration.labels.iter();
             metric.mut_label().extend(labels.map(|(k, v)| LabelPair::of(k.clone(), v.clone())));
         }
         family

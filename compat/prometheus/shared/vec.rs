@@ -1,14 +1,14 @@
 //! Vectors: metrics with one series for each combination of label values.
 
-use super::metric::family;
+use super::metric::{Native, family};
 use crate::core::{Collector, Desc, Describer, Metric};
 use crate::proto::{MetricFamily, MetricType};
 use crate::{Error, Result};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::hash::BuildHasher;
-use std::sync::Arc;
-use tachometer_engine::adapter::LabelMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use tachometer_engine::standalone::{self, Series, SeriesMap, Totals, Type};
 
 /// Creates the series of a [`MetricVec`].
 pub trait MetricVecBuilder: Send + Sync + Clone {
@@ -27,7 +27,23 @@ pub trait MetricVecBuilder: Send + Sync + Clone {
             fn build<V: AsRef<str>>(&self, opts: &Self::P, vals: &[V]) -> Result<Self::M>;
         }
     }
+
+    /// Returns the type of the series if the engine can create them, in which case `build` is not called.
+    #[doc(hidden)]
+    fn tachometer_type(_: &Self::P) -> Option<Private<Type>> {
+        None
+    }
+
+    /// Wraps a series of that type.
+    #[doc(hidden)]
+    fn tachometer_handle(_: Private<Arc<Series>>) -> Self::M {
+        unreachable!("only the builders of this crate have a type")
+    }
 }
+
+/// A value that other crates cannot name or construct.
+#[derive(Debug)]
+pub struct Private<T>(pub(crate) T);
 
 /// Implements [`MetricVecBuilder::build`] by the method `series`.
 macro_rules! build_by_series {
@@ -55,11 +71,25 @@ pub(crate) use build_by_series;
 pub struct MetricVec<T: MetricVecBuilder>(Arc<Inner<T>>);
 
 struct Inner<T: MetricVecBuilder> {
-    series: LabelMap<T::M>,
-    desc: Desc,
+    series: Storage<T::M>,
+    desc: Arc<Desc>,
     metric_type: MetricType,
     builder: T,
     opts: T::P,
+}
+
+enum Storage<M> {
+    Engine(Arc<SeriesMap>),
+    /// The series of another crate's builder or number type, whose code must not run during the engine's lookups.
+    Custom(RwLock<BTreeMap<Vec<String>, Arc<M>>>),
+}
+
+// No code of the application runs while a map is being changed.
+impl<M> std::panic::UnwindSafe for Storage<M> {}
+impl<M> std::panic::RefUnwindSafe for Storage<M> {}
+
+fn owned(values: &[impl AsRef<str>]) -> Vec<String> {
+    values.iter().map(|value| value.as_ref().to_owned()).collect()
 }
 
 /// The methods that take label values, which are generic over their type from version 0.14 on.
@@ -70,7 +100,7 @@ macro_rules! label_methods {
         /// Returns an error if the number of values is wrong.
         #[inline]
         pub fn get_metric_with_label_values<$($list)*>(&self, vals: &[$value]) -> Result<T::M> {
-            self.0.series.get(vals).map_or_else(|| self.create_series(vals), Ok)
+            self.find(vals).map_or_else(|| self.create_series(vals), Ok)
         }
 
         /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), with values by label name.
@@ -82,7 +112,7 @@ macro_rules! label_methods {
         #[inline]
         #[track_caller]
         pub fn with_label_values<$($list)*>(&self, vals: &[$value]) -> T::M {
-            match self.0.series.get(vals) {
+            match self.find(vals) {
                 Some(series) => series,
                 None => self.expect(self.create_series(vals)),
             }
@@ -99,10 +129,10 @@ macro_rules! label_methods {
         /// Returns an error if there is no such series.
         pub fn remove_label_values<$($list)*>(&self, vals: &[$value]) -> Result<()> {
             self.0.desc.check_width(vals.len())?;
-            if self.0.series.remove(vals) {
+            let values: Vec<&str> = vals.iter().map(AsRef::as_ref).collect();
+            if self.remove_series(&values) {
                 return Ok(());
             }
-            let values: Vec<&str> = vals.iter().map(AsRef::as_ref).collect();
             Err(Error::Msg(format!("{:?} has no series {values:?}", self.0.desc.fq_name)))
         }
 
@@ -116,7 +146,11 @@ macro_rules! label_methods {
 impl<T: MetricVecBuilder> MetricVec<T> {
     /// Creates an empty vector whose series are made by `new_metric`.
     pub fn create(metric_type: MetricType, new_metric: T, opts: T::P) -> Result<MetricVec<T>> {
-        let (desc, series) = (opts.describe()?, LabelMap::default());
+        let desc = Arc::new(opts.describe()?);
+        let series = match T::tachometer_type(&opts) {
+            Some(Private(of)) => Storage::Engine(Arc::new(SeriesMap::new(of, desc.clone()))),
+            None => Storage::Custom(RwLock::default()),
+        };
         Ok(MetricVec(Arc::new(Inner { series, desc, metric_type, builder: new_metric, opts })))
     }
 
@@ -127,15 +161,59 @@ impl<T: MetricVecBuilder> MetricVec<T> {
 
     /// Removes all series.
     pub fn reset(&self) {
-        self.0.series.clear();
+        match &self.0.series {
+            Storage::Engine(map) => map.clear(),
+            Storage::Custom(map) => {
+                // Dropped after the lock.
+                let _removed =
+                    std::mem::take(&mut *map.write().unwrap_or_else(PoisonError::into_inner));
+            }
+        }
+    }
+
+    fn remove_series(&self, values: &[&str]) -> bool {
+        match &self.0.series {
+            Storage::Engine(map) => map.remove(values),
+            Storage::Custom(map) => {
+                let removed =
+                    map.write().unwrap_or_else(PoisonError::into_inner).remove(&owned(values));
+                removed.is_some()
+            }
+        }
+    }
+
+    #[inline]
+    fn find(&self, values: &[impl AsRef<str>]) -> Option<T::M> {
+        match &self.0.series {
+            Storage::Engine(map) => map.get(values).map(|it| T::tachometer_handle(Private(it))),
+            Storage::Custom(map) => {
+                let values = owned(values);
+                let found =
+                    map.read().unwrap_or_else(PoisonError::into_inner).get(&values).cloned();
+                found.as_deref().cloned()
+            }
+        }
     }
 
     #[cold]
     fn create_series(&self, values: &[impl AsRef<str>]) -> Result<T::M> {
         self.0.desc.check_width(values.len())?;
         let values: Vec<&str> = values.iter().map(AsRef::as_ref).collect();
-        let series = self.0.builder.build(&self.0.opts, &values)?;
-        Ok(self.0.series.insert(&values, series, usize::MAX).expect("the map has no limit"))
+        match &self.0.series {
+            Storage::Engine(map) => Ok(T::tachometer_handle(Private(map.get_or_create(&values)))),
+            Storage::Custom(map) => {
+                let new = Arc::new(self.0.builder.build(&self.0.opts, &values)?);
+                let mut map = map.write().unwrap_or_else(PoisonError::into_inner);
+                let series = map.entry(owned(&values)).or_insert_with(|| new.clone()).clone();
+                drop(map);
+                Ok(T::M::clone(&series))
+            }
+        }
+    }
+
+    fn native(&self, map: &Arc<SeriesMap>) -> Native {
+        let metric = standalone::Metric::Many(map.clone());
+        Native { metric, desc: self.0.desc.clone(), metric_type: self.0.metric_type }
     }
 
     #[track_caller]
@@ -168,8 +246,27 @@ impl<T: MetricVecBuilder> Collector for MetricVec<T> {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        let metrics = self.0.series.read_all(|_, series| series.metric());
-        vec![family(&self.0.desc, self.0.metric_type, metrics)]
+        match &self.0.series {
+            Storage::Engine(map) => {
+                let native = self.native(map);
+                let series = native.metric.series();
+                let totals = Totals::of(&series);
+                vec![native.read(series, &totals)]
+            }
+            Storage::Custom(map) => {
+                let map = map.read().unwrap_or_else(PoisonError::into_inner);
+                let series: Vec<_> = map.values().cloned().collect();
+                drop(map);
+                vec![family(&self.0.desc, self.0.metric_type, series.iter().map(|it| it.metric()))]
+            }
+        }
+    }
+
+    fn tachometer_series(&self) -> Option<Native> {
+        match &self.0.series {
+            Storage::Engine(map) => Some(self.native(map)),
+            Storage::Custom(_) => None,
+        }
     }
 }
 
@@ -179,9 +276,9 @@ impl<T: MetricVecBuilder> fmt::Debug for MetricVec<T> {
     }
 }
 
-/// Writes what counters and gauges have in common. `$name` wraps an `Arc` of something with an `identity`.
+/// Writes what counters and gauges have in common. `$name` has the fields `series` and `custom`, and the function `engine_type`.
 macro_rules! scalar_metric {
-    ($name:ident, $builder:ident, $metric_type:ident, $set:ident) => {
+    ($name:ident, $builder:ident, $metric_type:ident) => {
         impl<P: Atomic> $name<P> {
             /// Creates a metric with a name and a help text. Returns an error if either is invalid.
             pub fn new<S1: Into<String>, S2: Into<String>>(name: S1, help: S2) -> Result<Self> {
@@ -190,48 +287,70 @@ macro_rules! scalar_metric {
 
             /// Creates a metric from options. Returns an error if they are invalid.
             pub fn with_opts(opts: Opts) -> Result<Self> {
-                Identity::new(&OnceLock::new(), &opts, &[""; 0]).map(Self::of)
+                $builder(std::marker::PhantomData).series(&opts, &[""; 0])
+            }
+
+            /// Returns the value. This takes no lock, but a counter reads one word of each thread that records in it.
+            #[inline]
+            pub fn get(&self) -> P::T {
+                if let Some(custom) = self.custom() {
+                    return custom.get();
+                }
+                let bits = self.series.bits();
+                let value = cast(bits).or(cast(bits.cast_signed())).or(cast(f64::from_bits(bits)));
+                value.expect("the engine has only these types")
+            }
+
+            #[inline(always)]
+            fn custom(&self) -> Option<&P> {
+                // The compiler decides this, so the usual types do not look at the field.
+                if Self::engine_type().is_some() { None } else { self.custom.as_deref() }
             }
         }
 
         impl<P: Atomic> Clone for $name<P> {
             #[inline]
             fn clone(&self) -> Self {
-                Self(self.0.clone())
+                Self { series: self.series.clone(), custom: self.custom.clone() }
             }
         }
 
         impl<P: Atomic> Metric for $name<P> {
             fn metric(&self) -> proto::Metric {
-                let mut metric = self.0.identity.metric();
-                metric.$set().set_value(self.get().into_f64());
-                metric
+                scalar(&self.series, MetricType::$metric_type, self.get().into_f64())
             }
         }
 
         impl<P: Atomic> Collector for $name<P> {
             fn desc(&self) -> Vec<&Desc> {
-                vec![&self.0.identity.desc]
+                vec![desc_of(&self.series)]
             }
 
             fn collect(&self) -> Vec<proto::MetricFamily> {
-                vec![family(&self.0.identity.desc, MetricType::$metric_type, [self.metric()])]
+                vec![family(desc_of(&self.series), MetricType::$metric_type, [self.metric()])]
+            }
+
+            fn tachometer_series(&self) -> Option<Native> {
+                self.custom.is_none().then(|| Native::one(&self.series, MetricType::$metric_type))
             }
         }
 
         /// Creates the series of one vector.
         #[derive(Debug)]
-        pub struct $builder<P: Atomic>(OnceLock<Arc<Desc>>, std::marker::PhantomData<P>);
+        pub struct $builder<P: Atomic>(std::marker::PhantomData<P>);
 
         impl<P: Atomic> $builder<P> {
             fn series(&self, opts: &Opts, values: &[impl AsRef<str>]) -> Result<$name<P>> {
-                Identity::new(&self.0, opts, values).map($name::of)
+                let of = $name::<P>::engine_type();
+                let custom = of.is_none().then(|| Arc::new(P::new(P::T::from_i64(0))));
+                let series = new_series(|| Ok(of.unwrap_or(Type::Counter)), opts, values)?;
+                Ok($name { series, custom })
             }
         }
 
         impl<P: Atomic> Clone for $builder<P> {
             fn clone(&self) -> Self {
-                Self(self.0.clone(), self.1)
+                Self(self.0)
             }
         }
 
@@ -239,12 +358,21 @@ macro_rules! scalar_metric {
             type M = $name<P>;
             type P = Opts;
             super::vec::build_by_series!();
+
+            fn tachometer_type(_: &Opts) -> Option<super::vec::Private<Type>> {
+                $name::<P>::engine_type().map(super::vec::Private)
+            }
+
+            #[inline(always)]
+            fn tachometer_handle(series: super::vec::Private<Arc<Series>>) -> $name<P> {
+                $name { series: series.0, custom: None }
+            }
         }
 
         impl<P: Atomic> MetricVec<$builder<P>> {
             /// Creates an empty vector with the given label names. Returns an error if the options or names are invalid.
             pub fn new(opts: Opts, label_names: &[&str]) -> Result<Self> {
-                let builder = $builder(OnceLock::new(), std::marker::PhantomData);
+                let builder = $builder(std::marker::PhantomData);
                 Self::create(MetricType::$metric_type, builder, opts.with_label_names(label_names))
             }
         }

@@ -13,6 +13,7 @@
 //! | [`naming`] | Represents label sets, and validates names and labels. |
 //! | [`resources`] | Keeps components within the memory and CPU budgets. |
 //! | [`runtime`] | Attaches components to a running engine. |
+//! | [`standalone`] | Records in metrics that exist outside any registry. |
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
@@ -39,6 +40,7 @@ pub mod resources;
 pub mod runtime;
 mod setters;
 mod snapshot;
+pub mod standalone;
 mod summary;
 mod tell;
 mod thread;

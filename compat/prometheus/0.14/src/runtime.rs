@@ -22,7 +22,10 @@ macro_rules! runtime_traits {
                 true
             }
 
-            fn merge_from(&mut self, input: &mut protobuf::CodedInputStream) -> protobuf::Result<()> {
+            fn merge_from(
+                &mut self,
+                input: &mut protobuf::CodedInputStream,
+            ) -> protobuf::Result<()> {
                 Ok(wire::merge_from(self, input)?)
             }
 

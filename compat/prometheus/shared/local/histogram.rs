@@ -30,7 +30,7 @@ timer! {
 impl Histogram {
     /// Returns a local histogram that flushes to this one.
     pub fn local(&self) -> LocalHistogram {
-        let counts = vec![Cell::new(0); self.sums().bounds().as_slice().len() + 1].into();
+        let counts = vec![Cell::new(0); self.series().bounds().as_slice().len() + 1].into();
         LocalHistogram { shared: self.clone(), counts, count: Cell::new(0), sum: Cell::new(0.0) }
     }
 }
@@ -39,7 +39,7 @@ impl LocalHistogram {
     /// Records a value.
     #[inline]
     pub fn observe(&self, v: f64) {
-        self.counts[self.shared.sums().bounds().bucket(v)].update(|count| count + 1);
+        self.counts[self.shared.series().bounds().bucket(v)].update(|count| count + 1);
         self.count.update(|count| count + 1);
         self.sum.update(|sum| sum + v);
     }
@@ -56,7 +56,7 @@ impl LocalHistogram {
     /// Moves the values to the shared histogram.
     pub fn flush(&self) {
         if self.count.get() > 0 {
-            self.shared.sums().add(self.sum.get(), self.counts.iter().map(Cell::get));
+            self.shared.series().add_buckets(self.sum.get(), self.counts.iter().map(Cell::get));
             self.clear();
         }
     }

@@ -42,7 +42,7 @@ pub(super) fn is_helper_of(pulse: &Arc<Pulse>) -> bool {
 #[derive(Clone)]
 pub(super) enum Callback {
     Gauge(Arc<Definition>, Arc<dyn Fn() -> f64 + Send + Sync>),
-    Collector(Arc<dyn Fn() + Send + Sync>),
+    Collector(Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>),
 }
 
 impl std::fmt::Debug for Callback {
@@ -56,7 +56,7 @@ impl Callback {
     fn call(&self) -> Option<f64> {
         let call = || match self {
             Callback::Gauge(_, read) => read(),
-            Callback::Collector(collect) => {
+            Callback::Collector(_, collect) => {
                 collect();
                 0.0
             }
@@ -67,14 +67,14 @@ impl Callback {
     fn address(&self) -> usize {
         match self {
             Callback::Gauge(_, read) => Arc::as_ptr(read).addr(),
-            Callback::Collector(collect) => Arc::as_ptr(collect).addr(),
+            Callback::Collector(_, collect) => Arc::as_ptr(collect).addr(),
         }
     }
 
     fn metric(&self) -> Option<&str> {
         match self {
             Callback::Gauge(definition, _) => Some(&definition.name),
-            Callback::Collector(_) => None,
+            Callback::Collector(name, _) => name.as_deref(),
         }
     }
 }
@@ -123,7 +123,10 @@ impl Callbacks {
             self.late.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
-        self.run(collectors.into_iter().map(|one| Callback::Collector(one.call)).collect()).panics
+        self.run(
+            collectors.into_iter().map(|one| Callback::Collector(one.name, one.call)).collect(),
+        )
+        .panics
     }
 
     /// Ends a snapshot: calls the callbacks of its gauges.

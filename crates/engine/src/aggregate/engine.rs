@@ -209,6 +209,7 @@ impl EngineBuilder {
         if self.own_metrics.unwrap_or(!manual) {
             core.own = Some(OwnMetrics::register(&core.registry)?);
         }
+        core.registry.inner.run_deferred();
         let core = Arc::new(core);
         let own = core.clone();
         let thread = match manual {

@@ -129,6 +129,11 @@ impl Generations {
                 ValueSource::State(slot, index) => {
                     f64::from(cutter.scalar(*slot) == u64::from(*index)).to_bits()
                 }
+                ValueSource::Cells(slot) => cutter.scalar(*slot),
+                ValueSource::Integer { slot, is_signed } => {
+                    let bits = cutter.scalar(*slot);
+                    (if *is_signed { bits as i64 as f64 } else { bits as f64 }).to_bits()
+                }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
                     callbacks.push((*at, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
@@ -138,10 +143,9 @@ impl Generations {
                     Place::Scalar(at) => definition.bits_of(pages.values(foreign).scalars[at]),
                     Place::Histogram(_) => continue,
                 },
-                ValueSource::Cells(_)
-                | ValueSource::Head(_)
-                | ValueSource::Pair(_)
-                | ValueSource::Buckets { .. } => continue,
+                ValueSource::Head(_) | ValueSource::Pair(_) | ValueSource::Buckets { .. } => {
+                    continue;
+                }
             };
         }
         (all.layout, all.turn, all.gains) =

@@ -103,7 +103,8 @@ impl Sources {
     fn add(&mut self, family: usize, kind: Kind, series: &SeriesLayout) {
         let source = || Source { family: family as u32, source: series.source.clone() };
         match series.source {
-            ValueSource::Cells(slot) => {
+            // A standalone series can be included twice, under different names.
+            ValueSource::Cells(slot) if self.places.get(slot).is_none_or(|at| *at == NONE) => {
                 grow(&mut self.places, slot + 1, || NONE);
                 (self.cells[series.value], self.places[slot]) = (slot as u32, series.value as u32);
             }

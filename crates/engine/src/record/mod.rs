@@ -22,7 +22,7 @@ pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod histogram;
 pub(crate) mod ignored;
-mod label_values;
+pub(crate) mod label_values;
 pub(crate) mod lease;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;

@@ -3,15 +3,15 @@
 use super::histogram::HistogramRef;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
 use crate::{Counter, CounterRef, Unit, UpDownCounter, UpDownCounterRef};
-use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::cut::{self, Banks, Cut, Cutter};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::{NOWHERE, SINK};
 
 impl Counter {
     /// Returns the current count, which includes every update that happens before the call. It needs no engine.
     ///
-    /// This reads one word of each recording thread, and waits while a snapshot is being taken, so do not call it inside a
-    /// [group](crate::group). Values that are read one after another are not a consistent cut; use a snapshot to compare series.
+    /// This reads one word of each recording thread. It takes no lock, does not allocate and does not wait for a snapshot, but a
+    /// signal handler must not call it. Values that are read one after another are not a consistent cut; use a snapshot to compare series.
     ///
     /// ```
     /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;
@@ -49,14 +49,15 @@ impl UpDownCounterRef<'_> {
 
 /// The sink is shared by unrelated handles, so it has no value.
 pub(crate) fn latest(slot: u32) -> u64 {
-    if slot as usize == SINK { 0 } else { locks::cutter().latest(slot as usize) }
+    let slot = slot as usize;
+    if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
 }
 
 /// Makes a cut, and passes its totals to `read`.
-pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter) -> T) -> T {
+pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
     let mut cutter = locks::cutter();
-    locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
-    read(&cutter)
+    let cut = locks::cut(&mut cutter, DEFAULT_CUT_TIMEOUT);
+    read(&cutter, &cut)
 }
 
 impl HistogramRef<'_> {
@@ -65,7 +66,7 @@ impl HistogramRef<'_> {
         if [SINK, NOWHERE].contains(&(self.slot as usize)) {
             return (0, 0.0);
         }
-        with_cut(|cutter| self.totals_in(cutter))
+        with_cut(|cutter, _| self.totals_in(cutter))
     }
 
     fn totals_in(self, cutter: &Cutter) -> (u64, f64) {

@@ -10,6 +10,8 @@ use tachometer_kernel::locks;
 #[derive(Clone)]
 pub(crate) struct Hook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,
+    /// What the log calls it if it blocks.
+    pub(crate) name: Option<Arc<str>>,
     /// The hook is removed when this is dropped.
     owner: Option<Weak<dyn Any + Send + Sync>>,
     scope: Labels,
@@ -69,17 +71,18 @@ impl Registry {
 
     /// Like [`Registry::before_snapshots`], but returns a handle with which the callback can be unregistered.
     pub fn add_collector(&self, collect: impl Fn() + Send + Sync + 'static) -> Collector {
-        self.add_hook(Arc::new(collect), None)
+        self.add_hook(Arc::new(collect), None, None)
     }
 
     fn add_hook(
         &self,
         call: Arc<dyn Fn() + Send + Sync>,
+        name: Option<Arc<str>>,
         owner: Option<Weak<dyn Any + Send + Sync>>,
     ) -> Collector {
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        let id = tables.collectors.push(Hook { call, owner, scope: self.scope.clone() });
+        let id = tables.collectors.push(Hook { call, name, owner, scope: self.scope.clone() });
         tables.scopes.enter(self).collectors.push(id);
         Collector { registry: Arc::downgrade(&self.inner), id }
     }
@@ -95,10 +98,45 @@ where
     let weak = Arc::downgrade(owner);
     let owner: Weak<dyn Any + Send + Sync> = weak.clone();
     let call = Arc::new(move || weak.upgrade().iter().for_each(|owner| collect(owner)));
-    registry.add_hook(call, Some(owner))
+    registry.add_hook(call, None, Some(owner))
+}
+
+/// Like [`Registry::add_collector`], for a callback that the log and health call `name` if it blocks.
+pub fn add_named_collector(
+    registry: &Registry,
+    name: &str,
+    collect: impl Fn() + Send + Sync + 'static,
+) -> Collector {
+    registry.add_hook(Arc::new(collect), Some(name.into()), None)
+}
+
+/// Work that waits for a registry's engine.
+pub(crate) struct Deferred(pub(crate) Box<dyn FnOnce() + Send>);
+
+crate::debug! { Deferred {} }
+
+/// Calls `start` now if `registry` has an engine, and otherwise when one starts, before its first snapshot.
+pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) {
+    let setup = locks::setup();
+    let mut tables = registry.inner.lock();
+    if tables.running.is_none() {
+        return tables.deferred.push(Deferred(Box::new(start)));
+    }
+    drop((tables, setup));
+    start();
 }
 
 impl Inner {
+    /// Does the work that has waited for an engine, which has just claimed the registry.
+    pub(crate) fn run_deferred(&self) {
+        let setup = locks::setup();
+        let deferred = std::mem::take(&mut self.lock().deferred);
+        drop(setup);
+        for Deferred(start) in deferred {
+            start();
+        }
+    }
+
     /// What is to be called before a cut. Takes the cutter's lock.
     pub(crate) fn collectors(&self) -> Vec<Hook> {
         let (mut all, mut dead) = (Vec::new(), Vec::new());

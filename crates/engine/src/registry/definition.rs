@@ -88,17 +88,21 @@ pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
 /// The detail of a float histogram is in billionths if no bound is above this, and otherwise in whole units.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// Returns the definition of a float histogram with the default precision. Its unit is that of its HDR buckets.
-pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
+/// The unit of the HDR buckets of a float histogram. Its divisor does not depend on `name`.
+pub(crate) fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     let stem = name.strip_suffix("_total").unwrap_or(name);
-    let unit = if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
+    if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
         Unit::None
     } else if stem.ends_with("_seconds") {
         Unit::Nanoseconds
     } else {
         Unit::Billionths
-    };
-    let buckets = Buckets::computed(bounds);
+    }
+}
+
+/// Returns the definition of a float histogram with the default precision. Its unit is that of its HDR buckets.
+pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
+    let (unit, buckets) = (detail_unit(name, bounds), Buckets::computed(bounds));
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
 

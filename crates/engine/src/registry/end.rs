@@ -13,6 +13,7 @@ use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
 use crate::collected::is_summary;
+use crate::standalone::Borrowed;
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cutter;
@@ -158,7 +159,9 @@ impl Inner {
                     let shown = family
                         .series
                         .get(&Key::of(labels))
-                        .filter(|it| !Arc::ptr_eq(&it.life, life));
+                        .filter(|it| !Arc::ptr_eq(&it.life, life))
+                        // The totals of a standalone series are also what its handles read.
+                        .filter(|it| !it.life.borrowed().is_some_and(Borrowed::is_shared));
                     merges.extend(shown.map(|it| (life.source(index), it.source(), width)));
                 }
             }

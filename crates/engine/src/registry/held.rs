@@ -4,6 +4,7 @@ use super::durations::DurationScale;
 use super::layout::{Labels, ValueSource};
 use super::scope::Scope;
 use super::{Definition, Kind, Precision};
+use crate::standalone::Borrowed;
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
@@ -54,13 +55,16 @@ impl Allotted {
         }?;
         let detail =
             if of.kind == Kind::FloatHistogram { allot_detail(slots, of) } else { NO_DETAIL };
+        if detail != NO_DETAIL {
+            slots.prepare_for(range);
+        }
         Ok(Allotted { range, detail })
     }
 }
 
 /// Allocates the detail of a float histogram. Without it, the histogram still counts exactly at its bounds.
 pub(crate) fn allot_detail(slots: &mut Slots, of: &Definition) -> u32 {
-    let range = slots.allot(Class::Histogram(of.precision.figures()), 1);
+    let range = slots.allot_unprepared(Class::Histogram(of.precision.figures()), 1);
     range.map_or(NO_DETAIL, |range| narrow(range.slot))
 }
 
@@ -117,6 +121,8 @@ enum Other {
     Source(Labels, ValueSource),
     /// The labels and the detail of a float histogram whose slots it owns.
     Buckets(Labels, u32),
+    /// The labels of a standalone series, which owns the slots.
+    Borrowed(Labels, Borrowed),
     /// The labels of several series whose slots it owns, in the order of their slots or states.
     Several(Box<[Labels]>),
     /// The number of slots that it owns, which have no labels.
@@ -159,6 +165,23 @@ impl Life {
         Life::new(definition, scope, Content::other(0, Other::Source(labels, source)))
     }
 
+    /// The life of a standalone series in one registry.
+    pub(super) fn borrowing(
+        definition: Arc<Definition>,
+        borrowed: Borrowed,
+        labels: Labels,
+    ) -> Arc<Life> {
+        Life::new(definition, None, Content::other(0, Other::Borrowed(labels, borrowed)))
+    }
+
+    /// The slots of a standalone series.
+    pub(super) fn borrowed(&self) -> Option<&Borrowed> {
+        match self.other()? {
+            Other::Borrowed(_, borrowed) => Some(borrowed),
+            _ => None,
+        }
+    }
+
     /// A number that is unique in the process, and never zero.
     pub(super) fn id(&self) -> u64 {
         let mut bytes = [0; 8];
@@ -192,9 +215,9 @@ impl Life {
         let all = match &self.content {
             Content::Series(_, labels) => std::slice::from_ref(labels),
             Content::Other(_, other) => match &**other {
-                Other::Source(labels, _) | Other::Buckets(labels, _) => {
-                    std::slice::from_ref(labels)
-                }
+                Other::Source(labels, _)
+                | Other::Buckets(labels, _)
+                | Other::Borrowed(labels, _) => std::slice::from_ref(labels),
                 Other::Several(all) => all,
                 _ => &[],
             },
@@ -207,6 +230,7 @@ impl Life {
         let (kind, slot) = (self.definition.kind, self.slot());
         match self.other() {
             Some(Other::Source(_, source)) => source.clone(),
+            Some(Other::Borrowed(_, borrowed)) => borrowed.source(),
             Some(&Other::Buckets(_, detail)) => ValueSource::Buckets { slot, detail },
             _ => ValueSource::nth(kind, slot, index * width_of(&self.definition)),
         }
@@ -214,7 +238,9 @@ impl Life {
 
     fn range(&self) -> Option<Range> {
         let len = match self.other() {
-            Some(Other::Source(..) | Other::Sink | Other::Owners(_)) => return None,
+            Some(Other::Source(..) | Other::Borrowed(..) | Other::Sink | Other::Owners(_)) => {
+                return None;
+            }
             Some(Other::Slots(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
             _ => self.labels().len() * width_of(&self.definition),
@@ -231,6 +257,9 @@ impl Drop for Life {
         }
         if let Some(&Other::Buckets(_, detail)) = self.other() {
             retire_detail(detail, self.definition.precision);
+        }
+        if let Some(borrowed) = self.borrowed().filter(|_| !self.is(Flag::Ended)) {
+            borrowed.evicted();
         }
     }
 }

@@ -38,6 +38,8 @@ pub(crate) enum ValueSource {
     Pair(usize),
     /// A float histogram: the first of its [cells](crate::record::float::cells), and its detail.
     Buckets { slot: usize, detail: u32 },
+    /// A gauge whose slot holds an integer.
+    Integer { slot: usize, is_signed: bool },
     /// One state of a set: 1 if the gauge in the slot has its index.
     State(usize, u32),
     /// Always 1.
@@ -56,6 +58,7 @@ impl fmt::Debug for ValueSource {
             ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
             ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
             ValueSource::Buckets { slot, detail } => write!(f, "Buckets({slot}, {detail})"),
+            ValueSource::Integer { slot, .. } => write!(f, "Integer({slot})"),
             ValueSource::One => write!(f, "One"),
             ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
             ValueSource::Callback(_) => write!(f, "Callback"),
@@ -98,6 +101,7 @@ impl ValueSource {
             ValueSource::Cells(slot)
             | ValueSource::Head(slot)
             | ValueSource::Pair(slot)
+            | ValueSource::Integer { slot, .. }
             | ValueSource::Buckets { slot, .. }
             | ValueSource::State(slot, _) => Some(*slot),
             ValueSource::Process(_)

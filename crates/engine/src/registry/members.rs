@@ -7,7 +7,7 @@
 //! A full family says so in a flag, so that a flood of label values reaches the overflow series without a lock.
 
 mod hold;
-mod key;
+pub(crate) mod key;
 mod overflow;
 mod register;
 mod remove;

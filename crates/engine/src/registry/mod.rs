@@ -6,6 +6,7 @@
 
 pub(crate) mod attached;
 mod bind;
+mod borrowed;
 pub(crate) mod bounds;
 pub(crate) mod collectors;
 pub(crate) mod definition;

@@ -290,7 +290,7 @@ impl Tables {
         while self.had_outside
             && let Some(series) =
                 self.families.get(name).and_then(|it| it.series.get(&Key::of(labels)))
-            && series.is_foreign()
+            && (series.is_foreign() || series.life.borrowed().is_some())
         {
             self.remove(&series.life.clone(), labels);
         }

@@ -1,6 +1,6 @@
 //! The tables of a registry.
 
-use super::collectors::Hook;
+use super::collectors::{Deferred, Hook};
 use super::durations::DurationScale;
 use super::held::{Flag, HeldSlot, Life};
 use super::interner::{Interner, Key};
@@ -72,6 +72,8 @@ pub(crate) struct Tables {
     pub(crate) settings: settings::Settings,
     /// What is called before each cut.
     pub(super) collectors: List<Hook>,
+    /// What is done when an engine starts.
+    pub(super) deferred: Vec<Deferred>,
     /// What lets idle series of a facade go after each cut.
     pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
     /// The fork generation in which an engine runs on this registry.

@@ -1,9 +1,13 @@
 //! Float counters and histograms.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer::{Engine, Error, Registry, SummarySettings, TextEncoder, Unit};
+use tachometer::{
+    Buckets, Engine, Error, FloatCounter, FloatFamily, FloatHistogram, ManualClock, Registry,
+    SummarySettings, TextEncoder, Unit, Unregister as _,
+};
 use tachometer_engine::columns::SnapshotExt as _;
-use test_support::by_hand;
+use test_support::{by_hand, by_hand_with};
 
 #[track_caller]
 fn assert_shows(engine: &Engine, lines: &[&str]) {
@@ -253,4 +257,135 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
     registry.before_snapshots(move || scope.unregister());
     assert_shows(&engine, &[r#"spent_total{group="a",shop="x"} 0.75"#]);
     assert!(engine.refresh().is_empty());
+}
+
+#[test]
+fn the_unit_of_a_float_counter_does_not_depend_on_its_values() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = by_hand_with(&registry, &clock);
+    let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
+    spent.at(&["idle"]).add(2e10);
+    spent.at(&["busy"]).add(5.0);
+    let earlier = engine.refresh();
+    clock.advance(Duration::from_secs(1));
+    spent.at(&["busy"]).add(0.5);
+    let later = engine.refresh();
+    assert_eq!(later.float_counter("spent_total").unwrap(), 2e10 + 5.5);
+    assert_eq!(later.counter("spent_total").unwrap(), 20_000_000_005);
+    let delta = later.since(&earlier);
+    assert_eq!(delta.rate("spent_total").unwrap(), 0.5);
+    assert_eq!(delta.float_counter_with("spent_total", &[("shop", "idle")]).unwrap(), 0.0);
+}
+
+#[test]
+fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let wait = registry.metric("wait", "Waits.").float_histogram(&[0.25, 0.5]).unwrap();
+    wait.record(-1.0);
+    let coarse = engine.refresh();
+    wait.record_n(0.26, 95);
+    for _ in 0..5 {
+        wait.record(0.49);
+    }
+    let now = engine.refresh();
+
+    let added = now.since(&coarse).histogram("wait").unwrap();
+    assert_eq!(added.explicit().unwrap().cumulative(), [0, 100]);
+    assert_eq!((added.min(), added.max()), (Some(260_000_000), Some(490_000_000)));
+    assert_eq!(added.quantile(0.99), Some(490_000_000));
+    assert!(added.quantile(0.5).unwrap().abs_diff(260_000_000) <= 2_600_000);
+
+    let all = now.histogram("wait").unwrap();
+    assert_eq!((all.count(), all.min(), all.max()), (101, None, None));
+    assert_eq!(all.quantile(0.5), Some(500_000_000));
+    assert!(all.buckets().eq([(0, 250_000_000, 1), (250_000_001, 500_000_000, 100)]));
+}
+
+#[test]
+fn a_float_series_expires_only_without_handles_and_returns_from_zero() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
+    let engine = by_hand_with(&registry, &clock);
+    let metric = registry.metric("wait", "Waits.").expire_after(Duration::from_secs(5));
+    let waits = metric.float_histogram_family(&["route"], &[1.0]).unwrap();
+    let held = waits.at(&["held"]);
+    held.record(0.5);
+    waits.at(&["idle"]).record(0.5);
+    for _ in 0..10 {
+        // Zero changes only a count.
+        waits.at(&["busy"]).record(0.0);
+        clock.advance(Duration::from_secs(1));
+        engine.refresh();
+    }
+    let count = |route| {
+        let found = engine.refresh().histogram_with("wait", &[("route", route)]);
+        found.ok().map(|histogram| histogram.count())
+    };
+    assert_eq!(["held", "idle", "busy"].map(count), [Some(1), None, Some(10)]);
+    waits.at(&["idle"]).record(0.5);
+    assert_eq!(count("idle"), Some(1));
+}
+
+tachometer::bundle! {
+    /// Costs.
+    struct Costs("shop_") {
+        /// Money spent.
+        spent: FloatCounter = "spent_total";
+        /// Margins.
+        margin: FloatHistogram = "margin", buckets(Buckets::Fixed(&[-1.0, 1.0]));
+        /// Money spent by supplier.
+        paid: FloatFamily<FloatCounter> = "paid_total", keys(["supplier"]);
+    }
+}
+
+#[test]
+fn float_metrics_can_be_fields_of_a_bundle() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let costs = Costs::register(&registry).unwrap();
+    costs.spent.add(0.5);
+    costs.margin.record(-2.0);
+    costs.paid.at(&["a"]).add(1.5);
+    costs.unregister();
+    let lines = [
+        "shop_spent_total 0.5",
+        r#"shop_margin_bucket{le="-1.0"} 1"#,
+        r#"shop_paid_total{supplier="a"} 1.5"#,
+    ];
+    assert_shows(&engine, &lines);
+    assert!(engine.refresh().is_empty());
+}
+
+#[test]
+fn float_metrics_are_in_the_same_cut_as_integer_metrics() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let metric = |name| registry.metric(name, "Help.");
+    let (first, last) = (metric("first").counter().unwrap(), metric("last").counter().unwrap());
+    let spent = metric("spent").float_counter().unwrap();
+    let sizes = metric("size").float_histogram(&[1.0]).unwrap();
+    let is_done = AtomicBool::new(false);
+    let snapshots: Vec<_> = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                first.inc();
+                spent.add(0.5);
+                sizes.record(0.25);
+                last.inc();
+            }
+        });
+        let busy = std::iter::repeat_with(|| engine.refresh())
+            .filter(|now| now.is_complete() && now.counter("last").unwrap() > 0);
+        let snapshots = busy.take(500).collect();
+        is_done.store(true, Ordering::Relaxed);
+        snapshots
+    });
+    for now in snapshots {
+        let (sizes, count) = (now.histogram("size").unwrap(), |name| now.counter(name).unwrap());
+        let spent = (now.float_counter("spent").unwrap() * 2.0) as u64;
+        let steps = [count("last"), sizes.count(), spent, count("first")];
+        assert!(steps.is_sorted() && steps[3] - steps[0] <= 1, "{steps:?}");
+        assert_eq!(sizes.sum_exported(), sizes.count() as f64 / 4.0);
+        assert_eq!(sizes.max(), Some(250_000_000));
+    }
 }

@@ -4,6 +4,8 @@ use crate::{assert_has_lines, manual_engine, page};
 use ours14::core::{Collector, Desc, Describer};
 use ours14::proto::{Metric, MetricFamily, MetricType, Quantile};
 use ours14::*;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_engine::Engine;
 
 fn included() -> (Registry, Engine) {
@@ -102,4 +104,117 @@ fn a_custom_collector_appears_even_if_another_one_panics() {
     registry.register(custom("pause", summary)).unwrap();
     registry.register(custom("broken", || panic!("as the test intends"))).unwrap();
     assert_has_lines(&page(&engine), &[r#"pause{quantile="0.5"} 7"#, "pause_count 3"]);
+}
+
+#[test]
+fn values_that_are_observed_while_an_engine_runs_have_precise_quantiles() {
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let commits = register_histogram_with_registry!("commit_seconds", "Help.", registry).unwrap();
+    commits.observe(7.0);
+    let engine = manual_engine(&target);
+    let first = engine.refresh();
+    let early = first.histogram("commit_seconds").unwrap();
+    assert_eq!((early.count(), early.sum_exported(), early.max()), (1, 7.0, None));
+    for n in 0..100 {
+        commits.observe(if n < 95 { 0.26 } else { 0.49 });
+    }
+    let added = engine.refresh().since(&first).histogram("commit_seconds").unwrap();
+    assert_eq!(added.count(), 100);
+    assert!(added.quantile(0.99).unwrap().abs_diff(490_000_000) <= 4_900_000);
+    assert_eq!(added.max(), Some(490_000_000));
+}
+
+#[test]
+fn a_reset_or_removed_counter_never_counts_an_update_twice() {
+    let (registry, engine) = included();
+    let jobs = register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
+    let (mut last, mut increases) = (engine.refresh(), Vec::new());
+    let mut step = || {
+        let now = engine.refresh();
+        increases.push(now.since(&last).counter("jobs").unwrap_or(0));
+        last = now;
+    };
+    jobs.with_label_values(&["x"]).inc_by(5);
+    step();
+    jobs.with_label_values(&["x"]).reset();
+    jobs.with_label_values(&["x"]).inc_by(7);
+    step();
+    for n in [1, 2, 4] {
+        jobs.with_label_values(&["x"]).inc_by(n);
+        jobs.reset();
+    }
+    step();
+    step();
+    assert_eq!(increases, [5, 7, 7, 0]);
+}
+
+#[test]
+fn a_metric_can_be_included_under_two_names() {
+    let (plain, engine) = included();
+    let labels = [("zone".to_owned(), "a".to_owned())].into();
+    let custom = Registry::new_custom(Some("app".to_owned()), Some(labels)).unwrap();
+    custom.include_in(engine.registry());
+    let (jobs, level) =
+        (IntCounter::new("jobs", "Help.").unwrap(), IntGauge::new("level", "Help.").unwrap());
+    for registry in [&plain, &custom] {
+        registry.register(Box::new(jobs.clone())).unwrap();
+        registry.register(Box::new(level.clone())).unwrap();
+    }
+    for round in 1..=3 {
+        jobs.inc();
+        level.sub(2);
+        let lines = [
+            format!("jobs {round}"),
+            format!("app_jobs{{zone=\"a\"}} {round}"),
+            format!("level -{}", 2 * round),
+        ];
+        assert_has_lines(&page(&engine), &lines.each_ref().map(String::as_str));
+    }
+}
+
+#[test]
+fn the_programs_own_metric_evicts_one_of_the_same_name_and_that_is_reported() {
+    use tachometer_engine::runtime::EngineExt as _;
+    let (registry, engine) = included();
+    register_int_gauge_with_registry!("jobs", "Help.", registry).unwrap().set(4);
+    assert_has_lines(&page(&engine), &["jobs 4"]);
+    let own = engine.registry().scope([("own", "yes")]).unwrap();
+    own.counter("jobs", "Other.").unwrap().add(9);
+    assert_eq!(page(&engine), "# HELP jobs Other.\n# TYPE jobs counter\njobs{own=\"yes\"} 9\n");
+    assert_eq!(engine.handle().degradations().len(), 1);
+
+    own.unregister();
+    engine.refresh();
+    assert_has_lines(&page(&engine), &["jobs 4"]);
+}
+
+#[test]
+fn an_excluded_collector_is_called_only_by_gather() {
+    static PEAK: AtomicU64 = AtomicU64::new(900);
+    let (registry, engine) = included();
+    registry.exclude_from_snapshots("peak");
+    let take = Box::new(|| PEAK.swap(0, Ordering::Relaxed) as f64);
+    registry.register(Box::new(PullingGauge::new("peak", "Help.", take).unwrap())).unwrap();
+    assert_eq!(page(&engine), "");
+    assert_eq!(registry.gather()[0].get_metric()[0].get_gauge().value(), 900.0);
+}
+
+#[test]
+fn a_blocked_collector_affects_only_its_own_series_and_is_named() {
+    use tachometer_engine::runtime::EngineExt as _;
+    static STATE: Mutex<f64> = Mutex::new(1.0);
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let engine = Engine::builder().registry(&target).start().unwrap();
+    let stalled = STATE.lock().unwrap();
+    let pulling = |name, read| Box::new(PullingGauge::new(name, "Help.", read).unwrap());
+    registry.register(pulling("log_bytes", Box::new(|| *STATE.lock().unwrap()))).unwrap();
+    registry.register(pulling("free", Box::new(|| 3.0))).unwrap();
+    register_int_gauge_with_registry!("has_leader", "Help.", registry).unwrap().set(1);
+    // On a busy machine, the other collector can miss a snapshot too.
+    let page = std::iter::repeat_with(|| page(&engine)).take(100).find(|it| it.contains("free 3"));
+    assert_has_lines(&page.unwrap(), &["has_leader 1"]);
+    assert!(format!("{:?}", engine.handle().degradations()).contains("log_bytes"));
+    drop(stalled);
 }

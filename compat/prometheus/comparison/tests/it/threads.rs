@@ -2,6 +2,7 @@
 
 use ours14::core::Metric;
 use ours14::*;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 const UPDATES: u64 = 100_000;
@@ -72,4 +73,61 @@ fn a_histogram_that_does_not_fit_the_shards_is_still_exact() {
     let metric = histogram.metric();
     let count = |at: usize| metric.get_histogram().get_bucket()[at].cumulative_count();
     assert_eq!([0, 68_999, 69_000].map(count), [1, 1, 2]);
+}
+
+#[test]
+fn no_scrape_shows_more_jobs_finished_than_started() {
+    // These take the slots in which series record in shards from the start, so the others begin in the shared banks.
+    let wide = linear_buckets(0.0, 1.0, 20_000).unwrap();
+    let _wide = Histogram::with_opts(histogram_opts!("wide", "Help.", wide)).unwrap();
+    let registry = Registry::new();
+    // Families are read in the order of their hashes, so several names make sure that one would be read too early.
+    let started = ["a", "b", "c"].map(|name| {
+        register_int_counter_vec_with_registry!(
+            format!("started_{name}"),
+            "Help.",
+            &["k"],
+            registry
+        )
+        .unwrap()
+    });
+    let newest = register_int_gauge_with_registry!("newest", "Help.", registry).unwrap();
+    let work = register_counter_with_registry!("work", "Help.", registry).unwrap();
+    let finished = register_histogram_with_registry!("finished", "Help.", registry).unwrap();
+    let (sender, receiver) = std::sync::mpsc::sync_channel(16);
+    let is_done = AtomicBool::new(false);
+    let total = |family: &proto::MetricFamily| -> f64 {
+        let value = |one: &proto::Metric| {
+            let count = one.get_histogram().sample_count() as f64;
+            count + one.get_counter().value() + one.get_gauge().value()
+        };
+        family.get_metric().iter().map(value).sum()
+    };
+    let scrapes: Vec<Vec<f64>> = thread::scope(|scope| {
+        scope.spawn(|| {
+            for job in (0_u64..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+                for started in &started {
+                    started.with_label_values(&[(job / 1_000).min(9).to_string()]).inc();
+                }
+                newest.inc();
+                sender.send(()).unwrap();
+            }
+            drop(sender);
+        });
+        scope.spawn(|| {
+            for () in receiver {
+                work.inc();
+                finished.observe(1.0);
+            }
+        });
+        let scrapes =
+            std::iter::repeat_with(|| Vec::from_iter(registry.gather().iter().map(total)));
+        let scrapes = scrapes.filter(|totals| totals[0] > 0.0).take(10_000).collect();
+        is_done.store(true, Ordering::Relaxed);
+        scrapes
+    });
+    for totals in scrapes {
+        let [finished, newest, a, b, c, work] = totals[..] else { panic!("{totals:?}") };
+        assert!([finished, work, newest, c, b, a].is_sorted(), "{totals:?}");
+    }
 }

@@ -5,7 +5,7 @@
 
 use super::bounds::Bounds;
 use crate::registry::held::NO_DETAIL;
-use tachometer_kernel::record::{Access, Update, try_observe, try_observe_in_detail};
+use tachometer_kernel::record::{Update, try_observe, try_observe_in_detail};
 
 /// Where a float histogram records.
 #[derive(Clone, Copy, Debug)]
@@ -19,40 +19,37 @@ pub(crate) struct BucketCells {
 }
 
 impl BucketCells {
-    /// Adds `value` once.
+    /// Adds `value` once, by the fast path. Returns `false` without an effect if the caller must make the [updates](Self::updates).
     #[inline(always)]
-    pub(crate) fn observe(self, bounds: &Bounds, value: f64) {
-        // There are at most `MAX_BUCKETS` bounds.
+    pub(crate) fn try_observe(self, bounds: &Bounds, value: f64) -> bool {
+        // A histogram with more buckets than this holds has no slots.
         let offset = (bounds.bucket(value) + 1) as u16;
-        let is_recorded = match self.in_detail(value) {
+        match self.in_detail(value) {
             Some(whole) => try_observe_in_detail(self.slot, offset, value, self.detail, whole),
             None => try_observe(self.slot, offset, value),
-        };
-        if !is_recorded {
-            self.observe_n(bounds, value, 1);
         }
     }
 
-    /// Adds `value` `n` times, by the general path.
-    #[cold]
-    #[inline(never)]
-    pub(crate) fn observe_n(self, bounds: &Bounds, value: f64, n: u64) {
-        if n == 0 {
-            return;
-        }
-        let access = Access::enter();
-        access.apply(Update::AddFloat { slot: self.slot, value: value * n as f64 });
-        access.apply(Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n });
-        if let Some(value) = self.in_detail(value) {
-            access.apply(Update::Record { slot: self.detail, value, n });
-        }
+    /// The updates that add `value` `n` times.
+    #[inline]
+    pub(crate) fn updates(
+        self,
+        bounds: &Bounds,
+        value: f64,
+        n: u64,
+    ) -> impl Iterator<Item = Update> + Clone {
+        let sum = Update::AddFloat { slot: self.slot, value: value * n as f64 };
+        let bucket = Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n };
+        let detail =
+            self.in_detail(value).map(|value| Update::Record { slot: self.detail, value, n });
+        [sum, bucket].into_iter().chain(detail)
     }
 
     /// `value` in the unit of the detail, unless there is no detail or it cannot hold the value.
     ///
     /// Rounding may move a value by 0.2 %. With buckets that are 0.8 % wide, quantiles are then within 1 %.
     #[inline(always)]
-    pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
+    fn in_detail(self, value: f64) -> Option<u64> {
         if self.detail == NO_DETAIL {
             return None;
         }

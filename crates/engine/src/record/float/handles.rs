@@ -8,7 +8,8 @@ use crate::tell::{Level, tell};
 use crate::{Kind, Stamp};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_kernel::record::{Update, apply, try_add_float};
+use tachometer_kernel::cut::{self, Banks};
+use tachometer_kernel::record::{Access, Update, apply, try_add_float};
 use tachometer_kernel::sync::held::Busy;
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
@@ -101,12 +102,18 @@ impl FloatHistogram {
     /// Records `value`. NaN counts above all bounds, and makes the sum NaN.
     #[inline]
     pub fn record(&self, value: f64) {
-        self.cells.observe(self.bounds, value);
+        if !self.cells.try_observe(self.bounds, value) {
+            self.record_n(value, 1);
+        }
     }
 
     /// Records `value` `n` times.
+    #[inline(never)]
     pub fn record_n(&self, value: f64, n: u64) {
-        self.cells.observe_n(self.bounds, value, n);
+        let access = Access::enter();
+        for update in self.cells.updates(self.bounds, value, n).filter(|_| n > 0) {
+            access.apply(update);
+        }
     }
 
     /// Records a duration in seconds.
@@ -124,13 +131,14 @@ impl FloatHistogram {
     }
 
     /// The slots of the buckets, including that of `+Inf`.
-    fn bucket_slots(&self) -> std::ops::Range<u32> {
-        self.cells.slot + 1..self.cells.slot + 2 + self.bounds.as_slice().len() as u32
+    fn bucket_slots(&self) -> std::ops::Range<usize> {
+        let first = self.cells.slot as usize + 1;
+        first..first + self.bounds.as_slice().len() + 1
     }
 
     /// Returns the number of values; see [`Counter::value`](crate::Counter::value) for the cost.
     pub fn count(&self) -> u64 {
-        self.bucket_slots().map(latest).fold(0, u64::wrapping_add)
+        cut::latest(self.bucket_slots(), Banks::All)
     }
 
     /// Returns the sum of all values; see [`Counter::value`](crate::Counter::value) for the cost.
@@ -142,9 +150,8 @@ impl FloatHistogram {
     ///
     /// See [`Histogram::sum`](crate::Histogram::sum) for the cost.
     pub fn buckets(&self) -> Vec<(f64, u64)> {
-        let mut counts: Vec<u64> = with_cut(|cutter| {
-            self.bucket_slots().map(|slot| cutter.scalar(slot as usize)).collect()
-        });
+        let mut counts: Vec<u64> =
+            with_cut(|cutter, _| self.bucket_slots().map(|slot| cutter.scalar(slot)).collect());
         accumulate(&mut counts);
         self.bounds.as_slice().iter().copied().chain([f64::INFINITY]).zip(counts).collect()
     }

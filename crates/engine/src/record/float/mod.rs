@@ -6,7 +6,5 @@ pub(crate) mod bounds;
 pub(crate) mod cells;
 pub(crate) mod family;
 pub(crate) mod handles;
-pub(crate) mod map;
 pub(crate) mod publish;
 mod register;
-pub(crate) mod sums;

@@ -22,7 +22,7 @@ impl RecentKeys {
         if let Some(known) = self.0.get(&hash).filter(|known| is_key(known, values)) {
             return known.clone();
         }
-        let key = key_of(values);
+        let key: Arc<[u8]> = key_of(values).into();
         if key.len() <= MOST_RECENT_BYTES {
             if self.0.len() == MOST_RECENT {
                 self.0.clear();
@@ -34,13 +34,19 @@ impl RecentKeys {
 }
 
 /// The key of `values`.
-fn key_of<S: AsRef<str>>(values: &[S]) -> Arc<[u8]> {
-    let mut key = Vec::with_capacity(values.iter().map(|v| v.as_ref().len() + 1).sum());
+pub(crate) fn key_of(values: &[&str]) -> Box<[u8]> {
+    let mut key = Vec::with_capacity(values.iter().map(|value| value.len() + 1).sum());
     for value in values {
-        key.extend_from_slice(value.as_ref().as_bytes());
+        key.extend_from_slice(value.as_bytes());
         key.push(SEPARATOR);
     }
     key.into()
+}
+
+/// The values that a key was made of.
+pub(crate) fn values_of(key: &[u8]) -> impl Iterator<Item = &str> {
+    let values = key.split_inclusive(|&byte| byte == SEPARATOR);
+    values.map(|value| str::from_utf8(&value[..value.len() - 1]).expect("it was a text"))
 }
 
 /// The value of the label at `nth`, out of a member's key.
@@ -51,7 +57,7 @@ pub(super) fn nth_value(key: &[u8], nth: usize) -> Option<&[u8]> {
 
 /// Whether `key` is that of `values`.
 #[inline(always)]
-pub(super) fn is_key(mut key: &[u8], values: &[&str]) -> bool {
+pub(crate) fn is_key(mut key: &[u8], values: &[&str]) -> bool {
     for value in values {
         let value = value.as_bytes();
         match key.split_at_checked(value.len()) {

@@ -1,0 +1,64 @@
+//! The registry's side of [standalone](crate::standalone) series, whose slots it only borrows.
+
+use super::held::Flag;
+use super::{Definition, Life, Registry};
+use crate::standalone::Borrowed;
+use tachometer_kernel::locks;
+use tachometer_kernel::slots::Slots;
+
+impl Registry {
+    /// Registers a series of the valid `definition` in the slots that `lend` returns. Returns `false` if it is invalid or conflicts.
+    ///
+    /// An existing family keeps its help text.
+    pub(crate) fn add_borrowed<'a>(
+        &self,
+        definition: &Definition,
+        labels: impl Iterator<Item = (&'a str, &'a str)>,
+        lend: impl FnOnce(&mut Slots) -> Borrowed,
+    ) -> bool {
+        let Ok(own) = self.own_labels(labels, definition) else { return false };
+        let mut slots = locks::setup();
+        let mut tables = self.inner.lock();
+        let labels = tables.labels.intern_in(&self.scope, &own);
+        if !tables.families.contains_key(&definition.name) {
+            let Ok(family) = tables.family(definition) else { return false };
+            family.outside = true;
+        }
+        let family = &tables.families[&definition.name];
+        let shape = |of: &Definition| (of.kind, of.unit.divisor(), of.precision, of.buckets);
+        if shape(&family.definition) != shape(definition) || family.live(&labels).is_some() {
+            return false;
+        }
+        let life = Life::borrowing(family.definition.clone(), lend(&mut slots), labels);
+        tables.had_outside = true;
+        tables.insert(&life);
+        true
+    }
+
+    /// Ends the series that borrows `slot` and has `labels`, and returns whether there was one. With `at_once`, no snapshot shows its
+    /// final value, and the caller must hold the cutter's lock.
+    pub(crate) fn end_borrowed<'a>(
+        &self,
+        definition: &Definition,
+        labels: impl Iterator<Item = (&'a str, &'a str)>,
+        slot: usize,
+        at_once: bool,
+    ) -> bool {
+        let Ok(own) = self.own_labels(labels, definition) else { return false };
+        self.inner.unregister(|tables, _| {
+            let labels = tables.labels.intern_in(&self.scope, &own);
+            let series = tables.families.get(&definition.name).and_then(|it| it.live(&labels));
+            let Some(series) = series.filter(|it| it.source().slot() == Some(slot)) else {
+                return false;
+            };
+            let life = series.life.clone();
+            if at_once {
+                life.set(Flag::Ended);
+                tables.remove(&life, &labels);
+            } else {
+                tables.push_ended(&life);
+            }
+            true
+        })
+    }
+}

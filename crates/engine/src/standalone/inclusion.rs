@@ -1,0 +1,234 @@
+//! Shows a standalone metric in a registry.
+//!
+//! Each of its series is registered there, and borrows its slots. The registry's own metrics come first, as they do before external
+//! series. A series that cannot be registered, or that was evicted, is [published](Publisher) as an external series before each snapshot
+//! instead. That admits what can still be shown, such as a histogram whose bounds differ from those of its family, and reports the rest.
+
+use super::cells::{DETAIL_PRECISION, Series};
+use super::metric::{Metric, Type};
+use crate::external::{CollectedFamily, CollectedValue, Publisher};
+use crate::limits::MAX_HELP_BYTES;
+use crate::registry::collectors::add_named_collector;
+use crate::registry::definition::explicit_definition;
+use crate::registry::held::{NO_DETAIL, allot_detail};
+use crate::registry::layout::ValueSource;
+use crate::{Collector, Definition, Kind, Registry, Unit, WeakRegistry};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use tachometer_kernel::locks;
+use tachometer_kernel::slots::Slots;
+use tachometer_kernel::sync::held::lock;
+
+/// How a metric appears in a registry.
+#[derive(Clone, Debug)]
+pub struct Description {
+    /// Its name.
+    pub name: String,
+    /// Its help text.
+    pub help: String,
+    /// The labels that all of its series have.
+    pub constant: Vec<(String, String)>,
+    /// The names of the labels whose values its series were created with.
+    pub keys: Vec<String>,
+}
+
+/// Keeps the series of a metric in a registry, including those that are created later. They end when this is dropped.
+#[derive(Debug)]
+pub struct Inclusion {
+    metric: Metric,
+    view: Arc<View>,
+    fallback: Collector,
+}
+
+impl Inclusion {
+    /// Includes `metric` in `registry`, which this does not keep alive.
+    pub fn new(registry: &Registry, metric: Metric, description: Description) -> Inclusion {
+        let Description { name, help, .. } = &description;
+        let help = &help[..(0..=MAX_HELP_BYTES.min(help.len()))
+            .rfind(|end| help.is_char_boundary(*end))
+            .unwrap_or(0)];
+        let definition = match &metric.common().of {
+            Type::Counter => Definition::new(name, help, Kind::Counter, Unit::None),
+            Type::FloatCounter => Definition::new(name, help, Kind::FloatCounter, Unit::None),
+            Type::Histogram(bounds) => Definition {
+                precision: DETAIL_PRECISION,
+                ..explicit_definition(name, help, bounds)
+            },
+            _ => Definition::new(name, help, Kind::Gauge, Unit::None),
+        };
+        let view = Arc::new(View {
+            registry: registry.downgrade(),
+            only: if let Metric::One(series) = &metric {
+                Some(Arc::downgrade(series))
+            } else {
+                None
+            },
+            is_valid: definition.check().is_ok(),
+            definition,
+            description,
+            refused: Mutex::default(),
+            has_refused: AtomicBool::new(false),
+        });
+        let (publisher, refusing) = (Publisher::new(registry), view.clone());
+        let fallback = add_named_collector(registry, &view.definition.name, move || {
+            // Relaxed: a refusal that this misses is published for the next snapshot.
+            if refusing.has_refused.load(Ordering::Relaxed) {
+                publisher.publish(&[refusing.read_refused()]);
+            }
+        });
+        let mut views = metric.common().views();
+        for series in metric.series() {
+            view.add(&series);
+        }
+        views.push(view.clone());
+        drop(views);
+        Inclusion { metric, view, fallback }
+    }
+}
+
+impl Drop for Inclusion {
+    fn drop(&mut self) {
+        let mut views = self.metric.common().views();
+        views.retain(|view| !Arc::ptr_eq(view, &self.view));
+        for series in self.metric.series() {
+            self.view.end(&series);
+        }
+        drop(views);
+        self.fallback.unregister();
+    }
+}
+
+/// One inclusion, as the metric sees it.
+#[derive(Debug)]
+pub(super) struct View {
+    registry: WeakRegistry,
+    /// The series that is included, if the others of its map are not.
+    only: Option<Weak<Series>>,
+    definition: Definition,
+    is_valid: bool,
+    description: Description,
+    /// Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
+    refused: Mutex<Vec<Weak<Series>>>,
+    has_refused: AtomicBool,
+}
+
+/// The slots of a standalone series, as a registry holds them.
+#[derive(Debug)]
+pub(crate) struct Borrowed {
+    series: Arc<Series>,
+    view: Weak<View>,
+}
+
+impl Borrowed {
+    pub(crate) fn source(&self) -> ValueSource {
+        let slot = self.series.slot as usize;
+        match self.series.of() {
+            Type::Histogram(_) => {
+                // Relaxed: it was set under the registry's lock, before the series was registered.
+                ValueSource::Buckets { slot, detail: self.series.detail.load(Ordering::Relaxed) }
+            }
+            Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
+            Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
+            _ => ValueSource::Cells(slot),
+        }
+    }
+
+    /// Whether a handle, a map or another registry also has the slots.
+    pub(crate) fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.series) > 1
+    }
+
+    /// Notes that the registry has dropped the series although it has not ended. The caller holds the registry's lock.
+    pub(crate) fn evicted(&self) {
+        if let Some(view) = self.view.upgrade() {
+            view.refuse(&self.series);
+        }
+    }
+}
+
+impl View {
+    fn labels<'a>(&'a self, series: &'a Series) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let Description { constant, keys, .. } = &self.description;
+        let own = keys.iter().map(String::as_str).zip(series.label_values());
+        own.chain(constant.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+    }
+
+    /// The registry, if it still exists and this view includes `series`.
+    fn registry_of(&self, series: &Arc<Series>) -> Option<Registry> {
+        let is_included = self.only.as_ref().is_none_or(|it| it.as_ptr() == Arc::as_ptr(series));
+        self.registry.upgrade().filter(|_| is_included)
+    }
+
+    pub(super) fn add(self: &Arc<Self>, series: &Arc<Series>) {
+        let Some(registry) = self.registry_of(series) else { return };
+        let lend = |slots: &mut Slots| {
+            let is_histogram = matches!(series.of(), Type::Histogram(_));
+            if is_histogram && series.detail.load(Ordering::Relaxed) == NO_DETAIL {
+                // Release: pairs with the acquire by which an update learns of the slot.
+                series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
+            }
+            Borrowed { series: series.clone(), view: Arc::downgrade(self) }
+        };
+        let can_add = self.is_valid && !series.slots().is_empty();
+        if !(can_add && registry.add_borrowed(&self.definition, self.labels(series), lend)) {
+            let _setup = locks::setup();
+            self.refuse(series);
+        }
+    }
+
+    /// Ends a series, whose final value the next snapshot shows.
+    pub(super) fn end(&self, series: &Arc<Series>) {
+        if let Some(registry) = self.registry_of(series) {
+            registry.end_borrowed(
+                &self.definition,
+                self.labels(series),
+                series.slot as usize,
+                false,
+            );
+        }
+    }
+
+    /// Replaces a series by a new one in the same slots. The caller holds the cutter's lock.
+    pub(super) fn restart(self: &Arc<Self>, series: &Arc<Series>) {
+        let (labels, slot) = (self.labels(series), series.slot as usize);
+        if self
+            .registry_of(series)
+            .is_some_and(|it| it.end_borrowed(&self.definition, labels, slot, true))
+        {
+            self.add(series);
+        }
+    }
+
+    fn refuse(&self, series: &Arc<Series>) {
+        lock(&self.refused).push(Arc::downgrade(series));
+        self.has_refused.store(true, Ordering::Relaxed);
+    }
+
+    fn read_refused(&self) -> CollectedFamily {
+        let setup = locks::setup();
+        let mut refused = lock(&self.refused);
+        let mut all: Vec<_> = refused.iter().filter_map(Weak::upgrade).collect();
+        all.retain(|series| self.only.is_some() || !series.is_removed.load(Ordering::Relaxed));
+        *refused = all.iter().map(Arc::downgrade).collect();
+        self.has_refused.store(!all.is_empty(), Ordering::Relaxed);
+        drop((refused, setup));
+        let read = |series: &Arc<Series>| {
+            let labels = self.labels(series).map(|(name, value)| (name.into(), value.into()));
+            (labels.collect(), collect(series))
+        };
+        let (name, help) = (self.definition.name.clone(), self.definition.help.clone());
+        CollectedFamily { name, help, series: all.iter().map(read).collect() }
+    }
+}
+
+fn collect(series: &Series) -> CollectedValue {
+    match series.of() {
+        Type::Histogram(bounds) => {
+            let value = series.histogram();
+            let buckets = bounds.iter().copied().zip(value.cumulative).collect();
+            CollectedValue::Histogram { buckets, sum: value.sum, count: value.count }
+        }
+        of if of.is_gauge() => CollectedValue::Gauge(of.number(series.bits())),
+        of => CollectedValue::Counter(of.number(series.bits())),
+    }
+}

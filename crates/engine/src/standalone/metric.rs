@@ -1,0 +1,205 @@
+//! A standalone metric, with one series or with a map of them.
+
+use super::cells::Series;
+use super::inclusion::View;
+use crate::record::float::bounds::Bounds;
+use crate::record::label_values::with_text;
+use crate::registry::definition::detail_unit;
+use crate::registry::members::key::{hash_of, is_key};
+use std::any::Any;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use tachometer_kernel::locks;
+use tachometer_kernel::record::{Access, Entry, Inside};
+use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::table::Table;
+
+/// What the series of a metric hold.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Type {
+    /// A total of `u64`.
+    Counter,
+    /// A total of `f64`.
+    FloatCounter,
+    /// An `f64` that is set.
+    Gauge,
+    /// An `i64` that is set.
+    SignedGauge,
+    /// A `u64` that is set.
+    UnsignedGauge,
+    /// Counts at these ascending bounds, without `+Inf`.
+    Histogram(Vec<f64>),
+}
+
+impl Type {
+    /// Converts the [bits](Series::bits) of a series to a number.
+    #[inline]
+    pub fn number(&self, bits: u64) -> f64 {
+        match self {
+            Type::Counter | Type::UnsignedGauge => bits as f64,
+            Type::SignedGauge => bits as i64 as f64,
+            Type::FloatCounter | Type::Gauge | Type::Histogram(_) => f64::from_bits(bits),
+        }
+    }
+
+    #[inline]
+    pub(super) fn is_gauge(&self) -> bool {
+        matches!(self, Type::Gauge | Type::SignedGauge | Type::UnsignedGauge)
+    }
+
+    pub(super) fn has_float_cell(&self) -> bool {
+        matches!(self, Type::FloatCounter | Type::Histogram(_))
+    }
+
+    /// The number of slots of one series.
+    pub(super) fn words(&self) -> usize {
+        match self {
+            Type::Histogram(bounds) => bounds.len() + 2,
+            _ => 1,
+        }
+    }
+}
+
+/// What the series of one metric share.
+pub(super) struct Common {
+    pub(super) of: Type,
+    pub(super) bounds: Bounds,
+    /// The recorded units of a histogram's detail in one exported unit.
+    pub(super) scale: f64,
+    pub(super) attachment: Box<dyn Any + Send + Sync>,
+    /// The registries that include the metric. The lock also orders all changes to its set of series.
+    views: Mutex<Vec<Arc<View>>>,
+}
+
+crate::debug! { Common { of } }
+
+impl Common {
+    fn new(of: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
+        let bounds = if let Type::Histogram(bounds) = &of { &bounds[..] } else { &[] };
+        let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
+        Arc::new(Common { of, bounds, scale, attachment, views: Mutex::default() })
+    }
+
+    pub(super) fn views(&self) -> Held<'_, Vec<Arc<View>>> {
+        lock(&self.views)
+    }
+}
+
+/// The series of a metric.
+#[derive(Clone, Debug)]
+pub enum Metric {
+    /// A series of its own, or one of a map.
+    One(Arc<Series>),
+    /// A series for each combination of label values.
+    Many(Arc<SeriesMap>),
+}
+
+impl Metric {
+    /// Creates a series with the label values `values`. It keeps `attachment`, whose destructor must not use tachometer.
+    pub fn series_of(
+        of: Type,
+        attachment: impl Any + Send + Sync,
+        values: &[impl AsRef<str>],
+    ) -> Arc<Series> {
+        locks::reclaim_if_due();
+        let common = Common::new(of, Box::new(attachment));
+        with_text(values, |values| Arc::new(Series::new(&common, values)))
+    }
+
+    /// Returns the series that exist now, in no particular order.
+    pub fn series(&self) -> Vec<Arc<Series>> {
+        match self {
+            Metric::One(series) => vec![series.clone()],
+            Metric::Many(map) => map.table.to_vec(),
+        }
+    }
+
+    pub(super) fn common(&self) -> &Common {
+        match self {
+            Metric::One(series) => &series.common,
+            Metric::Many(map) => &map.common,
+        }
+    }
+}
+
+/// Series by their label values. There is no limit on their number.
+#[derive(Debug)]
+pub struct SeriesMap {
+    table: Table<Series>,
+    common: Arc<Common>,
+}
+
+// No code of the application runs while the map changes.
+impl std::panic::UnwindSafe for SeriesMap {}
+impl std::panic::RefUnwindSafe for SeriesMap {}
+
+impl SeriesMap {
+    /// Creates an empty map. See [`Metric::series_of`] for `attachment`.
+    pub fn new(of: Type, attachment: impl Any + Send + Sync) -> SeriesMap {
+        SeriesMap { table: Table::new(), common: Common::new(of, Box::new(attachment)) }
+    }
+
+    /// Returns the series of `values`, if it exists. This takes no lock.
+    #[inline]
+    pub fn get(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
+        with_text(values, |values| match Entry::try_enter() {
+            Some(entry) => self.find(&entry, values),
+            None => self.find_slowly(values),
+        })
+    }
+
+    #[inline(always)]
+    fn find(&self, inside: &impl Inside, values: &[&str]) -> Option<Arc<Series>> {
+        self.table.share(inside, hash_of(values), |series| is_key(&series.key, values))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn find_slowly(&self, values: &[&str]) -> Option<Arc<Series>> {
+        self.find(&Access::enter(), values)
+    }
+
+    fn find_locked(&self, values: &[&str]) -> Option<Arc<Series>> {
+        self.table.find(hash_of(values), |series| is_key(&series.key, values))
+    }
+
+    /// Returns the series of `values`, and creates it if necessary.
+    pub fn get_or_create(&self, values: &[&str]) -> Arc<Series> {
+        locks::reclaim_if_due();
+        let views = self.common.views();
+        self.find_locked(values).unwrap_or_else(|| {
+            let series = Arc::new(Series::new(&self.common, values));
+            // First, so that a snapshot which has an update of the series also has the series.
+            for view in views.iter() {
+                view.add(&series);
+            }
+            self.table.insert(series.clone());
+            series
+        })
+    }
+
+    /// Removes the series of `values`, and returns whether it existed. Its handles keep working.
+    pub fn remove(&self, values: &[&str]) -> bool {
+        self.remove_all(|| Vec::from_iter(self.find_locked(values))) > 0
+    }
+
+    /// Removes all series.
+    pub fn clear(&self) {
+        self.remove_all(|| self.table.to_vec());
+    }
+
+    fn remove_all(&self, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
+        let views = self.common.views();
+        let removed = find();
+        for series in &removed {
+            self.table.remove(series);
+            series.is_removed.store(true, Ordering::Relaxed);
+            for view in views.iter() {
+                view.end(series);
+            }
+        }
+        drop(views);
+        locks::reclaim_if_due();
+        removed.len()
+    }
+}

@@ -1,0 +1,92 @@
+//! The values of standalone series in one consistent cut, without an engine.
+
+use super::cells::{HistogramValue, Series};
+use super::metric::Type;
+use crate::record::read::with_cut;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Up to this many counters are read one by one, which does not interrupt other threads as a cut does.
+const MOST_LIVE_COUNTERS: usize = 256;
+
+/// Relaxed: a series is counted before its first update, so before every cut that has one.
+static BIRTHS: AtomicU64 = AtomicU64::new(0);
+
+/// Numbers a series whose slots were just allocated.
+pub(super) fn next_birth() -> u64 {
+    BIRTHS.fetch_add(1, Ordering::Relaxed)
+}
+
+/// A copy of the totals of one cut.
+///
+/// To read a consistent set of series, take the totals first and list the series afterwards. A series that is newer reads as zero.
+#[derive(Debug)]
+pub struct Totals {
+    /// The slot of the first word.
+    first: usize,
+    words: Vec<u64>,
+    /// The number of series that were created before the copy. A later one may have the slots of one that the copy has.
+    births: u64,
+    /// Whether the copy is not used, and each series is read by itself.
+    is_live: bool,
+}
+
+impl Totals {
+    /// Makes a cut, and keeps the values of all series.
+    pub fn of_all() -> Totals {
+        Totals::of_slots(0..usize::MAX)
+    }
+
+    /// Prepares to read `series`, which are of one metric, and need not be consistent with each other.
+    ///
+    /// This makes a cut only for histograms, whose sum must match their buckets, and where that is faster than reading each counter.
+    pub fn of(series: &[Arc<Series>]) -> Totals {
+        let needs_cut = series.first().is_some_and(|first| match first.of() {
+            Type::Histogram(_) => true,
+            of => !of.is_gauge() && series.len() > MOST_LIVE_COUNTERS,
+        });
+        if !needs_cut {
+            return Totals { first: 0, words: Vec::new(), births: 0, is_live: true };
+        }
+        let slots = || series.iter().map(|series| series.slots()).filter(|it| !it.is_empty());
+        let (first, end) = (slots().map(|it| it.start).min(), slots().map(|it| it.end).max());
+        Totals::of_slots(first.unwrap_or(0)..end.unwrap_or(0))
+    }
+
+    fn of_slots(slots: Range<usize>) -> Totals {
+        with_cut(|cutter, cut| Totals {
+            first: slots.start,
+            words: cutter.scalars(slots).to_vec(),
+            births: BIRTHS.load(Ordering::Relaxed),
+            // An incomplete cut lacks the float additions of a stuck thread, and is not consistent in any case.
+            is_live: !cut.is_complete(),
+        })
+    }
+
+    fn word(&self, series: &Series, slot: usize) -> u64 {
+        if self.is_live {
+            return if series.of().is_gauge() {
+                series.bits()
+            } else {
+                series.latest(slot..slot + 1)
+            };
+        }
+        let word = self.words.get(slot.wrapping_sub(self.first));
+        word.copied().filter(|_| series.birth < self.births).unwrap_or(0)
+    }
+
+    /// Returns the value of a counter or a gauge.
+    pub fn number(&self, series: &Series) -> f64 {
+        let bits = series.slots().next().map_or_else(|| series.bits(), |it| self.word(series, it));
+        series.of().number(bits)
+    }
+
+    /// Returns the contents of a histogram.
+    pub fn histogram(&self, series: &Series) -> HistogramValue {
+        if series.slots().is_empty() {
+            return series.histogram();
+        }
+        HistogramValue::new(series.slots().map(|slot| self.word(series, slot)))
+    }
+}
