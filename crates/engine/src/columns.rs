@@ -7,15 +7,13 @@
 //! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two
 //! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
-pub use crate::collected::is_summary;
 pub use crate::registry::definition::{
     add_scalars, explicit_definition, is_counter, is_cumulative, is_gauge, is_histogram,
-    precision_of, shape_of,
+    is_summary, precision_of, shape_of,
 };
 pub use crate::registry::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
 };
-pub use crate::registry::scraped::{is_scraped_counter, reported_kind};
 pub use crate::snapshot::Columns;
 pub use crate::snapshot::SnapshotExt;
 pub use crate::snapshot::gain::{Gain, Gains};

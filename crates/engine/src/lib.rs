@@ -20,7 +20,6 @@
 pub mod adapter;
 mod aggregate;
 mod budget;
-mod collected;
 pub mod columns;
 pub mod declare;
 mod degraded;

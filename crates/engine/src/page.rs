@@ -1,14 +1,14 @@
 //! The values of series that were read from other programs. The registry's side is in [`crate::registry::outside`].
 
-use crate::registry::outside::{Foreign, Newcomer, Place, Placed};
-use crate::{Error, HistogramSnapshot, Kind, Registry};
+use crate::HistogramSnapshot;
+use crate::registry::outside::{Foreign, Place};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
 
-/// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. It is the first scalar of a
-/// [scraped](Page::scraped) page, and the history reads it to give that page's samples their timestamps.
+/// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. The history reads it to give
+/// that source's samples their timestamps.
 pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source adds to its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
@@ -17,68 +17,42 @@ pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 pub(crate) const UNREAD: u64 = u64::MAX;
 
 /// Storage for the values of external series, which are replaced all at once.
-#[derive(Default)]
-pub struct Page {
+pub(crate) struct Page {
     values: ArcSwap<Values>,
     is_scraped: bool,
 }
 
 /// The contents of a page. Neither list may be shorter than in the contents that it replaces.
 #[derive(Clone, Debug, Default)]
-pub struct Values {
+pub(crate) struct Values {
     /// The values of counters and gauges, in the exported unit.
-    pub scalars: Vec<f64>,
+    pub(crate) scalars: Vec<f64>,
     /// The histograms, each with its version.
-    pub histograms: Vec<Versioned>,
+    pub(crate) histograms: Vec<Versioned>,
 }
 
 /// The last value of a counter or histogram before its series was interrupted, for example by a failed scrape.
 ///
 /// The series that resumes it includes this value, so a reader that has already counted the value must subtract it.
 #[derive(Clone, Debug)]
-pub enum Baseline {
-    /// The value of a counter, in the exported unit.
+pub(crate) enum Baseline {
+    /// The value of a counter or the sum of a summary, in the exported unit.
     Count(f64),
     /// The contents of a histogram.
     Histogram(Arc<HistogramSnapshot>),
 }
 
-impl Values {
-    /// Whether the value at `place` can have grown from `baseline`. Otherwise, the series was reset in between.
-    pub(crate) fn continues(&self, place: Place, baseline: &Baseline) -> bool {
-        match (place, baseline) {
-            (Place::Scalar(at), Baseline::Count(then)) => self.scalars[at] >= *then,
-            (Place::Histogram(at), Baseline::Histogram(then)) => {
-                let now = &self.histograms[at].histogram;
-                (now.precision(), now.unit()) == (then.precision(), then.unit())
-                    && now.count() >= then.count()
-            }
-            _ => false,
-        }
-    }
-
-    /// Returns the value at `place` as a baseline, or `None` if series of this `kind` do not accumulate.
-    pub fn baseline(&self, kind: Kind, place: Place) -> Option<Baseline> {
-        match place {
-            Place::Scalar(at) => (kind == Kind::Counter).then(|| Baseline::Count(self.scalars[at])),
-            Place::Histogram(at) => {
-                Some(Baseline::Histogram(self.histograms[at].histogram.clone()))
-            }
-        }
-    }
-}
-
 /// A histogram with a version number that is unique across all states of all histograms.
 #[derive(Clone, Debug)]
-pub struct Versioned {
+pub(crate) struct Versioned {
     /// The values.
-    pub histogram: Arc<HistogramSnapshot>,
+    pub(crate) histogram: Arc<HistogramSnapshot>,
     pub(crate) version: u64,
 }
 
 impl Versioned {
     /// Gives `histogram` a new version.
-    pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
+    pub(crate) fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
         // The cutter counts turns from below, and never gets here.
         static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
         // Relaxed: only unique.
@@ -89,11 +63,9 @@ impl Versioned {
 crate::debug! { Page {} }
 
 impl Page {
-    /// A page for the series of a source. Its first scalar is reserved for [`SCRAPE_TIME`].
-    pub fn scraped() -> Page {
-        let page = Page { is_scraped: true, ..Page::default() };
-        page.set(Values { scalars: vec![f64::NAN], histograms: Vec::new() });
-        page
+    /// An empty page. The series of one that `is_scraped` were read from another process.
+    pub(crate) fn new(is_scraped: bool) -> Page {
+        Page { values: ArcSwap::default(), is_scraped }
     }
 
     pub(crate) fn is_scraped(&self) -> bool {
@@ -106,12 +78,12 @@ impl Page {
     }
 
     /// Returns the current values.
-    pub fn values(&self) -> Arc<Values> {
+    pub(crate) fn values(&self) -> Arc<Values> {
         self.values.load_full()
     }
 
     /// Replaces all values.
-    pub fn set(&self, values: Values) {
+    pub(crate) fn set(&self, values: Values) {
         self.values.store(Arc::new(values));
     }
 }
@@ -172,37 +144,4 @@ impl PageReader {
         foreign.read.store(foreign.state_in(values), Ordering::Relaxed);
         values
     }
-}
-
-/// Atomically removes the series in `gone` and adds those in `come`, whose values must already be
-/// in `page`. Returns one result for each series in `come`.
-///
-/// An existing family keeps its help text and bounds if the new series has the same type, unit and
-/// precision. Adding a gauge to a family of counters turns it into a family of gauges, provided
-/// that all of its series came from pages.
-///
-/// This waits for a snapshot that is in progress, so a [`Sweep`](crate::adapter::Sweep) must not call it.
-pub fn exchange(
-    registry: &Registry,
-    page: &Arc<Page>,
-    gone: Vec<Placed>,
-    come: Vec<Newcomer>,
-) -> Vec<Result<Placed, Error>> {
-    registry.replace_foreign(page, |_| false, (gone, come), || (), &[])
-}
-
-/// Like [`exchange`], but also replaces the page's `values`, so that no snapshot has the new values
-/// with the old series. `counters` names the counters whose representation may have to change to
-/// hold a new value, such as a fraction.
-///
-/// The bounds of new histogram series are added to those of their family, if that family is
-/// external.
-pub fn exchange_scraped(
-    registry: &Registry,
-    page: &Arc<Page>,
-    values: Values,
-    series: (Vec<Placed>, Vec<Newcomer>),
-    counters: &[String],
-) -> Vec<Result<Placed, Error>> {
-    registry.replace_foreign(page, |_| false, series, || page.set(values), counters)
 }

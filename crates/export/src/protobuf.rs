@@ -15,7 +15,7 @@ use histogram::Writer;
 use std::io;
 use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, SeriesLayout, reported_kind};
+use tachometer_engine::columns::{FamilyLayout, SeriesLayout};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the Prometheus protobuf format, with both native and classic histograms.
@@ -157,7 +157,7 @@ fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        scalar(&mut whole, labels, reported_kind(&family.definition), series.created(), 0.0);
+        scalar(&mut whole, labels, family.definition.kind, series.created(), 0.0);
         ends.push(whole.len());
     }
     template.fixed.varint(whole.len() as u64);
@@ -186,7 +186,7 @@ fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
 
 /// The fields of a family without its series.
 fn head(definition: &Definition) -> Vec<u8> {
-    let kind = match reported_kind(definition) {
+    let kind = match definition.kind {
         Kind::Counter => 0,
         Kind::UpDownCounter | Kind::Gauge | Kind::Info | Kind::StateSet => 1,
         _ => 4,

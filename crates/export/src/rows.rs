@@ -7,7 +7,7 @@
 use super::template::Template;
 use std::collections::HashSet;
 use std::hash::BuildHasher as _;
-use tachometer_engine::columns::{Layout, is_scraped_counter};
+use tachometer_engine::columns::Layout;
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Unit};
 
@@ -107,7 +107,7 @@ impl Rows {
                     render(&mut self.fixed, named);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                let is_scraped = is_scraped_counter(definition);
+                let is_scraped = kind == Kind::FloatCounter;
                 self.mark(Row { kind, unit, is_scraped, at: series.value, family: index });
             }
         }

@@ -8,7 +8,7 @@ use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
 use std::collections::HashMap;
 use std::io;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, SeriesLayout, is_summary, reported_kind};
+use tachometer_engine::columns::{FamilyLayout, SeriesLayout, is_summary};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// Encodes snapshots in the Prometheus text format.
@@ -98,7 +98,7 @@ fn is_total(definition: &Definition) -> bool {
 }
 
 fn header(template: &mut Template<Number>, definition: &Definition) {
-    let kind = match reported_kind(definition) {
+    let kind = match definition.kind {
         _ if is_summary(definition) => "summary",
         Kind::Counter => "counter",
         Kind::UpDownCounter | Kind::Gauge | Kind::Info | Kind::StateSet => "gauge",

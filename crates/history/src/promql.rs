@@ -23,7 +23,7 @@ use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::Kind;
-use tachometer_engine::columns::{Gain, reported_kind};
+use tachometer_engine::columns::Gain;
 use tachometer_query::current::{counts_from_zero, take};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
@@ -212,7 +212,7 @@ impl Source for History {
             if metric.is_some_and(|metric| metric != definition.name) {
                 continue;
             }
-            let kind = match reported_kind(definition) {
+            let kind = match definition.kind {
                 Kind::Counter => "counter",
                 Kind::Histogram => "histogram",
                 Kind::Info => "info",

@@ -1,9 +1,10 @@
 //! The process-wide locks of registration and aggregation, in the order in which they are taken.
 //!
-//! 1. [`cutter`]: one cut at a time.
-//! 2. [`setup`]: the slots, and with them every registry's tables.
-//! 3. The list of retired slots and memory.
-//! 4. Those of the crates above ([`join`]), one at a time.
+//! 1. [`external`]: the state of series whose values are copied in before a snapshot.
+//! 2. [`cutter`]: one cut at a time.
+//! 3. [`setup`]: the slots, and with them every registry's tables.
+//! 4. The list of retired slots and memory.
+//! 5. Those of the crates above ([`join`]), one at a time.
 //!
 //! An update of an existing series takes none of them. `fork` takes them all, so a child never inherits one that is held.
 
@@ -18,6 +19,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+static EXTERNAL: ForkLock<()> = ForkLock::new(());
 static CUTTER: ForkLock<Cutter> = ForkLock::new(Cutter::new(0));
 static SETUP: ForkLock<Slots> = ForkLock::new(Slots::new());
 static ABOVE: OnceLock<&'static [&'static dyn AcrossForks]> = OnceLock::new();
@@ -29,6 +31,12 @@ static CUTTER_FORKS: AtomicU64 = AtomicU64::new(0);
 thread_local! {
     /// How many prepare handlers the forking thread has passed. They can be installed more than once.
     static PREPARED: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Keeps `fork` from happening while external series are updated. The holder may wait for a cut.
+pub fn external() -> Held<'static, ()> {
+    watch_forks();
+    EXTERNAL.lock()
 }
 
 /// The cutter of this process.
@@ -93,6 +101,7 @@ fn above() -> impl Iterator<Item = &'static dyn AcrossForks> {
 
 extern "C" fn prepare() {
     if PREPARED.replace(PREPARED.get() + 1) == 0 {
+        EXTERNAL.hold();
         CUTTER.hold();
         SETUP.hold();
         RETIRED.hold();
@@ -106,6 +115,7 @@ extern "C" fn release() {
         RETIRED.let_go();
         SETUP.let_go();
         CUTTER.let_go();
+        EXTERNAL.let_go();
     }
 }
 

@@ -4,7 +4,7 @@ use super::flat::valid_name;
 use super::format::{PageFormat, read};
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, TryLockError};
 use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
@@ -34,8 +34,8 @@ use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 ///
 /// | Type | In the snapshot |
 /// |---|---|
-/// | Counter | A counter. Once the metric has had a fraction, it is stored in billionths, or as a gauge if that would overflow |
-/// | Histogram | A histogram with the same bounds, counts and sum. One with negative bounds or values, or with bounds less than 0.1% apart, becomes its `_bucket`, `_sum` and `_count` series |
+/// | Counter | A [float counter](tachometer_engine::Kind::FloatCounter) |
+/// | Histogram | A [float histogram](tachometer_engine::Kind::FloatHistogram) with the same bounds, counts and sum. If the series of one metric have different bounds, they are `_bucket`, `_sum` and `_count` series |
 /// | Summary | The same series as a [`Summary`](tachometer_engine::Summary) |
 /// | Any other | A gauge |
 ///
@@ -44,16 +44,23 @@ use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 /// three cases degrade monitoring, so they are logged and shown in health.
 pub fn include<E: Display>(
     registry: &Registry,
-    mut encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
+    encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
 ) {
     let publisher = Publisher::new(registry);
     let recovery = "an included registry can be read again";
     let condition = registry_condition(registry, Part::Source, recovery);
-    let mut page = String::new();
-    let update = Mutex::new(move || {
+    let encoder = Mutex::new((encode, String::new()));
+    registry.before_snapshots(move || {
+        let mut encoder = match encoder.try_lock() {
+            Ok(encoder) => encoder,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            // A call that has not returned, and never will if it began before this process was forked.
+            Err(TryLockError::WouldBlock) => return publisher.interrupt(),
+        };
+        let (encode, page) = &mut *encoder;
         page.clear();
-        let encoded = encode(&mut page).map_err(|error| error.to_string());
-        let problem = match encoded.and_then(|()| parse(&page)) {
+        let encoded = encode(page).map_err(|error| error.to_string());
+        let problem = match encoded.and_then(|()| parse(page)) {
             Ok(samples) => {
                 let malformed = samples.malformed().next().map(ToString::to_string);
                 publisher.publish(&samples.families.into_iter().map(family).collect::<Vec<_>>());
@@ -72,7 +79,6 @@ pub fn include<E: Display>(
             None => condition.clear(),
         }
     });
-    registry.before_snapshots(move || update.lock().unwrap_or_else(PoisonError::into_inner)());
 }
 
 fn parse(page: &str) -> Result<Samples, String> {

@@ -24,9 +24,9 @@ mod own;
 mod page;
 mod polled;
 mod samples;
+mod series;
 mod set;
 mod settings;
-mod shown;
 mod status;
 
 pub use command::CommandSource;

@@ -1,7 +1,7 @@
 //! What is counted of sources: in the engine's registry, if the engine records its own metrics.
 
 use super::SourceError;
-use super::shown::Why;
+use super::series::DropReason;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
@@ -37,7 +37,7 @@ tachometer_engine::bundle! {
         problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(SERIES);
         /// Series of polls that could not be shown, and families that could not be read, by reason.
         left_out: Family<Counter, 2> = "left_out_total",
-            keys(["source", "reason"]), limit(SERIES * Why::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
+            keys(["source", "reason"]), limit(SERIES * DropReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
     }
 }
 
@@ -58,7 +58,7 @@ struct Handles {
     duration: Histogram,
     polls: Counter,
     failures: Vec<(&'static str, Counter)>,
-    /// By [`Why`].
+    /// By [`DropReason`].
     left_out: Vec<Counter>,
     name: String,
     problems: Family<Gauge, 2>,
@@ -90,7 +90,8 @@ impl OwnSource {
             duration: own.duration.handle([source]),
             polls: own.polls.handle([source]),
             failures: REASONS.map(|why| (why, own.failures.handle([source, why]))).into(),
-            left_out: Why::VALUES.iter().map(|why| own.left_out.handle([source, why])).collect(),
+            left_out:
+                DropReason::VALUES.iter().map(|why| own.left_out.handle([source, why])).collect(),
             name: source.to_owned(),
             problems: own.problem.clone(),
             problem: Mutex::default(),

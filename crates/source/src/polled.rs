@@ -6,7 +6,7 @@
 //! for each step, so a poll is told of once.
 
 use super::own::{OwnSource, Sources};
-use super::shown::{LeftOut, Shown, Why};
+use super::series::{DropReason, LeftOut, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -43,9 +43,9 @@ struct Standing {
     due: Duration,
     /// The source of the random offset of the schedule.
     jitter: Backoff,
-    shown: Option<Shown>,
+    shown: Option<SourceSeries>,
     /// The `up` series, if the other series outlive a failed poll.
-    separate_up: Option<Shown>,
+    separate_up: Option<SourceSeries>,
     /// `None` once it was removed, or if the caller reports problems.
     condition: Option<Condition>,
 }
@@ -70,8 +70,9 @@ impl PolledSource {
         reports: bool,
     ) -> PolledSource {
         let name = source.name().to_owned();
-        let shown =
-            settings.shown.then(|| Shown::new(registry, &name, &settings, source.is_distinct()));
+        let shown = settings
+            .shown
+            .then(|| SourceSeries::new(registry, &name, &settings, source.is_distinct()));
         let interval = settings.interval;
         let is_separate = settings.up_metric && settings.stale_after.is_some();
         let standing = Standing {
@@ -82,7 +83,7 @@ impl PolledSource {
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
             jitter: Backoff::new(interval, interval),
-            separate_up: shown.as_ref().filter(|_| is_separate).map(Shown::for_up),
+            separate_up: shown.as_ref().filter(|_| is_separate).map(SourceSeries::for_up),
             shown,
             condition: reports
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
@@ -202,8 +203,7 @@ impl PolledSource {
             let end = good.elapsed.saturating_add(self.settings.stale());
             if now > end {
                 standing.status.stale = true;
-                standing.shown.iter_mut().for_each(Shown::keep_baselines);
-                standing.shown.iter_mut().for_each(Shown::end);
+                standing.shown.iter_mut().for_each(SourceSeries::interrupt);
                 found.ended = true;
             } else {
                 found.next = Some(found.next.map_or(end, |other| other.min(end)));
@@ -218,7 +218,7 @@ impl PolledSource {
         self.is_unseen.store(false, Ordering::Relaxed);
         if !standing.removed {
             let age = standing.last_good.map(|good| now.saturating_sub(good.elapsed));
-            let series = standing.shown.as_ref().map_or(0, Shown::len);
+            let series = standing.shown.as_ref().map_or(0, SourceSeries::len);
             self.own.show(standing.status.up && !standing.hangs, age, series);
         }
     }
@@ -242,7 +242,7 @@ impl PolledSource {
         SourceStatus {
             up: standing.status.up && !standing.hangs,
             age: standing.last_good.map(|good| now.saturating_sub(good.elapsed)),
-            series: standing.shown.as_ref().map_or(0, Shown::len),
+            series: standing.shown.as_ref().map_or(0, SourceSeries::len),
             ..standing.status.clone()
         }
     }
@@ -264,7 +264,7 @@ impl Standing {
 
     /// Ends all series, including `up`. Returns whether the source was not stale before.
     fn end_series(&mut self) -> bool {
-        self.shown.iter_mut().chain(&mut self.separate_up).for_each(Shown::end);
+        self.shown.iter_mut().chain(&mut self.separate_up).for_each(SourceSeries::end);
         !std::mem::replace(&mut self.status.stale, true)
     }
 
@@ -273,8 +273,7 @@ impl Standing {
         let ends = settings.stale_after.is_none();
         let shown = if ends { &mut self.shown } else { &mut self.separate_up };
         if let Some(shown) = shown {
-            shown.keep_baselines();
-            shown.update(asked.unix, &Samples::new(), settings.up_metric.then_some(false));
+            shown.fail(asked.unix, settings.up_metric.then_some(false));
         }
         ends && !std::mem::replace(&mut self.status.stale, true)
     }
@@ -290,13 +289,12 @@ impl Standing {
         if let Some(separate) = &mut self.separate_up {
             separate.update(asked.unix, &Samples::new(), up.take());
         }
-        let update = |shown: &mut Shown| shown.update(asked.unix, samples, up);
+        let update = |shown: &mut SourceSeries| shown.update(asked.unix, samples, up);
         let mut left_out = self.shown.as_mut().map_or_else(LeftOut::default, update);
-        self.shown.iter_mut().for_each(Shown::drop_baselines);
         let long = || "a name or label is too long, or there are too many labels".to_owned();
-        left_out.add(Why::Invalid, oversized, long);
+        left_out.add(DropReason::Invalid, oversized, long);
         for error in samples.malformed() {
-            left_out.add(Why::Malformed, 1, || error.to_string());
+            left_out.add(DropReason::Malformed, 1, || error.to_string());
         }
         self.last_good = Some(asked);
         self.status.last_good = Some(asked.unix);

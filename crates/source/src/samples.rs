@@ -346,11 +346,11 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
                 Some(Sample { created, ..Sample::new(series.labels, value) })
             });
             let kind = match family.kind {
-                Kind::Counter => SampleKind::Counter,
-                Kind::UpDownCounter | Kind::Gauge => SampleKind::Gauge,
-                Kind::Histogram => SampleKind::Histogram,
+                Kind::Counter | Kind::FloatCounter => SampleKind::Counter,
+                Kind::Histogram | Kind::FloatHistogram => SampleKind::Histogram,
                 Kind::Info => SampleKind::Info,
-                _ => SampleKind::StateSet,
+                Kind::StateSet => SampleKind::StateSet,
+                _ => SampleKind::Gauge,
             };
             let unit = match family.unit {
                 Unit::None => "",

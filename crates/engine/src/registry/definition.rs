@@ -102,6 +102,12 @@ pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
 
+/// Returns `true` if `definition` holds the quantiles of a summary. The metrics whose names add `_sum` and `_count` to its name hold
+/// the rest.
+pub fn is_summary(definition: &Definition) -> bool {
+    definition.kind == Kind::Summary
+}
+
 /// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
 /// seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

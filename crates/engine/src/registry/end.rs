@@ -13,7 +13,6 @@ use super::layout::ValueSource;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
-use crate::collected::is_summary;
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cutter;
@@ -152,7 +151,7 @@ impl Inner {
                 let family = tables.families.get(&life.definition.name);
                 let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
                 // Quantiles cannot be added.
-                if is_summary(&life.definition) {
+                if life.definition.kind == Kind::Summary {
                     continue;
                 }
                 let width = DurationScale::of(&life.definition).width();

@@ -15,7 +15,7 @@ pub use list::{SeriesIter, SeriesList};
 pub use update::{Changes, Position};
 
 use super::definition::is_histogram;
-use super::outside::Foreign;
+use super::outside::{Foreign, Role};
 use super::{Definition, Kind};
 use crate::HistogramSnapshot;
 use crate::page::Baseline;
@@ -191,12 +191,19 @@ impl SeriesLayout {
 
     /// Whether this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) of its page.
     pub fn is_scrape_time(&self) -> bool {
-        let first = super::outside::Place::Scalar(0);
-        self.scraped_page().is_some()
-            && matches!(&self.source, ValueSource::Outside(foreign) if foreign.place == first)
+        self.has_role(Role::ScrapeTime)
     }
 
-    /// For a counter that resumes an interrupted series, returns that series' last value in the recorded unit of `definition`.
+    /// Whether this is the `_sum` of a summary. It is a gauge, but accumulates like a counter and is reset with its `_count`.
+    pub fn is_summary_sum(&self) -> bool {
+        self.has_role(Role::SummarySum)
+    }
+
+    fn has_role(&self, role: Role) -> bool {
+        matches!(&self.source, ValueSource::Outside(foreign) if foreign.role == role)
+    }
+
+    /// For a counter or the sum of a summary that resumes an interrupted series, returns that series' last value as a snapshot has it.
     pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
         match self.baseline()? {
             Baseline::Count(count) => Some(definition.bits_of(*count)),

@@ -19,7 +19,6 @@ pub(crate) mod members;
 pub(crate) mod outside;
 mod scan;
 mod scope;
-pub(crate) mod scraped;
 pub(crate) mod settings;
 mod sorted_map;
 mod state;

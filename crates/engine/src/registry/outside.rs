@@ -1,35 +1,41 @@
-//! Series from outside, as `tachometer-source` reads them from other programs: their values are set and not recorded.
+//! The registry's side of [external series](crate::external), whose values are set and not recorded.
 //!
-//! A page holds the values of many series, and is exchanged in one piece: a snapshot has all of one exchange or nothing of
-//! it. Which series there are is the registry's matter as ever; each is a place on a page, and keeps it for as long as it
-//! lives.
+//! A page holds the values of many series and is replaced in one piece, so a snapshot has all values of one update or none. Each
+//! series keeps its place on the page for as long as it lives.
 //!
-//! What the program registers itself comes first. A name or a series that it wants and that came from outside is evicted, and
-//! its [`Placed`] says so ([`Placed::is_evicted`]).
+//! The application's own metrics come first. An external series is evicted if the application registers the same series, or its
+//! name with another definition. [`Placed::is_evicted`] tells its table.
 
+use super::definition::is_counter;
+use super::held::Flag;
 use super::interner::Key;
-use super::scraped::{counter_holds, is_scraped_counter};
-use super::{
-    Buckets, Definition, Family, Kind, Life, Registry, Series, Tables, Unit, checked_labels,
-};
+use super::{Buckets, Definition, Family, Kind, Life, Registry, Tables, Unit, checked_labels};
 use crate::Error;
 use crate::page::{Baseline, Page, UNREAD};
 use crate::registry::layout::{Labels, ValueSource};
 use once_cell::race::OnceBox;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use tachometer_kernel::locks;
 
 /// The position of a value in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
-    /// An index in [`Values::scalars`](crate::external::Values::scalars).
+pub(crate) enum Place {
+    /// An index in [`Values::scalars`](crate::page::Values::scalars).
     Scalar(usize),
-    /// An index in [`Values::histograms`](crate::external::Values::histograms).
+    /// An index in [`Values::histograms`](crate::page::Values::histograms).
     Histogram(usize),
 }
 
-/// Where the value of a series from outside is.
+/// What an external series means beyond its kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Plain,
+    SummarySum,
+    ScrapeTime,
+}
+
+/// Where the value of an external series is.
 #[derive(Debug)]
 pub(crate) struct Foreign {
     pub(crate) page: Arc<Page>,
@@ -38,29 +44,56 @@ pub(crate) struct Foreign {
     /// The bits of the number, or the version of the histogram, that the latest snapshot has read; [`UNREAD`] before the first.
     pub(crate) read: AtomicU64,
     pub(crate) place: Place,
+    pub(crate) role: Role,
     /// Whether this process has counted it from zero.
     pub(crate) starts_at_zero: bool,
     /// The last value of the interrupted series that this one resumes.
     pub(crate) baseline: Option<Baseline>,
 }
 
+impl Foreign {
+    pub(crate) fn new(page: Arc<Page>, place: Place, role: Role) -> Foreign {
+        let (last_page, read) = (OnceBox::new(), AtomicU64::new(UNREAD));
+        Foreign { page, last_page, read, place, role, starts_at_zero: false, baseline: None }
+    }
+}
+
 /// An external series to be added to a registry.
 #[derive(Debug)]
-pub struct Newcomer {
-    /// Its metric.
-    pub definition: Definition,
-    /// Its labels, without those of the scope, in any order.
-    pub labels: Vec<(String, String)>,
-    /// Where its value is.
-    pub place: Place,
-    /// Its last value, if it was interrupted. This is ignored if the value has fallen since.
-    pub baseline: Option<Baseline>,
+pub(crate) struct NewSeries {
+    pub(crate) definition: Definition,
+    /// Without those of the scope, in any order.
+    pub(crate) labels: Vec<(String, String)>,
+    pub(crate) foreign: Foreign,
+}
+
+/// An external series that was left out.
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    /// The name of its metric.
+    pub name: String,
+    /// The class of the problem.
+    pub cause: Cause,
+    /// The details.
+    pub error: Error,
+}
+
+/// Why an external series was left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// Its name or a label breaks a rule or a limit.
+    Invalid,
+    /// The same update has set it already.
+    Duplicate,
+    /// The registry has the same series, or a metric of that name that cannot hold its value.
+    Conflict,
+    /// It is a float histogram, and other external series of its metric have other bounds.
+    Bounds,
 }
 
 /// A handle to an external series that has been added to a registry.
 #[derive(Debug)]
-pub struct Placed {
-    name: String,
+pub(crate) struct Placed {
     labels: Labels,
     life: Arc<Life>,
 }
@@ -68,8 +101,13 @@ pub struct Placed {
 impl Placed {
     /// Returns `true` if the registry has removed the series, because the application registered
     /// the same series or metric name.
-    pub fn is_evicted(&self) -> bool {
+    pub(crate) fn is_evicted(&self) -> bool {
         Arc::strong_count(&self.life) == 1
+    }
+
+    /// The definition that the registry had for the metric when the series was added.
+    pub(crate) fn definition(&self) -> &Definition {
+        &self.life.definition
     }
 
     /// Where the value of the series is.
@@ -82,77 +120,34 @@ impl Placed {
 }
 
 impl Registry {
-    /// Removes the series of `gone` and adds those of `come`, between two snapshots. See [`exchange`](crate::external::exchange).
-    ///
-    /// `set_values` is called between the same two snapshots, and the `counters` are then fitted to their values. `is_new`
-    /// tells by its index whether a newcomer has counted all of its values in this process since it was last absent or reset.
+    /// Calls `set_values`, removes series and adds others, all between the same two snapshots. Returns a result for each that is
+    /// `added`.
     pub(crate) fn replace_foreign(
         &self,
-        page: &Arc<Page>,
-        is_new: impl Fn(usize) -> bool,
-        (gone, come): (Vec<Placed>, Vec<Newcomer>),
+        removed: Vec<Placed>,
+        added: Vec<NewSeries>,
         set_values: impl FnOnce(),
-        counters: &[String],
-    ) -> Vec<Result<Placed, Error>> {
-        let checked: Vec<_> = come
-            .into_iter()
-            .map(|newcomer| {
-                newcomer.definition.check()?;
-                let all = [&self.scope[..], &newcomer.labels[..]].concat();
-                let labels = checked_labels(all, newcomer.definition.kind)?;
-                Ok((newcomer.definition, labels, newcomer.place, newcomer.baseline))
-            })
-            .collect();
+    ) -> Vec<Result<Placed, Refusal>> {
+        let check = |NewSeries { definition, labels, foreign }| {
+            let all = self.scope.iter().cloned().chain(labels).collect();
+            match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
+                Ok(labels) => Ok((definition, labels, foreign)),
+                Err(error) => Err(Refusal { name: definition.name, cause: Cause::Invalid, error }),
+            }
+        };
+        let checked: Vec<_> = added.into_iter().map(check).collect();
         // No layout is built meanwhile, so the registry can be unlocked between series.
         let _cutter = locks::cutter();
         set_values();
-        gone.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
-        let placed = checked
-            .into_iter()
-            .enumerate()
-            .map(|(at, checked): (_, Result<_, Error>)| {
-                let (definition, labels, place, baseline) = checked?;
-                let baseline = baseline.filter(|baseline| page.values().continues(place, baseline));
-                let starts_at_zero = is_new(at)
-                    && baseline.is_none()
-                    && matches!(definition.kind, Kind::Counter | Kind::Histogram);
-                let foreign = Foreign {
-                    page: page.clone(),
-                    last_page: OnceBox::new(),
-                    read: AtomicU64::new(UNREAD),
-                    place,
-                    starts_at_zero,
-                    baseline,
-                };
-                let has_fractions = definition.counts_fractions();
-                let placed = self.inner.lock().enter(definition, labels, foreign)?;
-                self.inner.fractions_version.fetch_add(has_fractions.into(), Ordering::Relaxed);
-                Ok(placed)
-            })
-            .collect();
-        for name in counters {
-            let has_changed = self.inner.lock().fit_counter(name);
-            self.inner.fractions_version.fetch_add(has_changed.into(), Ordering::Relaxed);
-        }
-        placed
+        removed.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
+        let enter =
+            |(definition, labels, foreign)| self.inner.lock().enter(definition, labels, foreign);
+        checked.into_iter().map(|checked| checked.and_then(enter)).collect()
     }
 
     /// [Ends](super::end) series whose page has their final values, and is not set again.
     pub(crate) fn end_foreign(&self, all: &[Placed]) {
         self.inner.unregister(|tables, _| all.iter().for_each(|one| tables.push_ended(&one.life)));
-    }
-
-    /// Returns a number that changes whenever [`Registry::has_fractional_counter`] may have become `true` for a name. Takes no lock.
-    pub(crate) fn fractions_version(&self) -> u64 {
-        // Relaxed: a caller that misses a change gets a conflict for a new series, and tries again with its next update.
-        self.inner.fractions_version.load(Ordering::Relaxed)
-    }
-
-    /// Returns `true` if `name` is a counter from outside that is stored in billionths.
-    pub(crate) fn has_fractional_counter(&self, name: &str) -> bool {
-        let _setup = locks::setup();
-        let tables = self.inner.lock();
-        tables.families.get(name).is_some_and(|it| it.outside && it.definition.counts_fractions())
     }
 }
 
@@ -167,8 +162,15 @@ pub fn needs_scrape_times(registry: &Registry) -> bool {
 }
 
 impl Definition {
-    fn counts_fractions(&self) -> bool {
-        self.kind == Kind::Counter && self.unit.divisor() > 1
+    /// Whether a scalar of this metric can show `exported`. Only a counter of integers is limited.
+    pub(crate) fn holds(&self, exported: f64) -> bool {
+        let recorded = exported * self.unit.divisor() as f64;
+        let is_precise = match self.unit {
+            Unit::Nanoseconds => true,
+            Unit::Billionths => (recorded.round() - recorded).abs() <= recorded * 1e-9,
+            _ => exported.fract() == 0.0,
+        };
+        self.kind != Kind::Counter || is_precise && (0.0..=u64::MAX as f64).contains(&recorded)
     }
 
     /// A number of a page as a snapshot has it. Counters have whole numbers of their recorded unit.
@@ -181,86 +183,116 @@ impl Definition {
     }
 }
 
+impl Family {
+    /// Whether an external series that has `definition` can join this family, which keeps its own definition.
+    fn admits(&self, definition: &Definition, foreign: &Foreign) -> bool {
+        let known = &*self.definition;
+        let has_same_shape =
+            (known.unit, known.precision) == (definition.unit, definition.precision);
+        match (known.kind, definition.kind, foreign.place) {
+            (Kind::Counter | Kind::FloatCounter, kind, Place::Scalar(at)) if is_counter(kind) => {
+                known.holds(foreign.page.values().scalars[at])
+            }
+            // Programs disagree about the type of a metric, or give it none. Floats lose nothing by that.
+            (
+                Kind::FloatCounter | Kind::Gauge | Kind::Summary,
+                Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
+                _,
+            ) if self.outside => true,
+            (Kind::Gauge, Kind::Gauge | Kind::Summary, _) => known.unit == definition.unit,
+            (Kind::Histogram, Kind::Histogram, _) => has_same_shape,
+            (Kind::FloatHistogram, Kind::FloatHistogram, _) => {
+                has_same_shape && known.bounds() == definition.bounds()
+            }
+            (own, other, _) => own == other && known.unit == definition.unit,
+        }
+    }
+
+    fn has_live_series(&self) -> bool {
+        let mut all = self.series.values().chain(self.waiting.values().flatten());
+        all.any(|series| !series.life.is(Flag::Ended))
+    }
+}
+
 impl Tables {
     fn enter(
         &mut self,
         definition: Definition,
         labels: Labels,
         foreign: Foreign,
-    ) -> Result<Placed, Error> {
-        let conflict = |existing: String| {
-            Err(Error::Conflict { existing, refused: format!("{definition}, from a source") })
+    ) -> Result<Placed, Refusal> {
+        let refuse = |cause, existing: String| {
+            let error =
+                Error::Conflict { existing, refused: format!("{definition}, from a source") };
+            Refusal { name: definition.name.clone(), cause, error }
         };
-        let labels = self.labels.intern(labels);
         self.had_outside = true;
-        match self.families.get_mut(&definition.name) {
-            Some(family) => {
-                let is_taken = family.live(&labels).is_some();
-                let Family { definition: known, series, outside, .. } = family;
-                let kinds = (known.kind, definition.kind);
-                let is_scraped = is_scraped_counter(known);
-                let is_from_source = Page::of(&foreign).is_scraped();
-                let fits = |series: &Series| match series.source() {
-                    ValueSource::Outside(other) => {
-                        other.number().is_some_and(|value| counter_holds(definition.unit, value))
-                    }
-                    _ => false,
-                };
-                // The same metric in another scope may have had only whole numbers so far.
-                let adds_fractions = !is_from_source
-                    && (known.kind, known.unit) == (Kind::Counter, Unit::None)
-                    && definition.counts_fractions();
-                if *outside
-                    && !is_scraped
-                    && (kinds == (Kind::Counter, Kind::Gauge)
-                        || adds_fractions && series.values().all(fits))
-                {
-                    *known = Arc::new(definition.clone());
-                    self.edits.stop();
-                }
-                let alike = match kinds {
-                    (_, Kind::Counter | Kind::Gauge) if is_scraped && is_from_source => true,
-                    (Kind::Counter, Kind::Counter) if is_from_source => {
-                        foreign.number().is_some_and(|value| counter_holds(known.unit, value))
-                    }
-                    (Kind::Gauge, Kind::Counter) => *outside,
-                    _ => {
-                        known.kind == definition.kind
-                            && known.unit == definition.unit
-                            && (known.kind != Kind::Histogram
-                                || known.precision == definition.precision)
-                    }
-                };
-                if !alike {
-                    return conflict(known.to_string());
-                }
-                if is_taken {
-                    return conflict(format!("{known} with the same labels"));
-                }
-                if *outside
-                    && is_from_source
-                    && known.kind == Kind::Histogram
-                    && let Some(buckets) =
-                        Buckets::extended(known.buckets, definition.buckets, known.unit)
-                {
-                    *known = Arc::new(Definition { buckets, ..(**known).clone() });
-                    self.edits.stop();
-                }
+        while let Some(other) = self.obstacle(&definition, &foreign) {
+            let known = other.definition.clone();
+            let is_whole = |it: &Definition| it.kind == Kind::FloatHistogram;
+            let is_part_of = |part: &Definition, whole: &Definition| {
+                is_whole(whole) && part.name.strip_suffix("_bucket") == Some(&whole.name)
+            };
+            // The table of an evicted histogram then finds the parts here, and publishes its own.
+            if other.outside && (!other.has_live_series() || is_part_of(&definition, &known)) {
+                self.evict_family(&known.name);
+                continue;
             }
-            None => {
-                self.family(&definition)?.outside = true;
-            }
+            let can_split = other.outside
+                && (is_whole(&known) && is_whole(&definition) || is_part_of(&known, &definition));
+            let cause = if can_split { Cause::Bounds } else { Cause::Conflict };
+            return Err(refuse(cause, known.to_string()));
         }
-        let registered = self.families[&definition.name].definition.clone();
+        let labels = self.labels.intern(labels);
+        let family = match self.families.get_mut(&definition.name) {
+            Some(family) => family,
+            None => {
+                let family = self.checked_family(&definition);
+                family.outside = true;
+                family
+            }
+        };
+        let known = &family.definition;
+        if family.live(&labels).is_some() {
+            return Err(refuse(Cause::Conflict, format!("{known} with the same labels")));
+        }
+        // HDR buckets give the count at any bound, so each source gets the bounds that it exports.
+        let more = (family.outside && known.kind == Kind::Histogram)
+            .then(|| Buckets::extended(known.buckets, definition.buckets, known.unit));
+        let extended = more.flatten().map(|buckets| Definition { buckets, ..(**known).clone() });
+        let has_changed = extended.is_some();
+        if let Some(extended) = extended {
+            family.definition = Arc::new(extended);
+        }
         let source = ValueSource::Outside(Arc::new(foreign));
-        let life = Life::without_slot(registered, source, None, labels.clone());
+        let life = Life::without_slot(family.definition.clone(), source, None, labels.clone());
+        if has_changed {
+            self.edits.stop();
+        }
         self.insert(&life);
-        Ok(Placed { name: definition.name, labels, life })
+        Ok(Placed { labels, life })
+    }
+
+    /// The family that keeps an external series out, by having its name or the name of one of its samples.
+    fn obstacle(&self, definition: &Definition, foreign: &Foreign) -> Option<&Family> {
+        match self.families.get(&definition.name) {
+            Some(family) => (!family.admits(definition, foreign)).then_some(family),
+            None => self.families.get(definition.claims().find_map(|it| self.claims.get(&it))?),
+        }
     }
 
     fn leave(&mut self, placed: &Placed) {
         self.remove(&placed.life, &placed.labels);
-        self.give_up(&placed.name);
+        self.give_up(&placed.life.definition.name);
+    }
+
+    /// Removes a family that has only external series.
+    fn evict_family(&mut self, name: &str) {
+        if let Some(family) = self.families.get_mut(name) {
+            (family.series, family.waiting) = Default::default();
+        }
+        self.edits.stop();
+        self.give_up(name);
     }
 
     /// Makes room for a definition of the program's own: drops what came from outside and has its name, or one of the names of
@@ -275,11 +307,7 @@ impl Tables {
         for name in names {
             let other = |family: &Family| family.outside && *family.definition != *definition;
             if self.families.get(&name).is_some_and(other) {
-                if let Some(family) = self.families.get_mut(&name) {
-                    (family.series, family.waiting) = Default::default();
-                }
-                self.edits.stop();
-                self.give_up(&name);
+                self.evict_family(&name);
             }
         }
     }

@@ -16,7 +16,6 @@ use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::{Held, lock};
@@ -27,8 +26,6 @@ pub(crate) struct Inner {
     /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a waiting one.
     turnstile: Mutex<()>,
     pub(super) created: Created,
-    /// See [`Registry::fractions_version`](super::Registry::fractions_version).
-    pub(super) fractions_version: AtomicU64,
     /// A copy of the settings that can be read without the lock, once a histogram has made them final.
     pub(super) final_settings: OnceBox<settings::RegistrySettings>,
 }

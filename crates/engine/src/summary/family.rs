@@ -3,9 +3,9 @@
 use super::sketch::{Sketch, Window};
 use super::{Summary, SummarySettings};
 use crate::adapter::{add_collector_of, add_sweeper, attached};
-use crate::collected::{Collected, CollectedFamily, CollectedValue, LabelPairs};
 use crate::degraded::{Condition, Part};
 use crate::diagnostics::registry_condition;
+use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs};
 use crate::registry::checked_labels;
 use crate::registry::expiry::{Generation, Sweep};
 use crate::tell::Level;
@@ -13,8 +13,9 @@ use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::Duration;
+use tachometer_kernel::locks;
 
 /// The number of slices in the window of a summary.
 const SLICES: u32 = 3;
@@ -45,7 +46,9 @@ pub struct Distributions {
     scope: LabelPairs,
     time: Arc<SnapshotTime>,
     hooked: Once,
+    /// Locked only under [`locks::external`], which `fork` waits for.
     state: Mutex<State>,
+    conflict: Condition,
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
@@ -61,7 +64,6 @@ struct State {
     collected: Collected,
     /// Whether `collected` lacks a change.
     is_stale: bool,
-    conflict: Condition,
 }
 
 #[derive(Debug)]
@@ -139,12 +141,12 @@ impl Distributions {
                 series: BTreeMap::new(),
                 collected: collected(),
                 is_stale: false,
-                conflict: registry_condition(
-                    registry,
-                    Part::Engine,
-                    format!("{name} is exported again"),
-                ),
             }),
+            conflict: registry_condition(
+                registry,
+                Part::Engine,
+                format!("{name} is exported again"),
+            ),
         });
         if (&family.exported, family.expire_after) != (&exported, expire_after) {
             let existing = format!("{name:?} as {:?}", family.exported);
@@ -158,8 +160,10 @@ impl Distributions {
         Ok(family)
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Calls `change` under the locks. It must not log, because a logger may record metrics.
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let _no_fork = locks::external();
+        change(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Finds or creates the series with these sorted `labels`, and returns whether it is new. Returns `None` for a new series if
@@ -172,7 +176,15 @@ impl Distributions {
         labels: LabelPairs,
         limit: usize,
     ) -> Result<Option<(Summary, bool)>, Error> {
-        let mut state = self.lock();
+        self.change(|state| self.find_or_add(state, labels, limit))
+    }
+
+    fn find_or_add(
+        &self,
+        state: &mut State,
+        labels: LabelPairs,
+        limit: usize,
+    ) -> Result<Option<(Summary, bool)>, Error> {
         if let Some(known) = state.series.get(&labels) {
             return Ok(Some((Summary(known.recorded.clone()), false)));
         }
@@ -198,10 +210,10 @@ impl Distributions {
         state.is_stale = true;
         // The first series is published at once, to find out whether the name is free.
         if state.series.len() == 1
-            && let Some(error) = self.publish(&mut state)
+            && let Some(error) = self.publish(state)
         {
             state.series.remove(&labels);
-            state.collected.update(&[]);
+            state.collected.discard();
             return Err(error);
         }
         Ok(Some((Summary(recorded), true)))
@@ -209,19 +221,19 @@ impl Distributions {
 
     fn collect(&self) {
         let now = self.time.get();
-        let state = &mut *self.lock();
-        let State { series, is_stale, .. } = state;
-        series.retain(|_, series| {
-            // Before the dirty flag is read: without handles, nothing can set it afterwards.
-            let has_handles = Arc::get_mut(&mut series.recorded).is_none();
-            *is_stale |= self.update(series, now);
-            has_handles || series.value.is_some()
+        let error = self.change(|state| {
+            let State { series, is_stale, .. } = state;
+            series.retain(|_, series| {
+                // Before the dirty flag is read: without handles, nothing can set it afterwards.
+                let has_handles = Arc::get_mut(&mut series.recorded).is_none();
+                *is_stale |= self.update(series, now);
+                has_handles || series.value.is_some()
+            });
+            state.is_stale.then(|| self.publish(state)).flatten()
         });
-        if state.is_stale {
-            match self.publish(state) {
-                Some(error) => state.conflict.raise(Level::Error, error),
-                None => state.conflict.clear(),
-            }
+        match error {
+            Some(error) => self.conflict.raise(Level::Error, error),
+            None => self.conflict.clear(),
         }
     }
 
@@ -283,7 +295,8 @@ impl Distributions {
 
     /// Returns the first error, if a series was left out. It is tried again before the next snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
-        let error = state.collected.advance(&[self.read(&state.series)]).into_iter().next();
+        let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();
+        let error = error.map(|refusal| refusal.error);
         state.is_stale = error.is_some();
         error
     }
@@ -300,11 +313,12 @@ impl Distributions {
 /// This runs when the scope is unregistered.
 impl Drop for Distributions {
     fn drop(&mut self) {
-        let State { series, collected, .. } = &mut *self.lock();
-        collected.end(|| {
-            series.values_mut().for_each(|series| _ = self.update(series, self.time.get()));
-            vec![self.read(series)]
-        });
+        // No other thread can reach the lock any more, so `fork` need not wait for it.
+        let State { series, collected, .. } =
+            &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        series.values_mut().for_each(|series| _ = self.update(series, self.time.get()));
+        collected.update(&[self.read(series)]);
+        collected.end();
     }
 }
 

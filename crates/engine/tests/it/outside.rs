@@ -1,138 +1,272 @@
-//! Series whose values come from outside: exchanged as a whole, and gone before what the program registers itself.
+//! External series: replaced as a whole, of one kind for life, and second to the application's own.
 
-use std::sync::Arc;
-use std::time::Duration;
-use tachometer_engine::external::{Newcomer, Page, Place, Placed, Values, Versioned, exchange};
-use tachometer_engine::{
-    Buckets, Counter, Definition, Engine, Error, HistogramSnapshot, Kind, ManualClock, Precision,
-    Registry, Unit, Value,
+use tachometer_engine::columns::{SeriesLayout, SnapshotExt as _};
+use tachometer_engine::external::{
+    Cause, Collected, CollectedFamily, CollectedValue, ExternalValue, Origin, Publisher, SeriesKey,
+    Table,
 };
+use tachometer_engine::runtime::EngineExt as _;
+use tachometer_engine::{
+    Buckets, Counter, Definition, Engine, Kind, Precision, Registry, Snapshot, Unit,
+};
+use test_support::by_hand;
 
-fn newcomer(name: &str, kind: Kind, label: &str, place: Place) -> Newcomer {
-    let definition = Definition {
-        name: name.to_owned(),
-        help: "From elsewhere.".to_owned(),
-        kind,
-        unit: Unit::None,
-        precision: Precision::Two,
-        buckets: Buckets::Auto,
-    };
-    Newcomer {
-        definition,
-        labels: vec![("peer".to_owned(), label.to_owned())],
-        place,
-        baseline: None,
-    }
-}
-
-fn stand() -> (Registry, Engine, Arc<Page>) {
+fn stand() -> (Registry, Engine) {
     let registry = Registry::new();
-    let clock = ManualClock::at(Duration::from_secs(5));
-    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    (registry, engine, Arc::default())
+    let engine = by_hand(&registry);
+    (registry, engine)
+}
+
+fn peer(name: &str) -> Vec<(String, String)> {
+    vec![("peer".to_owned(), name.to_owned())]
+}
+
+/// Replaces the series of `table`, each given by its name, kind, `peer` label and value. Returns why any were left out.
+fn set(table: &mut Table, series: &[(&str, Kind, &str, f64)]) -> Vec<Cause> {
+    let refusals = table.update(|update| {
+        for &(name, kind, label, value) in series {
+            let (labels, help) = (peer(label), "From elsewhere.");
+            update.set(SeriesKey::new(name, &labels), kind, ExternalValue::Number(value), || {
+                let (name, help) = (name.to_owned(), help.to_owned());
+                let (unit, precision, buckets) = (Unit::None, Precision::Two, Buckets::Auto);
+                (Definition { name, help, kind, unit, precision, buckets }, labels.clone())
+            });
+        }
+    });
+    refusals.into_iter().map(|refusal| refusal.cause).collect()
+}
+
+fn family(
+    name: &str,
+    series: impl IntoIterator<Item = (&'static str, CollectedValue)>,
+) -> CollectedFamily {
+    let series = series.into_iter().map(|(label, value)| (peer(label), value)).collect();
+    CollectedFamily { name: name.to_owned(), help: "Help.".to_owned(), series }
+}
+
+/// A histogram with one bound, and `count` values of -1.
+fn histogram(bound: f64, count: u64) -> CollectedValue {
+    CollectedValue::Histogram { buckets: vec![(bound, count)], sum: -(count as f64), count }
+}
+
+fn summary(sum: f64, count: u64) -> [CollectedFamily; 1] {
+    [family("wait", [("a", CollectedValue::Summary { quantiles: vec![(0.5, 1.0)], sum, count })])]
+}
+
+/// The kind and the layout of the first series of `name`.
+fn layout_of(snapshot: &Snapshot, name: &str) -> (Kind, SeriesLayout) {
+    let mut all = snapshot.columns().layout.series();
+    let (definition, series) = all.find(|(definition, _)| definition.name == name).unwrap();
+    (definition.kind, series.clone())
 }
 
 #[test]
-fn values_are_exchanged_as_a_whole_and_series_come_and_go() {
-    let (registry, engine, page) = stand();
-    let mut other = HistogramSnapshot::empty(Precision::Two, Unit::None);
-    let own = registry.histogram("own", "Own.").unwrap();
-    own.record_n(7, 3);
-    other.merge(&engine.refresh().histogram("own").unwrap()).unwrap();
-    page.set(Values { scalars: vec![5.0, 2.5], histograms: vec![Versioned::new(Arc::new(other))] });
-    let come = vec![
-        newcomer("sent_total", Kind::Counter, "a", Place::Scalar(0)),
-        newcomer("level", Kind::Gauge, "a", Place::Scalar(1)),
-        newcomer("size", Kind::Histogram, "a", Place::Histogram(0)),
-    ];
-    let placed: Vec<Placed> =
-        exchange(&registry, &page, Vec::new(), come).into_iter().map(Result::unwrap).collect();
+fn an_update_replaces_all_series() {
+    let (registry, engine) = stand();
+    let mut table = Table::new(&registry, Origin::Scraped);
+    set(&mut table, &[("sent_total", Kind::Counter, "a", 5.0), ("level", Kind::Gauge, "a", 2.5)]);
     let now = engine.refresh();
-    assert_eq!(now.counter("sent_total"), Ok(5));
-    assert_eq!(now.gauge("level"), Ok(2.5));
-    assert_eq!(now.histogram("size").unwrap().count(), 3);
-    assert!(
-        now.series()
-            .any(|series| matches!(series.value, Value::Histogram(h) if h.max() == Some(7)))
-    );
-    let mut values = Values::clone(&page.values());
-    values.scalars[0] = 9.0;
-    page.set(values);
-    assert_eq!(engine.refresh().counter("sent_total"), Ok(9));
-    exchange(&registry, &page, placed, Vec::new());
-    assert_eq!(engine.refresh().len(), 1);
-    // The names are free again, for anything.
-    registry.gauge("sent_total", "Mine.").unwrap();
+    assert_eq!((now.counter("sent_total"), now.gauge("level")), (Ok(5), Ok(2.5)));
+    set(&mut table, &[("sent_total", Kind::Counter, "a", 9.0)]);
+    let now = engine.refresh();
+    assert_eq!((now.counter("sent_total"), now.len()), (Ok(9), 1));
+    drop(table);
+    assert!(engine.refresh().is_empty());
+    registry.gauge("sent_total", "The name is free again.").unwrap();
 }
 
 #[test]
-fn what_the_program_registers_itself_comes_first() {
-    let (registry, engine, page) = stand();
-    page.set(Values { scalars: vec![5.0, 6.0], histograms: Vec::new() });
-    let come = |name: &str, label: &str| {
-        let come = vec![newcomer(name, Kind::Counter, label, Place::Scalar(0))];
-        exchange(&registry, &page, Vec::new(), come).remove(0)
-    };
+fn the_applications_metrics_evict_external_series() {
+    let (registry, engine) = stand();
+    let mut table = Table::new(&registry, Origin::Scraped);
+    let series = [
+        ("a_total", "x"),
+        ("b_total", "x"),
+        ("b_total", "y"),
+        ("c_count", "x"),
+        ("d", "x"),
+        ("e_total", "x"),
+    ];
+    let series = series.map(|(name, label)| (name, Kind::Counter, label, 5.0));
+    assert_eq!(set(&mut table, &series), []);
     // Another definition of the name.
-    let placed = come("a_total", "x").unwrap();
     registry.gauge("a_total", "Mine.").unwrap().set(1.0);
-    assert!(placed.is_evicted());
-    assert!(come("a_total", "x").is_err());
     // The same series.
-    let placed = come("b_total", "x").unwrap();
-    let other = come("b_total", "y").unwrap();
     registry.metric("b_total", "From elsewhere.").label("peer", "x").counter().unwrap().add(1);
-    assert!(placed.is_evicted() && !other.is_evicted());
-    assert!(come("b_total", "x").is_err());
     // A histogram's suffix, and a gauge with a callback.
-    let placed = come("c_count", "x").unwrap();
     registry.histogram("c", "Mine.").unwrap();
-    assert!(placed.is_evicted());
-    let placed = come("d", "x").unwrap();
     registry.metric("d", "Mine.").label("peer", "x").gauge_from(|| 3.0).unwrap();
-    assert!(placed.is_evicted());
     // A member of a family.
-    let placed = come("e_total", "x").unwrap();
     let family = registry.metric("e_total", "From elsewhere.");
     let family = family.family::<Counter, 1>(["peer"]).unwrap();
     family.at(["x"]).add(2);
-    assert!(placed.is_evicted());
-    let now = engine.refresh();
-    assert_eq!((now.gauge("a_total"), now.gauge("d")), (Ok(1.0), Ok(3.0)));
-    assert_eq!((now.counter("b_total"), now.counter("e_total")), (Ok(1 + 5), Ok(2)));
+    for _ in 0..2 {
+        let now = engine.refresh();
+        assert_eq!((now.gauge("a_total"), now.gauge("d")), (Ok(1.0), Ok(3.0)));
+        assert_eq!((now.counter("b_total"), now.counter("e_total")), (Ok(1 + 5), Ok(2)));
+        assert_eq!(set(&mut table, &series), [Cause::Conflict; 5]);
+    }
 }
 
 #[test]
-fn another_help_is_no_conflict_and_another_type_is_one() {
-    let (registry, engine, page) = stand();
-    page.set(Values { scalars: vec![5.0], histograms: Vec::new() });
+fn each_refusal_has_its_cause() {
+    let (registry, engine) = stand();
     registry.metric("a_total", "Mine.").label("peer", "x").counter().unwrap().add(1);
-    let come = |kind, label| {
-        let come = vec![newcomer("a_total", kind, label, Place::Scalar(0))];
-        exchange(&registry, &page, Vec::new(), come).remove(0)
-    };
-    let conflict = |result: Result<Placed, Error>| matches!(result, Err(Error::Conflict { refused, .. }) if refused.contains("source"));
-    assert!(come(Kind::Counter, "y").is_ok());
-    assert!(conflict(come(Kind::Counter, "x")) && conflict(come(Kind::Gauge, "z")));
-    let bad = newcomer("a b", Kind::Gauge, "x", Place::Scalar(0));
-    assert!(exchange(&registry, &page, Vec::new(), vec![bad]).remove(0).is_err());
+    let series = [
+        ("a_total", Kind::FloatCounter, "y", 5.0),
+        ("a_total", Kind::FloatCounter, "y", 6.0),
+        ("a_total", Kind::FloatCounter, "x", 5.0),
+        ("a_total", Kind::Gauge, "z", 5.0),
+        ("a b", Kind::Gauge, "x", 5.0),
+    ];
+    let mut table = Table::new(&registry, Origin::Scraped);
+    let expected = [Cause::Duplicate, Cause::Conflict, Cause::Conflict, Cause::Invalid];
+    assert_eq!(set(&mut table, &series), expected);
     assert_eq!(engine.refresh().counter("a_total"), Ok(6));
 }
 
-/// The engine's counters are whole numbers, so one with a fraction makes gauges of all series of its name.
 #[test]
-fn counters_that_have_fractions_are_gauges() {
-    let (registry, engine, page) = stand();
-    page.set(Values { scalars: vec![5.0, 0.25], histograms: Vec::new() });
-    let come = |kind, label, at| {
-        let come = vec![newcomer("cost_total", kind, label, Place::Scalar(at))];
-        exchange(&registry, &page, Vec::new(), come).remove(0).unwrap()
+fn a_float_counter_joins_an_integer_counter_while_its_value_fits() {
+    let (registry, engine) = stand();
+    registry.counter("a_total", "Mine.").unwrap().add(1);
+    let mut table = Table::new(&registry, Origin::Scraped);
+    for (value, total) in [(3.0, 4), (3.5, 1), (4.0, 5), (f64::NAN, 1), (-1.0, 1), (1e20, 1)] {
+        let refused = set(&mut table, &[("a_total", Kind::FloatCounter, "y", value)]);
+        assert_eq!(
+            (engine.refresh().counter("a_total"), refused.len()),
+            (Ok(total), usize::from(total == 1))
+        );
+    }
+}
+
+#[test]
+fn a_counter_is_one_series_until_it_falls() {
+    let (registry, engine) = stand();
+    let mut collected = Collected::new(&registry);
+    let identities = [3.0, 3.5, 2e10 + 0.5, f64::NAN, 1e30, f64::NAN, 1.0].map(|value| {
+        collected.update(&[family("n_total", [("a", CollectedValue::Counter(value))])]);
+        let now = engine.refresh();
+        let (kind, series) = layout_of(&now, "n_total");
+        assert_eq!(kind, Kind::FloatCounter);
+        assert_eq!(now.float_counter("n_total").unwrap().to_string(), value.to_string());
+        series.identity()
+    });
+    assert_eq!(
+        identities.map(|it| it == identities[0]),
+        [true, true, true, true, true, true, false]
+    );
+}
+
+#[test]
+fn a_histogram_keeps_its_buckets_and_has_no_detail() {
+    let (registry, engine) = stand();
+    let mut collected = Collected::new(&registry);
+    let identities = [(-0.5, 2), (-0.5, 3), (-0.5, 1), (0.5, 1)].map(|(bound, count)| {
+        assert!(collected.update(&[family("score", [("a", histogram(bound, count))])]).is_empty());
+        let now = engine.refresh();
+        let found = now.histogram("score").unwrap();
+        let explicit = found.explicit().unwrap();
+        assert_eq!((explicit.bounds(), explicit.cumulative()), (&[bound][..], &[count][..]));
+        assert_eq!((explicit.sum(), found.max()), (-(count as f64), None));
+        layout_of(&now, "score").1.identity()
+    });
+    assert_eq!([1, 2, 3].map(|at| identities[at] == identities[at - 1]), [true, false, false]);
+}
+
+#[test]
+fn histograms_with_different_bounds_keep_their_own() {
+    for is_one_table in [true, false] {
+        let (registry, engine) = stand();
+        let (mut first, mut second) = (Collected::new(&registry), Collected::new(&registry));
+        first.update(&[family("size", [("a", histogram(1.0, 2))])]);
+        engine.refresh();
+        for _ in 0..2 {
+            let (a, b) = (("a", histogram(1.0, 2)), ("b", histogram(5.0, 3)));
+            if is_one_table {
+                assert!(first.update(&[family("size", [a, b])]).is_empty());
+            } else {
+                assert!(second.update(&[family("size", [b])]).is_empty());
+                assert!(first.update(&[family("size", [a])]).is_empty());
+            }
+            let now = engine.refresh();
+            let buckets = now.select("size_bucket", &[]).map(|it| {
+                it.labels.iter().map(|label| label.1.clone()).collect::<Vec<_>>().join(" ")
+            });
+            let mut buckets: Vec<_> = buckets.collect();
+            buckets.sort();
+            assert_eq!(buckets, ["+Inf a", "+Inf b", "1.0 a", "5.0 b"]);
+            assert_eq!((now.counter("size_count"), now.gauge("size_sum")), (Ok(5), Ok(-5.0)));
+            assert!(!layout_of(&now, "size_count").1.starts_at_zero(), "it was counted before");
+        }
+    }
+}
+
+#[test]
+fn the_sum_of_a_summary_starts_and_resumes_with_its_count() {
+    let (registry, engine) = stand();
+    let publisher = Publisher::new(&registry);
+    let publish = |sum, count| {
+        publisher.publish(&summary(sum, count));
+        layout_of(&engine.refresh(), "wait_sum").1
     };
-    let whole = come(Kind::Counter, "a", 0);
-    assert_eq!(engine.refresh().counter("cost_total"), Ok(5));
-    let fraction = come(Kind::Gauge, "b", 1);
-    let later = come(Kind::Counter, "c", 0);
-    assert_eq!(engine.refresh().gauge("cost_total"), Ok(10.25));
-    exchange(&registry, &page, vec![whole, fraction, later], Vec::new());
-    registry.counter("cost_total", "The name is free again.").unwrap();
+    let first = publish(9.0, 2);
+    assert!(first.is_summary_sum() && first.starts_at_zero());
+    let now = engine.refresh();
+    let kinds = ["wait", "wait_sum", "wait_count"].map(|name| layout_of(&now, name).0);
+    assert_eq!(kinds, [Kind::Summary, Kind::Gauge, Kind::Counter]);
+    assert!(!layout_of(&now, "wait").1.is_summary_sum());
+    assert_eq!(publish(4.0, 3).identity(), first.identity(), "a negative value");
+    assert_ne!(publish(20.0, 1).identity(), first.identity(), "a reset");
+    publisher.interrupt();
+    let resumed = publish(21.0, 2);
+    let definition = now.select("wait_sum", &[]).next().unwrap().definition;
+    assert_eq!(resumed.baseline_count(definition), Some(20f64.to_bits()));
+    assert!(!resumed.starts_at_zero());
+}
+
+#[test]
+fn only_duplicates_of_process_metrics_do_not_degrade_monitoring() {
+    for (name, help, is_degraded) in
+        [("process_open_fds", "Files.", false), ("jobs", "As in \"process_jobs\".", true)]
+    {
+        let (registry, engine) = stand();
+        registry.counter(name, "Mine.").unwrap();
+        let publisher = Publisher::new(&registry);
+        let family = family(name, [("a", CollectedValue::Gauge(1.0))]);
+        publisher.publish(&[CollectedFamily { help: help.to_owned(), ..family }]);
+        assert_eq!(engine.handle().degradations().len(), usize::from(is_degraded), "{name}");
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_child_can_publish_although_another_thread_did_during_the_fork() {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use test_support::forked::{End, in_child};
+    test_support::own_process(|| {
+        let registry = Registry::new();
+        let (publisher, is_done) = (Publisher::new(&registry), AtomicBool::new(false));
+        let gauges = |value| {
+            let gauge = |n| family(&format!("level_{n}"), [("a", CollectedValue::Gauge(value))]);
+            (0..200).map(gauge).collect::<Vec<_>>()
+        };
+        let ends: Vec<_> = std::thread::scope(|scope| {
+            scope.spawn(|| {
+                let gauges = gauges(1.0);
+                while !is_done.load(Ordering::Relaxed) {
+                    publisher.publish(&gauges);
+                    // Lets the fork have the lock.
+                    std::thread::sleep(std::time::Duration::from_micros(50));
+                }
+            });
+            let child = || {
+                publisher.publish(&gauges(2.0));
+                assert_eq!(by_hand(&registry).refresh().gauge("level_7"), Ok(2.0));
+            };
+            let ends = (0..10).map(|_| in_child(child)).collect();
+            is_done.store(true, Ordering::Relaxed);
+            ends
+        });
+        assert!(ends.iter().all(|end| *end == End::Well), "{ends:?}");
+    });
 }

@@ -8,7 +8,7 @@
 
 use crate::REJECTED_FAMILY;
 use std::collections::HashSet;
-use tachometer_engine::columns::{Layout, reported_kind};
+use tachometer_engine::columns::Layout;
 use tachometer_engine::{Definition, Kind};
 
 /// The name and type of a family on the page.
@@ -33,7 +33,7 @@ impl Shown {
     fn natural(definition: &Definition) -> Shown {
         let name = definition.name.as_str();
         let without = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
-        let (name, kind) = match reported_kind(definition) {
+        let (name, kind) = match definition.kind {
             Kind::Counter => match without("_total") {
                 Some(stem) => (stem, "counter"),
                 None => (name, "unknown"),
@@ -79,7 +79,7 @@ pub(super) fn shown(layout: &Layout) -> Vec<Shown> {
     // May be written behind all others.
     Shown { name: REJECTED_FAMILY.to_owned(), kind: "counter" }.claim(&mut taken);
     // Types that would lose most by another name choose first.
-    let rank = |definition: &Definition| match reported_kind(definition) {
+    let rank = |definition: &Definition| match definition.kind {
         Kind::Histogram => 0,
         Kind::Gauge | Kind::UpDownCounter | Kind::Info | Kind::StateSet => 1,
         // By its own name already; the others have theirs left when they become `unknown`.

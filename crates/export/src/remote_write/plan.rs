@@ -8,9 +8,7 @@ use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::columns::{
-    FamilyLayout, Identity, Layout, SeriesLayout, is_scraped_counter,
-};
+use tachometer_engine::columns::{FamilyLayout, Identity, Layout, SeriesLayout};
 use tachometer_engine::{Kind, Unit};
 
 /// The series to send for one layout, and the ends of those that are gone.
@@ -287,7 +285,7 @@ impl<'a> Building<'a> {
         // The numbers of the types in both versions.
         let (kind, begins) = match definition.kind {
             Kind::Counter => (1, true),
-            Kind::Gauge if is_scraped_counter(definition) => (1, false),
+            Kind::FloatCounter => (1, true),
             Kind::UpDownCounter | Kind::Gauge => (2, false),
             Kind::Histogram => (3, true),
             Kind::Info => (6, false),

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use tachometer_engine::Kind;
 use tachometer_engine::adapter::{add_collector_of, attached};
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::external::{Newcomer, Page, Place, Placed, Values, exchange};
+use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
 
 /// Above this number of callbacks, an instrument drops those whose observations were all replaced by newer callbacks.
 const KEPT_CALLBACKS: usize = 64;
@@ -33,7 +33,7 @@ pub(super) struct Observed {
     warned: Once,
     callbacks: Mutex<Callbacks>,
     seen: Mutex<Seen>,
-    shown: Mutex<Shown>,
+    table: Mutex<Table>,
 }
 
 #[derive(Default)]
@@ -51,14 +51,6 @@ struct Seen {
     values: HashMap<Labels, (f64, usize)>,
     /// By callback: how many of its values are in `values`; `None` if it observed nothing.
     current: Vec<Option<usize>>,
-}
-
-/// The series of the last snapshot: where their values are, and what keeps them.
-#[derive(Default)]
-struct Shown {
-    page: Arc<Page>,
-    series: HashMap<Labels, (usize, Placed)>,
-    free: Vec<usize>,
 }
 
 impl Observed {
@@ -79,7 +71,7 @@ impl Observed {
             warned: Once::new(),
             callbacks: Mutex::default(),
             seen: Mutex::default(),
-            shown: Mutex::default(),
+            table: Mutex::new(Table::new(&registry, Origin::Observed)),
         });
         for callback in callbacks {
             observed.add(Box::new(move |observed, position| {
@@ -114,7 +106,7 @@ impl Observed {
         let Seen { values, current } = std::mem::take(&mut *lock(&self.seen));
         self.drop_replaced(&mut callbacks, &current);
         lock(&self.callbacks).active = callbacks;
-        self.show(values.into_iter().map(|(labels, (value, _))| (labels, value)).collect());
+        self.publish(&values);
         if let Some(panic) = panic {
             resume_unwind(panic);
         }
@@ -141,52 +133,19 @@ impl Observed {
         }
     }
 
-    fn show(&self, seen: HashMap<Labels, f64>) {
-        let Shown { page, series, free } = &mut *lock(&self.shown);
-        let mut values = Values::clone(&page.values());
-        let ended = series.extract_if(|labels, (at, placed)| {
-            let then = &mut values.scalars[*at];
-            let now = seen.get(labels).filter(|_| !placed.is_evicted());
-            // A counter that falls was reset where it is counted.
-            let now = now.filter(|now| self.kind != Kind::Counter || **now >= *then);
-            *then = *now.unwrap_or(then);
-            now.is_none()
-        });
-        let (freed, gone): (Vec<_>, Vec<_>) = ended.map(|(_, one)| one).unzip();
-        let (mut keys, mut come) = (Vec::new(), Vec::new());
-        for (labels, value) in seen.into_iter().filter(|(labels, _)| !series.contains_key(labels)) {
-            let Some(definition) = self.names.definition(self.kind, &self.name) else {
-                self.names.refused.conflict.inc();
-                continue;
-            };
-            let at = free.pop().unwrap_or(values.scalars.len());
-            values.scalars.resize(values.scalars.len().max(at + 1), value);
-            values.scalars[at] = value;
-            come.push(Newcomer {
-                definition,
-                labels: labels.clone(),
-                place: Place::Scalar(at),
-                baseline: None,
-            });
-            keys.push((labels, at));
-        }
-        page.set(values);
-        let registry = self.names.registry.upgrade();
-        if let Some(registry) = registry.filter(|_| !(gone.is_empty() && come.is_empty())) {
-            for ((labels, at), placed) in
-                keys.into_iter().zip(exchange(&registry, page, gone, come))
-            {
-                match placed {
-                    Ok(placed) => drop(series.insert(labels, (at, placed))),
-                    Err(_) => {
-                        self.names.refused.conflict.inc();
-                        free.push(at);
-                    }
-                }
+    fn publish(&self, seen: &HashMap<Labels, (f64, usize)>) {
+        // An instrument takes its name with its first series.
+        let definition = (!seen.is_empty()).then(|| self.names.definition(self.kind, &self.name));
+        let definition = definition.flatten();
+        let refusals = lock(&self.table).update(|update| {
+            let Some(definition) = &definition else { return };
+            for (labels, (value, _)) in seen {
+                let (key, value) = (SeriesKey::new("", labels), ExternalValue::Number(*value));
+                update.set(key, self.kind, value, || (definition.clone(), labels.clone()));
             }
-        }
-        // Only now: a snapshot in between would have had their new values for the old series.
-        free.extend(freed);
+        });
+        let refused = if definition.is_some() { refusals.len() } else { seen.len() };
+        self.names.refused.conflict.add(refused as u64);
     }
 }
 

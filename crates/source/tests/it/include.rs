@@ -111,13 +111,13 @@ fn prometheus_client_keeps_its_types_and_buckets() {
     }
     let now = engine.refresh();
     assert_eq!(now.counter("node_votes_total"), Ok(4));
-    // Values that arrive one per snapshot keep their position within their bucket.
-    let median = now.histogram("node_round_seconds").unwrap().quantile(0.5).unwrap();
-    assert!(median.abs_diff(750_000_000) < 6_000_000, "{median}");
+    let rounds = now.histogram("node_round_seconds").unwrap();
+    assert_eq!(rounds.explicit().unwrap().cumulative(), [1, 1, 2, 3]);
+    assert_eq!((rounds.min(), rounds.max()), (None, None), "only the buckets are known");
 }
 
 #[test]
-fn what_engine_histograms_cannot_hold_keeps_its_series() {
+fn negative_and_large_values_keep_their_types() {
     let (engine, text) = including(&Registry::new());
     *text.lock().unwrap() = Some(
         "# TYPE score histogram\nscore_bucket{le=\"-10\"} 1\nscore_bucket{le=\"+Inf\"} 3\nscore_sum -7.5\nscore_count 3\n\
@@ -125,10 +125,11 @@ fn what_engine_histograms_cannot_hold_keeps_its_series() {
          # TYPE wait summary\nwait{quantile=\"0.5\"} 4\nwait_sum 9\nwait_count 2\n",
     );
     let now = engine.refresh();
-    assert_eq!(now.counter_with("score_bucket", &[("le", "-10.0")]), Ok(1));
-    assert_eq!(now.counter_with("score_bucket", &[("le", "+Inf")]), Ok(3));
-    assert_eq!((now.gauge("score_sum"), now.counter("score_count")), (Ok(-7.5), Ok(3)));
-    assert_eq!(now.gauge("stake"), Ok(20_000_000_000.5));
+    let score = now.histogram("score").unwrap();
+    let score = score.explicit().unwrap();
+    assert_eq!((score.bounds(), score.cumulative()), (&[-10.0][..], &[1][..]));
+    assert_eq!((score.sum(), score.count()), (-7.5, 3));
+    assert_eq!(now.float_counter("stake"), Ok(20_000_000_000.5));
     let summary = "# TYPE wait summary\nwait{quantile=\"0.5\"} 4\nwait_sum 9\nwait_count 2\n";
     assert!(page_of(&engine).ends_with(summary), "{}", page_of(&engine));
 }

@@ -257,8 +257,8 @@ fn deltas_continue_across_a_counters_first_fraction() {
     let ((_, whole), (sent, fraction)) = (snapshot(3.0), snapshot(4.5));
     assert!(sent.contains(":1.5|c"), "{sent}");
     let definition = fraction.select("n_total", &[]).next().unwrap().definition;
-    assert_eq!((definition.kind, definition.unit), (Kind::Counter, Unit::Billionths));
-    assert_eq!(fraction.since(&whole).counter("n_total"), Ok(1_500_000_000));
+    assert_eq!((definition.kind, definition.unit), (Kind::FloatCounter, Unit::None));
+    assert_eq!(fraction.since(&whole).float_counter("n_total"), Ok(1.5));
     assert_near(at(&history, 2.0, "irate(n_total[1m])"), 1.5);
 }
 

@@ -5,7 +5,7 @@ use super::map::LabelMap;
 use super::removed::Removed;
 use super::sums::{BucketSums, FloatSum};
 use crate::Stamp;
-use crate::collected::CollectedValue;
+use crate::external::CollectedValue;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::tell::{Level, tell};
 use std::sync::{Arc, Once, OnceLock, Weak};

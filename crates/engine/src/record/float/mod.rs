@@ -6,7 +6,6 @@
 pub(crate) mod bounds;
 pub(crate) mod handles;
 pub(crate) mod map;
-pub(crate) mod publish;
 mod register;
 mod removed;
 pub(crate) mod sums;

@@ -3,10 +3,10 @@
 use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatFamily, FloatHistogram, FloatMetric, Series};
 use super::map::LabelMap;
-use super::publish::Publisher;
 use super::removed::{Removed, Shown};
 use crate::adapter::{add_collector_of, attached, configured_family_limit};
-use crate::collected::{CollectedFamily, LabelPairs};
+use crate::external::Publisher;
+use crate::external::{CollectedFamily, LabelPairs};
 use crate::limits::MAX_BUCKETS;
 use crate::registry::checked_labels;
 use crate::{Buckets, Definition, Error, Kind, MetricBuilder};

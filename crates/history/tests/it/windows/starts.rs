@@ -1,11 +1,10 @@
 //! The first increments of a series count for `rate` and `increase` if the series is known to have started at zero.
 
-use std::sync::Arc;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Clock as _, Counter, Engine, Histogram, History, ManualClock, Registry};
 use tachometer_engine::external::{
-    Collected, CollectedFamily, CollectedValue, Newcomer, Page, Place, Values, exchange,
+    Collected, CollectedFamily, CollectedValue, ExternalValue, Origin, SeriesKey, Table,
 };
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use test_support::by_hand_with;
@@ -279,8 +278,6 @@ fn a_scraped_counter_shows_no_spike() {
     let host = Host::new();
     let history = host.history();
     host.run(5);
-    let page = Arc::<Page>::default();
-    page.set(Values { scalars: vec![1e6], histograms: Vec::new() });
     let definition = Definition {
         name: "requests_total".to_owned(),
         help: "Requests.".to_owned(),
@@ -289,9 +286,9 @@ fn a_scraped_counter_shows_no_spike() {
         precision: Precision::Two,
         buckets: Buckets::Auto,
     };
-    let scraped =
-        Newcomer { definition, labels: Vec::new(), place: Place::Scalar(0), baseline: None };
-    let _placed = exchange(&host.registry, &page, Vec::new(), vec![scraped]).remove(0).unwrap();
+    let mut table = Table::new(&host.registry, Origin::Scraped);
+    let (key, value) = (SeriesKey::new(&definition.name, &[]), ExternalValue::Number(1e6));
+    table.update(|update| update.set(key, definition.kind, value, || (definition.clone(), vec![])));
     host.run(5);
     assert_eq!(host.ask(&history, "requests_total"), Some(1e6));
     assert_eq!(host.ask(&history, "increase(requests_total[1m])"), Some(0.0));

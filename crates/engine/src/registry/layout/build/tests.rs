@@ -1,6 +1,5 @@
 use super::*;
-use crate::external::exchange;
-use crate::registry::outside::{Newcomer, Place};
+use crate::external::{ExternalValue, Origin, SeriesKey, Table};
 use crate::registry::scan::CHUNK;
 use crate::{Kind, Registry, Unit};
 
@@ -46,13 +45,13 @@ fn series_can_be_added_after_each_chunk_and_appear_together_in_the_next_layout()
 #[test]
 fn a_family_that_is_replaced_during_a_build_is_left_out() {
     let registry = Registry::new();
-    let newcomer = |n| Newcomer {
-        definition: counter("a_total"),
-        labels: id(n),
-        place: Place::Scalar(n),
-        baseline: None,
-    };
-    exchange(&registry, &Arc::default(), Vec::new(), (0..SERIES).map(newcomer).collect());
+    let mut table = Table::new(&registry, Origin::Scraped);
+    table.update(|update| {
+        for labels in (0..SERIES).map(id) {
+            let (key, value) = (SeriesKey::new("a_total", &labels), ExternalValue::Number(0.0));
+            update.set(key, Kind::Counter, value, || (counter("a_total"), labels.clone()));
+        }
+    });
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
     assert!(reader.step() && reader.step());
     assert_eq!(reader.families[0].1.len(), CHUNK);

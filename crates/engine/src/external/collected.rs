@@ -1,0 +1,193 @@
+//! Publishes metrics that are recorded elsewhere in this process, such as in another library's registry, with their types and buckets.
+
+use super::{ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update};
+use crate::limits::MAX_HELP_BYTES;
+use crate::registry::definition::explicit_definition;
+use crate::snapshot::histogram::HistogramExt as _;
+use crate::{Buckets, Definition, HistogramSnapshot, Kind, Registry, Unit};
+use std::sync::Arc;
+
+/// The current values of one metric.
+#[derive(Clone, Debug)]
+pub struct CollectedFamily {
+    /// The name of its samples; for a histogram or summary, without their suffixes.
+    pub name: String,
+    /// Its description.
+    pub help: String,
+    /// All of one type.
+    pub series: Vec<(LabelPairs, CollectedValue)>,
+}
+
+/// The current value of one series.
+#[derive(Clone, Debug)]
+pub enum CollectedValue {
+    /// A total, which may have a fraction.
+    Counter(f64),
+    /// Any number.
+    Gauge(f64),
+    /// Counts at explicit bounds.
+    Histogram {
+        /// Ascending upper bounds with cumulative counts, without `+Inf`.
+        buckets: Vec<(f64, u64)>,
+        /// The sum of all values.
+        sum: f64,
+        /// The number of values.
+        count: u64,
+    },
+    /// Quantiles that were computed elsewhere.
+    Summary {
+        /// Quantiles with their values.
+        quantiles: Vec<(f64, f64)>,
+        /// The sum of all values.
+        sum: f64,
+        /// The number of values.
+        count: u64,
+    },
+}
+
+/// A [`Table`] that is filled from whole metric families. Its series are removed when it is dropped.
+#[derive(Debug)]
+pub struct Collected {
+    pub(super) table: Table,
+    /// Whether a summary whose name ends in `sum` or `count` has that sample under its own name, as in
+    /// `metrics-exporter-prometheus`.
+    pub(crate) omits_repeated_suffixes: bool,
+}
+
+impl Collected {
+    /// Creates an empty set in `registry`, which it does not keep alive.
+    pub fn new(registry: &Registry) -> Collected {
+        Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
+    }
+
+    /// Replaces all series by those of `families`, and returns those that were left out. A series that is removed or reset stays
+    /// until a snapshot has its last value.
+    ///
+    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A [`Sweep`](crate::adapter::Sweep) must
+    /// not call it.
+    pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
+        let omits = self.omits_repeated_suffixes;
+        self.table.update(|update| families.iter().for_each(|family| family.set(update, omits)))
+    }
+
+    /// Removes all series at once.
+    pub(crate) fn discard(&mut self) {
+        self.table.discard();
+    }
+
+    /// Ends all series. The next snapshot is the last to show them.
+    pub(crate) fn end(&mut self) {
+        self.table.end();
+    }
+}
+
+impl CollectedFamily {
+    fn set(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
+        let histogram = if update.is_split(&self.name) { None } else { self.histogram() };
+        for (labels, value) in &self.series {
+            let whole = SeriesKey::new(&self.name, labels);
+            let mut set = |suffix, quantile: Option<f64>, kind, value| {
+                update.set(SeriesKey { suffix, bound: quantile, ..whole }, kind, value, || {
+                    let quantile = quantile.map(|q| ("quantile".to_owned(), q.to_string()));
+                    (
+                        self.definition(suffix, kind),
+                        labels.iter().cloned().chain(quantile).collect(),
+                    )
+                });
+            };
+            match *value {
+                CollectedValue::Counter(value) => {
+                    set("", None, Kind::FloatCounter, ExternalValue::Number(value));
+                }
+                CollectedValue::Gauge(value) => {
+                    set("", None, Kind::Gauge, ExternalValue::Number(value));
+                }
+                CollectedValue::Summary { ref quantiles, sum, count } => {
+                    for &(q, value) in quantiles {
+                        set("", Some(q), Kind::Summary, ExternalValue::Number(value));
+                    }
+                    let count = count as f64;
+                    for (suffix, kind, value) in [
+                        ("_sum", Kind::Gauge, ExternalValue::SummarySum { sum, count }),
+                        ("_count", Kind::Counter, ExternalValue::Number(count)),
+                    ] {
+                        if omits_repeated_suffixes && self.name.ends_with(&suffix[1..]) {
+                            set("", None, Kind::Summary, value);
+                        } else {
+                            set(suffix, None, kind, value);
+                        }
+                    }
+                }
+                CollectedValue::Histogram { ref buckets, sum, count } => {
+                    let Some(definition) = &histogram else {
+                        let describe = || (self.definition("", Kind::Gauge), labels.clone());
+                        update.set_parts(whole, buckets.iter().copied(), sum, count, &describe);
+                        continue;
+                    };
+                    let counts = buckets.iter().map(|bucket| bucket.1).collect();
+                    let value = HistogramSnapshot::from_explicit(definition, counts, count, sum);
+                    let value = ExternalValue::Histogram(&Arc::new(value));
+                    update.set(whole, definition.kind, value, || {
+                        (definition.clone(), labels.clone())
+                    });
+                }
+            }
+        }
+    }
+
+    /// The definition of a float histogram that holds all series, if they have the same valid bounds and consistent counts.
+    fn histogram(&self) -> Option<Definition> {
+        let (_, CollectedValue::Histogram { buckets, .. }) = self.series.first()? else {
+            return None;
+        };
+        let bounds: Vec<f64> = buckets.iter().map(|bucket| bucket.0).collect();
+        Buckets::check_float_bounds(&bounds, &self.name).ok()?;
+        let fits = |(_, value): &(_, CollectedValue)| match value {
+            CollectedValue::Histogram { buckets, count, .. } => {
+                buckets.iter().map(|bucket| &bucket.0).eq(&bounds)
+                    && buckets.iter().map(|bucket| bucket.1).chain([*count]).is_sorted()
+            }
+            _ => false,
+        };
+        self.series.iter().all(fits).then(|| explicit_definition(&self.name, self.help(), &bounds))
+    }
+
+    fn definition(&self, suffix: &str, kind: Kind) -> Definition {
+        Definition::new(&format!("{}{suffix}", self.name), self.help(), kind, Unit::None)
+    }
+
+    /// The help text, cut to the limit.
+    fn help(&self) -> &str {
+        let fits = |end: &usize| self.help.is_char_boundary(*end);
+        &self.help[..(0..=self.help.len().min(MAX_HELP_BYTES)).rev().find(fits).unwrap_or(0)]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use test_support::loopback::wait_until;
+
+    fn counter(name: &str, value: f64) -> CollectedFamily {
+        let series = vec![(Vec::new(), CollectedValue::Counter(value))];
+        CollectedFamily { name: name.to_owned(), help: "Help.".to_owned(), series }
+    }
+
+    #[test]
+    fn updating_known_series_does_not_lock_the_registry() {
+        let registry = Registry::new();
+        let mut collected = Collected::new(&registry);
+        let mut update = |n: f64| {
+            let (buckets, count) = (vec![(1.0, n as u64)], n as u64);
+            let series = vec![(Vec::new(), CollectedValue::Histogram { buckets, sum: n, count })];
+            let histogram = CollectedFamily { series, ..counter("size", 0.0) };
+            collected.update(&[counter("whole", n), counter("part", n + 0.5), histogram])
+        };
+        assert!(update(1.0).is_empty() && update(2.0).is_empty());
+        std::thread::scope(|scope| {
+            let _locked = registry.inner.lock();
+            let updater = scope.spawn(|| assert!(update(3.0).is_empty()));
+            wait_until("the update has finished", || updater.is_finished());
+        });
+    }
+}

@@ -1,0 +1,20 @@
+//! Publishes values that were counted elsewhere, in another library or another process.
+//!
+//! A [`Table`] holds a set of external series, and works out from their values which have started,
+//! ended or were reset. [`Collected`] fills a table from whole metric families, and a [`Publisher`]
+//! lets threads share one.
+
+mod collected;
+mod publisher;
+mod table;
+mod update;
+
+pub use crate::page::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
+pub use crate::registry::outside::{Cause, Refusal, needs_scrape_times, request_scrape_times};
+pub use collected::{Collected, CollectedFamily, CollectedValue};
+pub use publisher::{Publisher, is_process_metric};
+pub use table::{Origin, Table};
+pub use update::{ExternalValue, SeriesKey, Update};
+
+/// A label set, in any order.
+pub type LabelPairs = Vec<(String, String)>;

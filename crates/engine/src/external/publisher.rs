@@ -1,0 +1,87 @@
+//! Puts values into a registry's snapshots, and reports those that it refuses.
+
+use super::{Cause, Collected, CollectedFamily, Refusal};
+use crate::Registry;
+use crate::degraded::{Condition, Part, registry_condition};
+use crate::tell::Level;
+use std::sync::{Arc, Mutex, PoisonError};
+use tachometer_kernel::locks;
+
+/// A [`Collected`] that threads can share, and that a forked child can go on using. It reports monitoring as degraded while the
+/// registry refuses any of its series.
+#[derive(Debug)]
+pub struct Publisher {
+    registry: crate::WeakRegistry,
+    /// Locked only under [`locks::external`], which `fork` waits for.
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    collected: Collected,
+    /// Created when a series is first refused. It only works in the fork generation that created it.
+    refused: Option<(u64, Arc<Condition>)>,
+}
+
+impl Publisher {
+    /// Creates one for `registry`, which it does not keep alive.
+    pub fn new(registry: &Registry) -> Publisher {
+        let state = Mutex::new(State { collected: Collected::new(registry), refused: None });
+        Publisher { registry: registry.downgrade(), state }
+    }
+
+    /// Calls `change` under the locks, unless the registry is gone. `change` must not log, because a logger may record metrics.
+    fn change<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
+        // Dropped after the locks: the last reference to a registry runs the application's destructors.
+        let registry = self.registry.upgrade()?;
+        let _no_fork = locks::external();
+        Some(change(&registry, &mut self.state.lock().unwrap_or_else(PoisonError::into_inner)))
+    }
+
+    /// Replaces all series by those of `families`.
+    pub fn publish(&self, families: &[CollectedFamily]) {
+        let outcome = self.change(|registry, State { collected, refused }| {
+            let mut refusals = collected.update(families);
+            refusals.retain(|refusal| !is_expected(refusal));
+            refused.take_if(|(generation, _)| *generation != locks::forks());
+            if !refusals.is_empty() && refused.is_none() {
+                let recovery = "series are no longer omitted from snapshots";
+                let condition = registry_condition(registry, Part::Engine, recovery);
+                *refused = Some((locks::forks(), Arc::new(condition)));
+            }
+            refused.as_ref().map(|(_, condition)| (condition.clone(), refusals))
+        });
+        let Some((condition, refusals)) = outcome.flatten() else { return };
+        let Some(Refusal { error, .. }) = refusals.first() else { return condition.clear() };
+        let what = match refusals.len() {
+            1 => format!("a series is omitted from snapshots: {error}"),
+            count => format!("{count} series are omitted from snapshots; the first: {error}"),
+        };
+        condition.raise(Level::Warn, what);
+    }
+
+    /// Removes all series because their values cannot be read. The counters and histograms of the next
+    /// [`publish`](Publisher::publish) resume them, so that their earlier values are not counted again.
+    pub fn interrupt(&self) {
+        self.change(|_, state| state.collected.table.interrupt(|_| ()));
+    }
+
+    /// Publishes the states that `read` returns, in order, and ends all series.
+    pub(crate) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
+        let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if self.registry.upgrade().is_some() {
+            read().into_iter().for_each(|family| _ = state.collected.update(&[family]));
+            state.collected.end();
+        }
+    }
+}
+
+fn is_expected(refusal: &Refusal) -> bool {
+    refusal.cause != Cause::Invalid && is_process_metric(&refusal.name)
+}
+
+/// Returns `true` if `name` is that of a standard metric of the process. Several libraries in one program may export these, and
+/// one copy is enough, so leaving out another does not degrade monitoring.
+pub fn is_process_metric(name: &str) -> bool {
+    name.starts_with("process_")
+}

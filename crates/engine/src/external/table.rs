@@ -1,0 +1,175 @@
+//! Keeps track of which external series exist, and where their values are on the page.
+
+use super::update::{SeriesKey, Update};
+use crate::page::{Baseline, Page, Values};
+use crate::registry::outside::{Cause, Place, Placed, Refusal};
+use crate::{Kind, Registry, WeakRegistry};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// A map by the bytes of a [`SeriesKey`].
+type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
+
+/// Where the values of a [`Table`] come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// This process has counted them from zero. A series that ends stays until a snapshot has its last value.
+    Collected,
+    /// A callback of this process reports totals that may be older than the series.
+    Observed,
+    /// Another process has reported them.
+    Scraped,
+}
+
+/// A set of external series whose values are replaced as a whole. They are removed when it is dropped.
+///
+/// A change to the set of series waits for a snapshot that is in progress, so a [`Sweep`](crate::adapter::Sweep) must not
+/// update or drop a table.
+#[derive(Debug)]
+pub struct Table {
+    registry: WeakRegistry,
+    pub(super) origin: Origin,
+    pub(super) page: Arc<Page>,
+    pub(super) series: ByKey<Entry>,
+    /// The series that [`Table::interrupt`] removed, until the next update.
+    pub(super) interrupted: ByKey<Interrupted>,
+    /// The float histograms that are published as `_bucket`, `_sum` and `_count` series, with the last turn that had them.
+    pub(super) split: HashMap<String, u64>,
+    pub(super) free_scalars: Vec<usize>,
+    pub(super) free_histograms: Vec<usize>,
+    /// The number of updates that have begun.
+    pub(super) turn: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) kind: Kind,
+    pub(super) place: Place,
+    /// `None` until the registry has accepted it.
+    pub(super) placed: Option<Placed>,
+    /// The last turn that gave it a value.
+    pub(super) turn: u64,
+    /// For a scalar that accumulates, the highest [total](super::ExternalValue::total) so far.
+    pub(super) total: Option<f64>,
+}
+
+/// The last state of a series that accumulates.
+#[derive(Debug)]
+pub(super) struct Interrupted {
+    pub(super) kind: Kind,
+    pub(super) total: Option<f64>,
+    pub(super) baseline: Baseline,
+}
+
+impl Entry {
+    /// Returns the state from which a later series can resume, or `None` if this one does not accumulate.
+    pub(super) fn interrupted(&self, values: &Values) -> Option<Interrupted> {
+        let baseline = match self.place {
+            Place::Scalar(at) => Baseline::Count(self.total.map(|_| values.scalars[at])?),
+            Place::Histogram(at) => Baseline::Histogram(values.histograms[at].histogram.clone()),
+        };
+        Some(Interrupted { kind: self.kind, total: self.total, baseline })
+    }
+}
+
+impl Table {
+    /// Creates an empty table in `registry`, which it does not keep alive.
+    pub fn new(registry: &Registry, origin: Origin) -> Table {
+        Table {
+            registry: registry.downgrade(),
+            origin,
+            page: Arc::new(Page::new(origin == Origin::Scraped)),
+            series: ByKey::default(),
+            interrupted: ByKey::default(),
+            split: HashMap::new(),
+            free_scalars: Vec::new(),
+            free_histograms: Vec::new(),
+            turn: 0,
+        }
+    }
+
+    /// Replaces all series by those that `fill` [sets](Update::set), and returns those that were left out. A snapshot has all of
+    /// the new values or none.
+    ///
+    /// All series of a float histogram have the same bounds. If those of one metric differ, in this table or between tables, it
+    /// is published as `_bucket`, `_sum` and `_count` series instead. `fill` is called again when that is first noticed.
+    pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
+        let mut refusals = self.apply(&fill);
+        if refusals.iter().any(|refusal| refusal.cause == Cause::Bounds) {
+            refusals = self.apply(&fill);
+        }
+        self.interrupted = ByKey::default();
+        self.split.retain(|_, turn| *turn == self.turn);
+        refusals
+    }
+
+    /// Removes all series except those that `fill` sets, because their values cannot be read. The counters and histograms of the
+    /// next update resume them, so that their earlier values are not counted again.
+    pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
+        let values = self.page.values();
+        let state =
+            |(key, entry): (&Box<[u8]>, &Entry)| Some((key.clone(), entry.interrupted(&values)?));
+        self.interrupted.extend(self.series.iter().filter_map(state));
+        self.apply(&fill);
+    }
+
+    /// Returns the number of series.
+    pub fn len(&self) -> usize {
+        self.series.len()
+    }
+
+    /// Returns `true` if there are no series.
+    pub fn is_empty(&self) -> bool {
+        self.series.is_empty()
+    }
+
+    /// Returns `true` if the last update has set this series, and the registry has accepted it.
+    pub fn contains(&self, key: SeriesKey<'_>) -> bool {
+        let mut bytes = Vec::new();
+        key.write(&mut bytes);
+        self.series.contains_key(&bytes[..])
+    }
+
+    fn apply(&mut self, fill: &dyn Fn(&mut Update<'_>)) -> Vec<Refusal> {
+        let mut update = Update::begin(self);
+        fill(&mut update);
+        update.finish()
+    }
+
+    pub(super) fn registry(&self) -> Option<Registry> {
+        self.registry.upgrade()
+    }
+
+    /// Ends all series. The next snapshot is the last to show them, and the table must not be updated again.
+    pub(super) fn end(&mut self) {
+        let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.placed).collect();
+        if let Some(registry) = self.registry() {
+            registry.end_foreign(&all);
+        }
+    }
+
+    /// Removes all series at once, even if no snapshot has had their values.
+    pub(super) fn discard(&mut self) {
+        let mut all = Vec::new();
+        for entry in std::mem::take(&mut self.series).into_values() {
+            self.free(entry.place);
+            all.extend(entry.placed);
+        }
+        if let Some(registry) = self.registry().filter(|_| !all.is_empty()) {
+            registry.replace_foreign(all, Vec::new(), || ());
+        }
+    }
+
+    pub(super) fn free(&mut self, place: Place) {
+        match place {
+            Place::Scalar(at) => self.free_scalars.push(at),
+            Place::Histogram(at) => self.free_histograms.push(at),
+        }
+    }
+}
+
+impl Drop for Table {
+    fn drop(&mut self) {
+        self.discard();
+    }
+}

@@ -1,0 +1,358 @@
+//! One update of a table: decides for each value whether it continues a series or starts one.
+
+use super::LabelPairs;
+use super::table::{Entry, Interrupted, Origin, Table};
+use crate::page::{Baseline, Values, Versioned};
+use crate::registry::definition::{canonical_bound, is_counter, is_histogram};
+use crate::registry::outside::{Cause, Foreign, NewSeries, Place, Placed, Refusal, Role};
+use crate::snapshot::histogram::HistogramExt as _;
+use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
+use std::sync::Arc;
+
+/// Identifies a series within its table, from one update to the next.
+#[derive(Clone, Copy, Debug)]
+pub struct SeriesKey<'a> {
+    /// The name of its metric.
+    pub name: &'a str,
+    /// What follows the name in a part of a histogram or summary, such as `_sum`.
+    pub suffix: &'static str,
+    /// Its labels, always in the same order.
+    pub labels: &'a [(String, String)],
+    /// The bound of a bucket, or the rank of a quantile.
+    pub bound: Option<f64>,
+}
+
+impl<'a> SeriesKey<'a> {
+    /// Returns the key of a series that is not part of a histogram or summary.
+    pub const fn new(name: &'a str, labels: &'a [(String, String)]) -> Self {
+        SeriesKey { name, suffix: "", labels, bound: None }
+    }
+
+    pub(super) fn write(&self, bytes: &mut Vec<u8>) {
+        // Neither separator occurs in UTF-8.
+        const TEXT: u8 = 0xff;
+        const NUMBER: u8 = 0xfe;
+        bytes.clear();
+        bytes.extend(self.name.as_bytes());
+        bytes.extend(self.suffix.as_bytes());
+        for text in self.labels.iter().flat_map(|(name, value)| [name, value]) {
+            bytes.push(TEXT);
+            bytes.extend(text.as_bytes());
+        }
+        if let Some(bound) = self.bound {
+            bytes.push(NUMBER);
+            bytes.extend(bound.to_bits().to_le_bytes());
+        }
+    }
+}
+
+/// The value of an external series. Numbers are in the exported unit.
+#[derive(Clone, Copy, Debug)]
+pub enum ExternalValue<'a> {
+    /// The value of a counter, a gauge or a quantile.
+    Number(f64),
+    /// The `_sum` of a summary. It can fall, so it is reset when the count is.
+    SummarySum {
+        /// The sum of all values.
+        sum: f64,
+        /// The number of values.
+        count: f64,
+    },
+    /// The value of [`SCRAPE_TIME`](super::SCRAPE_TIME).
+    ScrapeTime(f64),
+    /// The contents of a histogram.
+    Histogram(&'a Arc<HistogramSnapshot>),
+}
+
+impl ExternalValue<'_> {
+    /// For a scalar that accumulates, the number that falls only when the series is reset.
+    pub(super) fn total(self, kind: Kind) -> Option<f64> {
+        match self {
+            ExternalValue::Number(value) if is_counter(kind) => Some(value),
+            ExternalValue::SummarySum { count, .. } => Some(count),
+            _ => None,
+        }
+    }
+
+    fn number(self) -> Option<f64> {
+        match self {
+            ExternalValue::Number(value) | ExternalValue::ScrapeTime(value) => Some(value),
+            ExternalValue::SummarySum { sum, .. } => Some(sum),
+            ExternalValue::Histogram(_) => None,
+        }
+    }
+
+    fn role(self) -> Role {
+        match self {
+            ExternalValue::SummarySum { .. } => Role::SummarySum,
+            ExternalValue::ScrapeTime(_) => Role::ScrapeTime,
+            _ => Role::Plain,
+        }
+    }
+
+    /// Whether this value of a series of `kind` can have grown from `last`.
+    fn resumes(self, kind: Kind, last: &Interrupted) -> bool {
+        match (self, &last.baseline) {
+            _ if kind != last.kind => false,
+            (ExternalValue::Histogram(now), Baseline::Histogram(then)) => has_grown(now, then),
+            (_, Baseline::Count(then)) => {
+                then.is_finite() && continues(self.total(kind), last.total)
+            }
+            _ => false,
+        }
+    }
+}
+
+/// Returns the definition and the labels of a series, without the labels of the registry's scope.
+type Describe<'a> = &'a dyn Fn() -> (Definition, LabelPairs);
+
+/// An update of a [`Table`] that is in progress. The series that it does not set end.
+#[derive(Debug)]
+pub struct Update<'a> {
+    table: &'a mut Table,
+    values: Values,
+    /// The bytes of the current key.
+    key: Vec<u8>,
+    added: Vec<(Pending, NewSeries)>,
+    removed: Vec<Entry>,
+    refusals: Vec<Refusal>,
+}
+
+/// What the table needs to handle the registry's answer for a new series.
+#[derive(Debug)]
+struct Pending {
+    key: Box<[u8]>,
+    /// The [name](SeriesKey::name) of a float histogram.
+    histogram: Option<String>,
+}
+
+impl<'a> Update<'a> {
+    pub(super) fn begin(table: &'a mut Table) -> Self {
+        table.turn += 1;
+        let values = Values::clone(&table.page.values());
+        let (key, added, removed, refusals) = Default::default();
+        Update { table, values, key, added, removed, refusals }
+    }
+
+    /// Sets the value of a series. A counter or histogram that falls starts again as a new series.
+    ///
+    /// `describe` is only called for a new series. It returns a definition of this `kind`, and the series' labels without
+    /// those of the registry's scope. A metric that exists keeps its definition.
+    pub fn set(
+        &mut self,
+        key: SeriesKey<'_>,
+        kind: Kind,
+        value: ExternalValue<'_>,
+        describe: impl Fn() -> (Definition, LabelPairs),
+    ) {
+        if let ExternalValue::Histogram(histogram) = value
+            && let Some(explicit) = histogram.explicit()
+            && self.table.split.contains_key(key.name)
+        {
+            let counts = explicit.cumulative().iter().copied();
+            let buckets = explicit.bounds().iter().copied().zip(counts);
+            return self.set_parts(key, buckets, explicit.sum(), explicit.count(), &describe);
+        }
+        self.set_one(key, kind, value, &describe, self.table.origin == Origin::Collected);
+    }
+
+    /// Whether the histogram `name` is published in parts.
+    pub(super) fn is_split(&self, name: &str) -> bool {
+        self.table.split.contains_key(name)
+    }
+
+    /// Sets a histogram as `_bucket`, `_sum` and `_count` series. Its metric stays in that form for as long as it has series.
+    pub(super) fn set_parts(
+        &mut self,
+        whole: SeriesKey<'_>,
+        buckets: impl Iterator<Item = (f64, u64)>,
+        sum: f64,
+        count: u64,
+        describe: Describe<'_>,
+    ) {
+        self.table.split.insert(whole.name.to_owned(), self.table.turn);
+        let mut set = |suffix, bound: Option<f64>, kind, value| {
+            let describe = || {
+                let (Definition { name, help, .. }, mut labels) = describe();
+                labels.extend(bound.map(|bound| ("le".to_owned(), canonical_bound(bound))));
+                (Definition::new(&(name + suffix), &help, kind, Unit::None), labels)
+            };
+            // The whole histogram may have shown these values already, so they do not count as an increase.
+            let key = SeriesKey { suffix, bound, ..whole };
+            self.set_one(key, kind, ExternalValue::Number(value), &describe, false);
+        };
+        for (bound, below) in buckets.chain([(f64::INFINITY, count)]) {
+            set("_bucket", Some(bound), Kind::FloatCounter, below as f64);
+        }
+        set("_sum", None, Kind::Gauge, sum);
+        set("_count", None, Kind::FloatCounter, count as f64);
+    }
+
+    fn set_one(
+        &mut self,
+        key: SeriesKey<'_>,
+        kind: Kind,
+        value: ExternalValue<'_>,
+        describe: Describe<'_>,
+        is_counted_here: bool,
+    ) {
+        key.write(&mut self.key);
+        let Table { series, interrupted, turn, .. } = &mut *self.table;
+        if let Some(entry) = series.get_mut(&self.key[..]) {
+            if entry.turn == *turn {
+                return self.refusals.push(duplicate(describe().0));
+            }
+            if entry.advance(kind, value, &mut self.values) {
+                entry.turn = *turn;
+                return;
+            }
+            let was_shown = |placed: &Placed| placed.is_evicted() && placed.foreign().was_read();
+            if entry.placed.as_ref().is_some_and(was_shown) {
+                let last = entry.interrupted(&self.values);
+                interrupted.extend(last.map(|last| (self.key[..].into(), last)));
+            }
+        }
+        let last = interrupted.remove(&self.key[..]).filter(|last| value.resumes(kind, last));
+        let (total, turn) = (value.total(kind), *turn);
+        // A new place, because a snapshot may still read the last value of the series that this one replaces.
+        let place = self.store(value);
+        let entry = Entry { kind, place, placed: None, turn, total };
+        self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
+
+        let accumulates = total.is_some() || is_histogram(kind);
+        let mut foreign = Foreign::new(self.table.page.clone(), place, value.role());
+        foreign.starts_at_zero = is_counted_here && accumulates && last.is_none();
+        foreign.baseline = last.map(|last| last.baseline);
+        let (definition, labels) = describe();
+        let histogram = (kind == Kind::FloatHistogram).then(|| key.name.to_owned());
+        let pending = Pending { key: self.key[..].into(), histogram };
+        self.added.push((pending, NewSeries { definition, labels, foreign }));
+    }
+
+    /// Stores `value` in a free place.
+    fn store(&mut self, value: ExternalValue<'_>) -> Place {
+        fn store<T>(free: &mut Vec<usize>, all: &mut Vec<T>, value: T) -> usize {
+            let Some(at) = free.pop() else {
+                all.push(value);
+                return all.len() - 1;
+            };
+            all[at] = value;
+            at
+        }
+        let Table { free_scalars, free_histograms, .. } = &mut *self.table;
+        match value {
+            ExternalValue::Histogram(histogram) => {
+                let histogram = Versioned::new(histogram.clone());
+                Place::Histogram(store(free_histograms, &mut self.values.histograms, histogram))
+            }
+            ExternalValue::Number(number)
+            | ExternalValue::ScrapeTime(number)
+            | ExternalValue::SummarySum { sum: number, .. } => {
+                Place::Scalar(store(free_scalars, &mut self.values.scalars, number))
+            }
+        }
+    }
+
+    /// Publishes the values, and returns the series that were left out.
+    pub(super) fn finish(self) -> Vec<Refusal> {
+        let Update { table, values, added, mut removed, mut refusals, .. } = self;
+        let turn = table.turn;
+        removed.extend(table.series.extract_if(|_, it| it.turn != turn).map(|(_, entry)| entry));
+        let has_changed = !(removed.is_empty() && added.is_empty());
+        let Some(registry) = has_changed.then(|| table.registry()).flatten() else {
+            table.page.set(values);
+            removed.iter().for_each(|entry| table.free(entry.place));
+            return refusals;
+        };
+
+        let stays = |placed: &Placed| {
+            table.origin == Origin::Collected
+                && !placed.is_evicted()
+                && placed.foreign().freeze_if_unread()
+        };
+        let all = removed.iter_mut().filter_map(|entry| entry.placed.take());
+        let (ended, discarded): (Vec<_>, Vec<_>) = all.partition(stays);
+        if !ended.is_empty() {
+            registry.end_foreign(&ended);
+        }
+        let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
+        let results = registry.replace_foreign(discarded, added, || table.page.set(values));
+        for (Pending { key, histogram }, result) in pending.into_iter().zip(results) {
+            match result {
+                Ok(placed) => {
+                    table.series.entry(key).and_modify(|entry| entry.placed = Some(placed));
+                }
+                Err(refusal) => {
+                    let split = histogram.filter(|_| refusal.cause == Cause::Bounds);
+                    table.split.extend(split.map(|name| (name, turn)));
+                    removed.extend(table.series.remove(&key));
+                    refusals.push(refusal);
+                }
+            }
+        }
+        removed.iter().for_each(|entry| table.free(entry.place));
+        refusals
+    }
+}
+
+impl Entry {
+    /// Stores the next value of the series. Returns `false` without an effect if a new series must take its place.
+    fn advance(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
+        let is_live = |placed: &&Placed| kind == self.kind && !placed.is_evicted();
+        let Some(placed) = self.placed.as_ref().filter(is_live) else { return false };
+        match (self.place, value, value.number()) {
+            (Place::Histogram(at), ExternalValue::Histogram(now), _) => {
+                let then = &values.histograms[at].histogram;
+                if !has_grown(now, then) {
+                    return false;
+                }
+                if now != then {
+                    values.histograms[at] = Versioned::new(now.clone());
+                }
+            }
+            (Place::Scalar(at), _, Some(number)) => {
+                let total = value.total(kind);
+                if !continues(total, self.total) || !placed.definition().holds(number) {
+                    return false;
+                }
+                // A NaN must not hide a later reset.
+                self.total = total.zip(self.total).map(|(now, then)| now.max(then));
+                values.scalars[at] = number;
+            }
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// Whether a scalar with the [total](ExternalValue::total) `now` continues one that had `then`.
+fn continues(now: Option<f64>, then: Option<f64>) -> bool {
+    let has_fallen = now < then;
+    now.is_some() == then.is_some() && !has_fallen
+}
+
+/// Whether `now` can be the result of adding values to `then`.
+fn has_grown(now: &HistogramSnapshot, then: &HistogramSnapshot) -> bool {
+    let has_same_shape = (now.precision(), now.unit()) == (then.precision(), then.unit());
+    has_same_shape
+        && match (now.explicit(), then.explicit()) {
+            (Some(now), Some(then)) => now.bounds() == then.bounds() && no_bucket_fell(now, then),
+            (None, None) => {
+                now.count() >= then.count() && now.exported_bounds() == then.exported_bounds()
+            }
+            _ => false,
+        }
+}
+
+fn no_bucket_fell(now: &ExplicitBuckets, then: &ExplicitBuckets) -> bool {
+    let pairs = now.cumulative().iter().copied().zip(then.cumulative().iter().copied());
+    let gains = pairs.chain([(now.count(), then.count())]);
+    let gains = gains.map(|(now, then)| i128::from(now) - i128::from(then));
+    std::iter::once(0).chain(gains).is_sorted()
+}
+
+fn duplicate(definition: Definition) -> Refusal {
+    let existing = "a series with the same labels in the same input".to_owned();
+    let error = Error::Conflict { existing, refused: definition.to_string() };
+    Refusal { name: definition.name, cause: Cause::Duplicate, error }
+}

@@ -1,0 +1,213 @@
+//! Publishes the samples of a source as series of the engine, with the source's labels, `up` and the time of each poll.
+
+use super::flat::{Flat, flatten, valid_name};
+use super::{PollSettings, Samples};
+use std::time::Duration;
+use tachometer_engine::external::{
+    Cause, ExternalValue, LabelPairs, Origin, Refusal, SCRAPE_TIME, SCRAPE_TIME_SOURCE, SeriesKey,
+    Table, Update, needs_scrape_times,
+};
+use tachometer_engine::naming::canonical_bound;
+use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Registry, Unit};
+
+tachometer_engine::labels! {
+    /// Why a series was left out.
+    pub(super) enum DropReason("reason") {
+        /// The application or another source has the same series, or its name with another definition.
+        Conflict = "conflict",
+        /// Its name or a label breaks a rule or a limit.
+        Invalid = "invalid",
+        /// Its part of the page could not be parsed, while the rest could.
+        Malformed = "malformed",
+        /// The source reported it twice.
+        Twice = "twice",
+    }
+}
+
+/// How many series were left out, by reason, and what was wrong with the first.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LeftOut {
+    pub(super) counts: [(u64, Option<String>); DropReason::VALUES.len()],
+}
+
+impl LeftOut {
+    /// Counts series that were left out.
+    pub(super) fn add(
+        &mut self,
+        reason: DropReason,
+        series: u64,
+        example: impl FnOnce() -> String,
+    ) {
+        let (count, first) = &mut self.counts[reason as usize];
+        *count += series;
+        if series > 0 {
+            first.get_or_insert_with(example);
+        }
+    }
+}
+
+/// The label that names the source of a series.
+const SOURCE: &str = "source";
+/// The metric that says whether the last poll succeeded.
+const UP: SeriesKey<'static> = SeriesKey::new("up", &[]);
+/// The key of [`SCRAPE_TIME`]. A page cannot have a sample with this suffix.
+const TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
+
+/// The series of one source.
+#[derive(Debug)]
+pub(super) struct SourceSeries {
+    table: Table,
+    target: Target,
+    /// Whether the last update was given a value for `up`.
+    has_up: bool,
+}
+
+/// What is known about a source apart from its samples.
+#[derive(Debug)]
+struct Target {
+    registry: Registry,
+    name: String,
+    /// The labels that each of its series gets.
+    added: LabelPairs,
+    /// The time of the last poll, in milliseconds since the Unix epoch.
+    time_ms: Option<u64>,
+    /// Whether a history needs that time.
+    needs_time: bool,
+}
+
+impl SourceSeries {
+    pub(super) fn new(
+        registry: &Registry,
+        name: &str,
+        settings: &PollSettings,
+        distinct: bool,
+    ) -> SourceSeries {
+        let mut added = settings.labels.clone();
+        let known = added.iter().any(|(label, _)| label == SOURCE);
+        if settings.source_label.unwrap_or(!distinct) && !known {
+            added.push((SOURCE.to_owned(), name.to_owned()));
+        }
+        let (table, name) = (Table::new(registry, Origin::Scraped), name.to_owned());
+        let target =
+            Target { registry: registry.clone(), name, added, time_ms: None, needs_time: false };
+        SourceSeries { table, target, has_up: false }
+    }
+
+    /// Returns an empty set with the same labels, for an `up` that changes while these series do not.
+    pub(super) fn for_up(&self) -> SourceSeries {
+        let Target { registry, name, added, .. } = &self.target;
+        let settings = PollSettings { labels: added.clone(), ..PollSettings::new() };
+        SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, true)
+    }
+
+    /// The number of series that came from the source itself.
+    pub(super) fn len(&self) -> usize {
+        let own = [self.has_up && self.table.contains(UP), self.table.contains(TIME)];
+        self.table.len() - own.into_iter().map(usize::from).sum::<usize>()
+    }
+
+    /// Replaces all series by the `samples` of the poll that began at `time`, and by `up` if it is given.
+    pub(super) fn update(
+        &mut self,
+        time: Duration,
+        samples: &Samples,
+        up: Option<bool>,
+    ) -> LeftOut {
+        self.target.begin_poll(time);
+        self.has_up = up.is_some();
+        let refusals = self.table.update(|update| {
+            self.target.set_status(update, up);
+            flatten(samples, |flat| {
+                let describe = || (flat.definition(), self.target.labels(&flat));
+                update.set(flat.key(), flat.kind, flat.value, describe);
+            });
+        });
+        // Without its time, the history uses the times of snapshots.
+        let mut lacks_time = self.target.needs_time && !self.table.contains(TIME);
+        let mut left_out = LeftOut::default();
+        for Refusal { name, cause, error } in refusals {
+            if name == SCRAPE_TIME && std::mem::take(&mut lacks_time) {
+                continue;
+            }
+            let reason = match cause {
+                Cause::Conflict | Cause::Bounds => DropReason::Conflict,
+                Cause::Duplicate => DropReason::Twice,
+                Cause::Invalid => DropReason::Invalid,
+            };
+            left_out.add(reason, 1, || format!("{name}: {error}"));
+        }
+        left_out
+    }
+
+    /// Publishes the failure of the poll that began at `time`. The next successful one resumes the series.
+    pub(super) fn fail(&mut self, time: Duration, up: Option<bool>) {
+        self.target.begin_poll(time);
+        self.has_up = up.is_some();
+        self.table.interrupt(|update| self.target.set_status(update, up));
+    }
+
+    /// Removes all series. The next successful poll resumes them.
+    pub(super) fn interrupt(&mut self) {
+        self.table.interrupt(|_| ());
+    }
+
+    /// Removes all series for good.
+    pub(super) fn end(&mut self) {
+        self.table.update(|_| ());
+    }
+}
+
+impl Target {
+    fn begin_poll(&mut self, time: Duration) {
+        let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        // The history tells polls apart by their times. A larger step back is a change of the clock.
+        let is_taken = |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
+        self.time_ms = Some(self.time_ms.filter(is_taken).map_or(now, |last| last + 1));
+        self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
+    }
+
+    /// Sets the series that describe the poll.
+    fn set_status(&self, update: &mut Update<'_>, up: Option<bool>) {
+        let gauge = |name: &str, help: &str, unit| Definition {
+            name: name.to_owned(),
+            help: help.to_owned(),
+            kind: Kind::Gauge,
+            unit,
+            precision: Precision::Two,
+            buckets: Buckets::Auto,
+        };
+        if let Some(time_ms) = self.time_ms.filter(|_| self.needs_time) {
+            update.set(TIME, Kind::Gauge, ExternalValue::ScrapeTime(time_ms as f64 / 1e3), || {
+                let help =
+                    "When the source's last scrape started, in seconds since the Unix epoch.";
+                let source = (SCRAPE_TIME_SOURCE.to_owned(), self.name.clone());
+                (gauge(SCRAPE_TIME, help, Unit::Seconds), [&self.added[..], &[source]].concat())
+            });
+        }
+        if let Some(up) = up {
+            update.set(UP, Kind::Gauge, ExternalValue::Number(f64::from(up)), || {
+                let help = "Whether the last scrape of the target succeeded: 1 or 0.";
+                (gauge(UP.name, help, Unit::None), self.added.clone())
+            });
+        }
+    }
+
+    /// The labels of a series, as the engine has them.
+    fn labels(&self, flat: &Flat<'_>) -> LabelPairs {
+        let labels = flat.labels.iter();
+        let mut labels: Vec<_> =
+            labels.map(|(name, value)| (valid_name(name, false), value.clone())).collect();
+        labels.extend(flat.extra.map(|(name, bound)| (name.to_owned(), canonical_bound(bound))));
+        for (name, value) in &self.added {
+            let mut other = name.clone();
+            while labels.iter().any(|(label, _)| *label == other) {
+                other.insert_str(0, "exported_");
+            }
+            if let Some(own) = labels.iter_mut().find(|(label, _)| label == name) {
+                own.0 = other;
+            }
+            labels.push((name.clone(), value.clone()));
+        }
+        labels
+    }
+}
