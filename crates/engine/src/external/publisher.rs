@@ -65,15 +65,6 @@ impl Publisher {
     pub fn interrupt(&self) {
         self.change(|_, state| state.collected.table.interrupt(|_| ()));
     }
-
-    /// Publishes the states that `read` returns, in order, and ends all series.
-    pub(crate) fn end(&mut self, read: impl FnOnce() -> Vec<CollectedFamily>) {
-        let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
-        if self.registry.upgrade().is_some() {
-            read().into_iter().for_each(|family| _ = state.collected.update(&[family]));
-            state.collected.end();
-        }
-    }
 }
 
 fn is_expected(refusal: &Refusal) -> bool {
