@@ -37,9 +37,9 @@ fn one<'a>(family: &'a SampleFamily, sample: &'a Sample, each: &mut impl FnMut(F
         each(Flat { family, labels, suffix, extra, kind, value });
     };
     // What is in a gauge histogram may leave it again.
-    let counts = match family.kind {
-        SampleKind::GaugeHistogram => Kind::Gauge,
-        _ => Kind::FloatCounter,
+    let (counts, count_suffix, sum_suffix) = match family.kind {
+        SampleKind::GaugeHistogram => (Kind::Gauge, "_gcount", "_gsum"),
+        _ => (Kind::FloatCounter, "_count", "_sum"),
     };
     match &sample.value {
         SampleValue::Malformed(_) => {}
@@ -52,8 +52,8 @@ fn one<'a>(family: &'a SampleFamily, sample: &'a Sample, each: &mut impl FnMut(F
             for &(le, below) in buckets {
                 give("_bucket", Some(("le", le)), counts, Number(below));
             }
-            give("_count", None, counts, Number(*count));
-            sum.iter().for_each(|&sum| give("_sum", None, Kind::Gauge, Number(sum)));
+            give(count_suffix, None, counts, Number(*count));
+            sum.iter().for_each(|&sum| give(sum_suffix, None, Kind::Gauge, Number(sum)));
         }
         SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => {
             for &(le, below) in classic {

@@ -30,9 +30,9 @@ pub struct Samples {
 /// A metric with its series.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SampleFamily {
-    /// The name under which Prometheus stores the series. It includes the `_total` suffix of a
-    /// counter or the `_info` suffix of an info metric, if present. It excludes the `_bucket`,
-    /// `_count` and `_sum` suffixes of a histogram or summary.
+    /// The name of its samples, under which Prometheus stores the series. It includes the `_total`
+    /// suffix of a counter or the `_info` suffix of an info metric, if the samples have it. It
+    /// excludes the suffixes of a histogram or summary, such as `_bucket`, `_count` and `_sum`.
     pub name: String,
     /// The metric type, or [`SampleKind::Unknown`] if the input did not specify one.
     pub kind: SampleKind,

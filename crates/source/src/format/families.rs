@@ -25,6 +25,8 @@ pub(super) struct Families {
 #[derive(Debug, Default)]
 struct Draft {
     family: SampleFamily,
+    /// The samples whose name adds `_total` or `_info` to the family's, as in OpenMetrics.
+    suffixed: Vec<Sample>,
     /// Index of a histogram's or summary's series by its labels, without `le` and `quantile`.
     by_labels: HashMap<Labels, usize>,
     created: Vec<(Labels, f64)>,
@@ -66,8 +68,8 @@ impl Families {
     /// The samples that follow are of this type. Those of another type under the same name stay what they are.
     pub(super) fn kind(&mut self, name: &str, kind: SampleKind) {
         self.last = self.family(name);
-        let family = &self.all[self.last].family;
-        if !family.series.is_empty() && family.kind != kind {
+        let Draft { family, suffixed, .. } = &self.all[self.last];
+        if !(family.series.is_empty() && suffixed.is_empty()) && family.kind != kind {
             self.last = self.add(name);
         }
         self.all[self.last].family.kind = kind;
@@ -129,8 +131,7 @@ impl Families {
     }
 
     pub(super) fn finish(self) -> Samples {
-        let open_metrics = self.open_metrics;
-        let all = self.all.into_iter().map(|draft| draft.finish(open_metrics));
+        let all = self.all.into_iter().flat_map(Draft::finish).flatten();
         Samples { families: all.filter(|family| !family.series.is_empty()).collect() }
     }
 }
@@ -158,10 +159,10 @@ impl Draft {
         match (self.family.kind, suffix) {
             (Histogram | GaugeHistogram, "_bucket") if has("le") => self.pair("le", line)?,
             (Summary, "") if has("quantile") => self.pair("quantile", line)?,
-            (Histogram | GaugeHistogram | Summary, "_count") | (GaugeHistogram, "_gcount") => {
+            (Histogram | Summary, "_count") | (GaugeHistogram, "_gcount") => {
                 self.whole(line.labels, line.time_ms).set(true, line.value);
             }
-            (Histogram | GaugeHistogram | Summary, "_sum") | (GaugeHistogram, "_gsum") => {
+            (Histogram | Summary, "_sum") | (GaugeHistogram, "_gsum") => {
                 self.whole(line.labels, line.time_ms).set(false, line.value);
             }
             (Counter | Histogram | Summary, "_created") if open_metrics => {
@@ -173,11 +174,13 @@ impl Draft {
                         && matches!((kind, suffix), (Counter, "_total") | (Info, "_info")) =>
             {
                 let sample = Sample::new(line.labels, SampleValue::Number(line.value));
+                let series =
+                    if suffix.is_empty() { &mut self.family.series } else { &mut self.suffixed };
                 // Many families have one series, and the first push would make room for four.
-                if self.family.series.is_empty() {
-                    self.family.series.reserve_exact(1);
+                if series.is_empty() {
+                    series.reserve_exact(1);
                 }
-                self.family.series.push(Sample { time_ms: line.time_ms, ..sample });
+                series.push(Sample { time_ms: line.time_ms, ..sample });
             }
             _ => return Ok(Some(line)),
         }
@@ -221,13 +224,12 @@ impl Draft {
         &mut series[at].value
     }
 
-    fn finish(self, open_metrics: bool) -> SampleFamily {
-        let mut family = self.family;
-        if let Some(error) = self.malformed {
-            return SampleFamily {
-                kind: family.kind,
-                ..SampleFamily::malformed(&family.name, error)
-            };
+    /// Returns a family for each name that its samples have.
+    fn finish(self) -> [Option<SampleFamily>; 2] {
+        let Draft { mut family, mut suffixed, created, malformed, .. } = self;
+        if let Some(error) = malformed {
+            let malformed = SampleFamily::malformed(&family.name, error);
+            return [Some(SampleFamily { kind: family.kind, ..malformed }), None];
         }
         for sample in &mut family.series {
             match &mut sample.value {
@@ -238,22 +240,19 @@ impl Draft {
                 _ => {}
             }
         }
-        if !self.created.is_empty() {
-            let created: HashMap<_, _> = self.created.into_iter().collect();
-            for sample in &mut family.series {
+        if !created.is_empty() {
+            let created: HashMap<_, _> = created.into_iter().collect();
+            for sample in family.series.iter_mut().chain(&mut suffixed) {
                 sample.created = created.get(&sample.labels).copied();
             }
         }
-        // Under this name Prometheus keeps them.
-        let suffix = match family.kind {
-            SampleKind::Counter if open_metrics => "_total",
-            SampleKind::Info if open_metrics => "_info",
-            _ => "",
-        };
-        if !family.name.ends_with(suffix) {
-            family.name.push_str(suffix);
-        }
-        family
+        let suffixed = (!suffixed.is_empty()).then(|| {
+            let SampleFamily { name, kind, unit, help, .. } = &family;
+            let name = name.clone() + if *kind == SampleKind::Info { "_info" } else { "_total" };
+            let (unit, help) = (unit.clone(), help.clone());
+            SampleFamily { name, kind: *kind, unit, help, series: suffixed }
+        });
+        [Some(family), suffixed]
     }
 }
 

@@ -316,3 +316,25 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
     });
     assert!(warnings.is_none_or(|text| text.contains("bucket bounds")));
 }
+
+#[test]
+fn samples_keep_their_names() {
+    let page = "\
+        # TYPE jobs_total counter\njobs_total_total 1\n\
+        # TYPE bare counter\nbare 2\n\
+        # TYPE both counter\nboth_total 3\nboth 4\n\
+        # TYPE build_info info\nbuild_info_info{v=\"1\"} 1\n\
+        # TYPE about info\nabout{v=\"1\"} 1\n\
+        # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
+        # EOF\n";
+    let stand = Stand::new(false);
+    let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes()).unwrap();
+    *Target::new(&stand, "a", every(1)).0.lock().unwrap() = Some(samples);
+    stand.after(0);
+    let now = stand.engine.refresh();
+    let lines = page.lines().filter(|line| !line.starts_with('#'));
+    let mut names: Vec<_> = lines.map(|line| line.split([' ', '{']).next().unwrap()).collect();
+    names.sort_unstable();
+    assert_eq!(now.series().map(|it| it.definition.name.as_str()).collect::<Vec<_>>(), names);
+    assert_eq!(["both_total", "both"].map(|name| now.counter(name)), [Ok(3), Ok(4)]);
+}
