@@ -30,9 +30,9 @@ pub struct Samples {
 /// A metric with its series.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SampleFamily {
-    /// The name under which Prometheus stores the series. It includes the `_total` suffix of a
-    /// counter or the `_info` suffix of an info metric, if present. It excludes the `_bucket`,
-    /// `_count` and `_sum` suffixes of a histogram or summary.
+    /// The name of its samples, under which Prometheus stores the series. It includes the `_total`
+    /// suffix of a counter or the `_info` suffix of an info metric, if the samples have it. It
+    /// excludes the suffixes of a histogram or summary, such as `_bucket`, `_count` and `_sum`.
     pub name: String,
     /// The metric type, or [`SampleKind::Unknown`] if the input did not specify one.
     pub kind: SampleKind,
@@ -346,11 +346,11 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
                 Some(Sample { created, ..Sample::new(series.labels, value) })
             });
             let kind = match family.kind {
-                Kind::Counter => SampleKind::Counter,
-                Kind::UpDownCounter | Kind::Gauge => SampleKind::Gauge,
-                Kind::Histogram => SampleKind::Histogram,
+                Kind::Counter | Kind::FloatCounter => SampleKind::Counter,
+                Kind::Histogram | Kind::FloatHistogram => SampleKind::Histogram,
                 Kind::Info => SampleKind::Info,
-                _ => SampleKind::StateSet,
+                Kind::StateSet => SampleKind::StateSet,
+                _ => SampleKind::Gauge,
             };
             let unit = match family.unit {
                 Unit::None => "",

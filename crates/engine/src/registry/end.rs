@@ -12,7 +12,6 @@ use super::layout::ValueSource;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
-use crate::collected::is_summary;
 use crate::standalone::Borrowed;
 use crate::tell::{Level, tell};
 use std::sync::Arc;
@@ -151,7 +150,7 @@ impl Inner {
                 let family = tables.families.get(&life.definition.name);
                 let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
                 // Quantiles cannot be added.
-                if is_summary(&life.definition) {
+                if life.definition.kind == Kind::Summary {
                     continue;
                 }
                 let width = width_of(&life.definition);

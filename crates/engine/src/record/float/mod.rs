@@ -6,5 +6,4 @@ pub(crate) mod bounds;
 pub(crate) mod cells;
 pub(crate) mod family;
 pub(crate) mod handles;
-pub(crate) mod publish;
 mod register;
