@@ -78,7 +78,8 @@
 //!   may contain the receiver's updates without the sender's group. Close the group first, then
 //!   send. Messages *received* inside a group are always covered.
 //! - **Values that are read, not recorded.** Callback gauges and the engine's own overflow and loss
-//!   counters are read after the cut, and can be newer than the other series.
+//!   counters are read after the cut, and can be newer than the other series. Summaries, custom
+//!   collectors and included registries are read before it, and can be older.
 //! - **Exhausted limits.** If there is no memory for an observation's bucket, the observation is
 //!   dropped and counted as lost. In a full [`Family`] of up-down counters, an increment can be
 //!   recorded in the overflow series and the matching decrement in a new series.

@@ -4,11 +4,12 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::num::NonZeroU32;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer::{
-    Counter, EnumFamily, Family, Gauge, Histogram, ManualClock, Precision, Registry, StateSet,
-    Unit, UpDownCounter, group,
+    Counter, EnumFamily, Family, FloatCounter, FloatFamily, Gauge, Histogram, ManualClock,
+    Precision, Registry, StateSet, Unit, UpDownCounter, group,
 };
 use test_support::{by_hand_with, own_process};
 
@@ -24,6 +25,7 @@ static BY_TEXT: Family<Counter, 1> = Family::new("alloc_by_text_total", "By text
 
 static IS_ON: AtomicBool = AtomicBool::new(false);
 static MADE: AtomicU64 = AtomicU64::new(0);
+static READING: OnceLock<(FloatFamily<FloatCounter>, UpDownCounter, Gauge)> = OnceLock::new();
 
 /// An allocator that counts what it gives.
 struct Counting;
@@ -37,6 +39,11 @@ unsafe impl GlobalAlloc for Counting {
             SIZES.record(layout.size() as u64);
             BY_SIZE.at(if layout.size() < 1024 { Size::Small } else { Size::Large }).inc();
             BY_TEXT.at(["any"]).inc();
+        }
+        if let Some((floats, live, peak)) = READING.get() {
+            floats.at(&[if layout.size() < 4_096 { "small" } else { "large" }]).add(0.5);
+            live.inc();
+            peak.set(live.value() as f64);
         }
         if EVERY_KIND_IS_ON.load(Relaxed) {
             record_in_every_kind(layout.size() as u64);
@@ -213,5 +220,21 @@ fn hooks_handlers_and_destructors() {
         let now = test_support::by_hand(Registry::global()).refresh();
         let counts = ["panics_total", "signals_total", "thread_ends_total"];
         assert_eq!(counts.map(|name| now.counter(name).unwrap()), [THREADS, THREADS, 2 * THREADS]);
+    });
+}
+
+#[test]
+fn an_allocator_can_read_a_counter_and_record_in_a_float_family() {
+    own_process(|| {
+        let registry = Registry::new();
+        let metric = |name| registry.metric(name, "Allocations.");
+        let floats = metric("halves_total").float_counter_family(&["size"]).unwrap();
+        let (live, peak) = (metric("live").up_down_counter(), metric("peak").gauge());
+        READING.set((floats, live.unwrap(), peak.unwrap())).unwrap();
+        let engine = test_support::by_hand(&registry);
+        allocate(5_000);
+        let now = engine.refresh();
+        assert!(now.float_counter_with("halves_total", &[("size", "large")]).unwrap() >= 450.0);
+        assert!(now.gauge("peak").unwrap() >= 5_000.0);
     });
 }

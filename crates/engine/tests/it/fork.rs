@@ -407,3 +407,26 @@ fn forks_while_others_stop_and_wait() {
         assert_eq!(engine.snapshot().generation(), 1);
     });
 }
+
+#[test]
+fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
+    use tachometer_engine::standalone::{Metric, Totals, Type};
+    own_process(|| {
+        let registry = Registry::new();
+        let spent = registry.metric("spent", "Spent.").float_counter_family(&["shop"]).unwrap();
+        spent.at(&["north"]).add(8.0);
+        let [gauge, counter] =
+            [Type::SignedGauge, Type::Counter].map(|of| Metric::series_of(of, (), &[""; 0]));
+        gauge.add_to_integer_gauge(-7_i64 as u64);
+        counter.add(3);
+        by_hand(&registry).refresh();
+        let end = in_child(|| {
+            spent.at(&["north"]).add(0.5);
+            assert_eq!(by_hand(&registry).refresh().float_counter("spent").unwrap(), 0.5);
+            let totals = Totals::of_all();
+            assert_eq!((totals.number(&gauge), totals.number(&counter)), (-7.0, 0.0));
+            assert_eq!((gauge.bits() as i64, counter.bits()), (-7, 0));
+        });
+        assert_eq!(end, End::Well);
+    });
+}

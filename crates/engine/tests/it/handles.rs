@@ -364,3 +364,21 @@ fn a_handle_outlives_its_registry() {
         assert_eq!((sizes.count(), sizes.sum()), (round + 1, 7 * u128::from(round + 1)));
     }
 }
+
+#[test]
+fn reading_a_counter_does_not_need_the_lock_of_a_snapshot() {
+    test_support::own_process(|| {
+        let registry = Registry::new();
+        let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
+        let sizes = registry.metric("size", "Sizes.").float_histogram(&[1.0]).unwrap();
+        let record = || {
+            jobs.add(2);
+            sizes.record(0.5);
+        };
+        record();
+        test_support::by_hand(&registry).refresh();
+        record();
+        let _cutter = tachometer_kernel::locks::cutter();
+        assert_eq!((jobs.value(), sizes.count(), sizes.sum()), (4, 2, 1.0));
+    });
+}

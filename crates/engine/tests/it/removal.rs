@@ -1,7 +1,10 @@
 //! Series leave a family with dynamic labels, and their label values come back.
 
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, Gauge, ManualClock, Metric, Registry, UpDownCounter};
+use tachometer::{
+    Counter, Engine, Family, Gauge, Histogram, Kind, ManualClock, Metric, Registry, UpDownCounter,
+};
+use tachometer_engine::adapter::register_slot;
 use tachometer_engine::naming::registered_names;
 use test_support::{by_hand, by_hand_with, page_of};
 
@@ -118,4 +121,55 @@ fn a_decrement_finds_its_increment_in_the_overflow_series() {
         add(&open, "d", -1);
         assert_eq!(lines(&engine), [r#"m{k="d"} -1"#, r#"m{overflow="true"} 1"#]);
     }
+}
+
+#[test]
+fn removed_series_free_their_slots_without_an_engine() {
+    test_support::own_process(|| {
+        let registry = Registry::new();
+        let slot = |peer: usize| {
+            let metric = registry.metric("size", "Sizes.").label("peer", peer.to_string());
+            let held = register_slot(metric, Kind::Histogram).unwrap();
+            let slot = held.slot();
+            held.into_handle::<Histogram>().unwrap().unregister();
+            slot
+        };
+        let sizes = family::<Histogram>(&registry, 10);
+        for peer in (0..10_000).map(|peer| peer.to_string()) {
+            sizes.at([&peer]).record(1_500);
+            assert!(sizes.remove([&peer]));
+        }
+        let highest = (0..10_000).map(slot).max().unwrap();
+        assert!(highest < 3_000, "20,000 series, one at a time, took {highest} slots");
+    });
+}
+
+#[test]
+fn a_running_timer_does_not_revive_a_removed_series() {
+    let registry = Registry::new();
+    let (engine, latency) = (by_hand(&registry), family::<Histogram>(&registry, 10));
+    let timers = ["removed", "forgotten", "kept"].map(|route| latency.at([route]).start());
+    assert!(latency.remove(["removed"]));
+    latency.forget("k", "forgotten");
+    for _ in 0..4 {
+        engine.refresh();
+    }
+    drop(timers);
+    let now = engine.refresh();
+    assert_eq!(Vec::from_iter(now.series().map(|it| it.label("k").unwrap().to_owned())), ["kept"]);
+    assert_eq!(now.histogram("m").unwrap().count(), 1);
+}
+
+#[test]
+fn a_timer_that_outlasts_the_expiry_of_its_series_is_recorded() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
+    let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));
+    let timer = latency.at(["slow"]).start();
+    for _ in 0..5 {
+        engine.refresh();
+        clock.advance(Duration::from_secs(60));
+    }
+    assert!(engine.refresh().is_empty());
+    timer.stop();
+    assert_eq!(engine.refresh().histogram("m").unwrap().count(), 1);
 }
