@@ -72,8 +72,8 @@
 //! - **Incomplete snapshots.** If a thread blocks or spins inside an update or a group for the
 //!   [cut timeout](EngineBuilder::cut_timeout), the engine publishes the snapshot, marks it
 //!   incomplete and [names the threads](Snapshot::stragglers). Points 1 to 3 do not hold for it.
-//!   Overlapping groups of more than [`MAX_STAGED_UPDATES`](limits::MAX_STAGED_UPDATES) updates
-//!   can have the same effect.
+//!   Groups of more than [`MAX_STAGED_UPDATES`](limits::MAX_STAGED_UPDATES) updates can have the
+//!   same effect if they follow each other without a pause.
 //! - **Messages sent inside a group.** If [`Snapshot::deferred_groups`] is not zero, the snapshot
 //!   may contain the receiver's updates without the sender's group. Close the group first, then
 //!   send. Messages *received* inside a group are always covered.

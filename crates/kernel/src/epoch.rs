@@ -2,7 +2,7 @@
 
 use crate::sync::{AtomicU64, Ordering};
 
-/// The cut is closing the gates, so none may open.
+/// The cut is closing the gates or keeps them closed, so none may open.
 const CLOSING: u64 = 1;
 /// The cut has flipped and has not read the gauges yet, or may flip again.
 const CUTTING: u64 = 2;
@@ -30,12 +30,16 @@ impl Epoch {
         Epoch(self.0 | CLOSING)
     }
 
+    pub(crate) fn reopened(self) -> Epoch {
+        Epoch(self.0 & !CLOSING)
+    }
+
     pub(crate) fn flipped(self) -> Epoch {
         Epoch(self.number() << NUMBER_SHIFT | CUTTING)
     }
 
     pub(crate) fn finished(self) -> Epoch {
-        Epoch(self.0 & !CUTTING)
+        Epoch(self.0 & !(CUTTING | CLOSING))
     }
 }
 

@@ -1,9 +1,9 @@
 //! The lock-free core of tachometer: how threads record, and how a cut reads what they have recorded. It is used by
 //! `tachometer-engine`; applications use the crate `tachometer`.
 //!
-//! Modules depend only on those listed before them: `platform`, [`sync`], [`histogram`], `storage`, `bank`, `shard`, `shared`,
-//! [`sizes`], `domain`, [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are loom's, and
-//! `loom-tests` explores this code.
+//! Modules depend only on those listed before them: `platform`, [`sync`], [`histogram`], `storage`, `bank`, `staging`, `shard`,
+//! `shared`, [`sizes`], `domain`, [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics are
+//! loom's, and `loom-tests` explores this code.
 //!
 //! # The protocol
 //!
@@ -16,16 +16,18 @@
 //! - **Cut:** announce closing · fence · close the gates of all banks in use · heavy barrier · *flip* to the next epoch (release) ·
 //!   fence · see the state of each old bank clear once (acquire) · drain the bank · free it (release).
 //!
-//! Only the owner of a shard opens its gates, and one cut runs at a time.
+//! Only the owner of a shard opens its gates, and one cut runs at a time. A cut may flip several times (claims 5 and 6). From its second
+//! flip on, the new epoch begins with closing already announced. Unless the cut withdraws that during a long wait, it ends such an
+//! epoch with the flip alone, and needs no barrier.
 //!
 //! *Claim 1: at the flip, no gate of an old bank lets a new update pass.* A thread that opens a gate then checks the epoch, with a
 //! fence between. The cut announces and then closes, with a fence between. So either the cut closes the gate afterwards, or the thread
-//! sees the announcement and closes the gate itself.
+//! sees the announcement and closes the gate itself. In an epoch that was announced as closing throughout, no gate has opened.
 //!
 //! *Claim 2: after the wait, nothing writes an old bank, and the cut sees all that did.* A fast update sets the state before it loads
 //! the gate, and the cut closes the gate before it loads the state, with the asymmetric barrier between. So either the update sees
-//! the closed gate, or the cut waits for it. The same holds for a slow update and the flip, with fences. Clearing the state releases
-//! the writes.
+//! the closed gate, or the cut waits for it. The same holds for a slow update and the flip, with fences, which suffices for an epoch
+//! in which no gate has opened. Clearing the state releases the writes.
 //!
 //! *Claim 3: the cut is causal.* Let update X happen before update Y, and let X be in the new epoch. Then the flip happens before Y,
 //! and so does the closing of the gates. So Y cannot pass an old gate or load the old epoch, and is in the new epoch too. Gauges are
@@ -37,6 +39,10 @@
 //! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before it closed.* A group that writes its
 //! bank directly checks, when it closes, that the epoch has not flipped. If so, it lies in one epoch from its start to its end, and
 //! claim 3 applies. Otherwise the cut flips again. A staged group is a single update at its close.
+//!
+//! The flips end because a group that opens during a cut is staged, and so cannot be torn by the next flip. There are three exceptions:
+//! the group of a guest, a group that `staging` has no room for, and an addition to a gauge that another thread saves at the moment of
+//! the flip. If flips keep tearing groups, the cut is incomplete. The flips that only look for a gap do not count towards that.
 //!
 //! *Claim 6: if no group was [deferred](cut::Cut::deferred), a cut that has an update also has every group that sent a message which
 //! led to it.* No group was open across the flip. So a group that is not in the cut began in the new epoch, and claim 3 applies to
@@ -80,6 +86,7 @@ mod shared;
 #[cfg(not(tachometer_loom))]
 pub mod sizes;
 pub mod slots;
+mod staging;
 mod storage;
 pub mod sync;
 pub mod table;

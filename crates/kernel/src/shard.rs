@@ -5,7 +5,7 @@
 //! Each of its two banks has a *stamp*: [`FREE`], or the number of the epoch whose updates it holds. The thread stamps a free bank,
 //! and the cut frees it after draining it.
 
-use crate::limits::MAX_STAGED_UPDATES;
+use crate::staging::Staging;
 use crate::storage::Cells;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
@@ -13,9 +13,6 @@ use crate::storage::layout::{
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use crate::update::Update;
-use std::cell::Cell;
-use std::mem::MaybeUninit;
 use std::ops::Range;
 
 /// The stamp of an empty bank.
@@ -40,7 +37,8 @@ pub(crate) struct Shard {
     pub(crate) staging: Staging,
 }
 
-// SAFETY: `staging` is used only by the owner, and ownership passes with release and acquire. The rest is immutable or atomic.
+// SAFETY: `staging` is used by the owner, and by the cut as its loan allows. Both ownership and the loan pass with release and acquire.
+// The rest is immutable or atomic.
 unsafe impl Sync for Shard {}
 
 impl Shard {
@@ -111,7 +109,7 @@ impl Shard {
     /// Empties and releases the shard, in a forked child.
     pub(crate) fn wipe(&self) {
         self.arena.wipe();
-        self.staging.clear();
+        self.staging.wipe();
         (0..2).for_each(|bank| self.free_bank(bank));
         self.release();
     }
@@ -121,43 +119,6 @@ impl Shard {
 pub(crate) fn close_gates(bank: Cells) {
     for gate in [SCALAR_GATE, GAUGE_GATE, HISTOGRAM_GATE] {
         bank.store(gate, 0);
-    }
-}
-
-/// The updates of a staged group.
-#[derive(Debug)]
-pub(crate) struct Staging {
-    len: Cell<usize>,
-    /// The first `len` are initialized.
-    updates: &'static [Cell<MaybeUninit<Update>>],
-}
-
-impl Staging {
-    /// Holds an update back. Returns `false` if there is no room.
-    pub(crate) fn push(&self, update: Update) -> bool {
-        if let Update::Add { slot, n } = update {
-            for (place, staged) in self.updates.iter().zip(self.iter()) {
-                if let Update::Add { slot: other, n: earlier } = staged
-                    && other == slot
-                {
-                    place.set(MaybeUninit::new(Update::Add { slot, n: earlier.wrapping_add(n) }));
-                    return true;
-                }
-            }
-        }
-        let Some(free) = self.updates.get(self.len.get()) else { return false };
-        free.set(MaybeUninit::new(update));
-        self.len.set(self.len.get() + 1);
-        true
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = Update> + '_ {
-        // SAFETY: `push` has initialized these.
-        self.updates[..self.len.get()].iter().map(|update| unsafe { update.get().assume_init() })
-    }
-
-    pub(crate) fn clear(&self) {
-        self.len.set(0);
     }
 }
 
@@ -173,10 +134,7 @@ impl Shards {
         }
         let shard = Arena::create(plan, |arena| Shard {
             sampling: arena.column(0),
-            staging: Staging {
-                len: Cell::new(0),
-                updates: arena.scratch::<_, MAX_STAGED_UPDATES>(),
-            },
+            staging: Staging::new(&arena),
             arena,
             index: 0,
             next: None,

@@ -16,9 +16,11 @@ use tachometer_kernel::record;
 /// group's methods. Groups nest: the inner one joins the outer one.
 ///
 /// A gauge that is set in a group may be written only when the group closes. If several threads set the same gauge, close the group
-/// before releasing the lock that orders them.
+/// before releasing the lock that orders them. Additions to the same gauge or float metric may be added up first, which can change the
+/// rounding of the result.
 ///
-/// Keep a group short, and do not block in it. A snapshot waits for an open group until the
+/// A group can have up to [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates without the risk of an incomplete
+/// snapshot, but keep it short in time, and do not block in it. A snapshot waits for an open group until the
 /// [cut timeout](crate::EngineBuilder::cut_timeout), and is then marked incomplete. If a group is leaked with `std::mem::forget`,
 /// every later snapshot is incomplete. A group cannot be sent to another thread.
 ///

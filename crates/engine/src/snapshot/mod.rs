@@ -77,8 +77,8 @@ impl Snapshot {
     /// The number of threads whose open [`Group`](crate::Group) was left to the next snapshot. It is nearly always zero.
     ///
     /// If it is zero, a complete snapshot that contains an update also contains every group that sent a message which led to that
-    /// update. The aggregator looks for such a moment at most until the cut timeout. There is none if groups on different threads overlap
-    /// without a gap. To be independent of that, send a message after closing the group.
+    /// update. The aggregator looks for such a moment at most until the cut timeout. It may find none if some thread is nearly always
+    /// inside a group. To be independent of that, send a message after closing the group.
     pub fn deferred_groups(&self) -> usize {
         self.deferred
     }

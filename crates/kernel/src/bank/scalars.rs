@@ -38,7 +38,11 @@ pub(crate) fn add_float(bank: Cells, slot: usize, value: f64) {
 /// Adds to a float cell in a shared bank.
 pub(crate) fn add_float_shared(bank: Cells, slot: usize, value: f64) {
     let add = |bits| Some(floats::add(bits, value));
-    let _ = bank.word(cell(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+    if is_weak(Site::SharedFloat) {
+        bank.store(cell(slot), floats::add(bank.load(cell(slot)), value));
+    } else {
+        let _ = bank.word(cell(slot)).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+    }
     set_mark(bank, slot);
 }
 

@@ -20,9 +20,9 @@ use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The most flips of one cut.
+/// The most flips that a cut makes to find a gap between groups, and also the most that may end with a torn bank.
 const MOST_TURNS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
-/// The flips that a cut makes, whatever its timeout, before it gives up on a torn bank.
+/// The flips that may end with a torn bank, whatever the timeout, before the cut gives up.
 const TORN_TURNS: u32 = 16;
 /// A pool is kept for the next epoch if its blocks had this many values on average.
 const HOT_VALUES: u64 = 64;
@@ -38,6 +38,8 @@ pub struct Cut {
     pub deferred: usize,
     /// The banks that it read.
     pub read: usize,
+    /// The heavy barriers that it made, each of which interrupts every running thread of the process.
+    pub barriers: usize,
     /// The time that it spent flipping and waiting.
     pub waited: Duration,
     /// Whether it found that the system has withdrawn `membarrier`.
@@ -119,18 +121,27 @@ impl Cutter {
         let newly = std::mem::take(&mut *RETIRED.lock());
         self.retired.slots.extend(newly.slots);
         self.retired.memory.extend(newly.memory);
-        self.scalars.begin_cut();
+        if !(is_weak(Site::RollBack) && self.cuts() > 0) {
+            self.scalars.begin_cut();
+        }
         self.histograms.roll_back();
-        let (began, mut cut) = (Instant::now(), Cut::default());
+        let (began, mut cut, mut torn_turns) = (Instant::now(), Cut::default(), 0);
         for turns in 1.. {
-            let turn = self.turn(timeout, &mut cut);
+            let turn = self.turn(turns, timeout, &mut cut);
+            if !turn.torn.is_empty() {
+                torn_turns += 1;
+                // The group may have been too large to be staged.
+                for shard in domain().shards.iter() {
+                    shard.staging.lend();
+                }
+            }
             let has_time = began.elapsed() < timeout;
             // The shared bank of the new epoch may still have updates of an earlier one.
             let is_mixed = self.undrained[parity(turn.epoch + 1)].is_some();
             let is_last = turn.stuck.len() > 0
                 || match (turn.torn.is_empty(), turn.deferred) {
                     _ if is_mixed && !is_weak(Site::SharedPending) => false,
-                    (false, _) => turns >= MOST_TURNS || turns >= TORN_TURNS && !has_time,
+                    (false, _) => torn_turns >= MOST_TURNS || torn_turns >= TORN_TURNS && !has_time,
                     // A group that is deferred in a later turn was opened after this cut began.
                     (true, 1..) => turns >= MOST_TURNS || turns > 1 && !has_time,
                     (true, 0) => true,
@@ -142,31 +153,36 @@ impl Cutter {
             }
         }
         self.trimmer.trim(self.histograms.version);
+        for shard in domain().shards.iter() {
+            shard.staging.trim();
+        }
         self.histograms.finish_cut();
         cut
     }
 
-    /// Closes the gates, flips, and waits.
-    fn turn(&mut self, timeout: Duration, cut: &mut Cut) -> Turn {
+    /// Closes the gates, flips, and waits. `number` counts the turns of the cut from one.
+    ///
+    /// A cut that flips twice may flip many times. So the gates then stay closed, which spares the next turn its barrier. That sends
+    /// every update down the slow path, so they open again if the wait is long.
+    fn turn(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Turn {
         let (began, cell) = (Instant::now(), &domain().epoch);
         let old = cell.load();
         let epoch = old.number();
-        cell.store(old.closing());
-        fence(Ordering::SeqCst);
-        let close = |bank: &Stamped| {
-            if !is_weak(Site::CloseGates) {
-                close_gates(bank.cells());
-            }
-        };
-        if Stamped::up_to(epoch).inspect(close).count() > 0 {
-            cut.lost_barrier |= !barrier::heavy();
+        if !(old.is_closing() || number > 2 && is_weak(Site::KeepClosed)) {
+            cell.store(old.closing());
+            close_all_gates(epoch, cut);
         }
-        cell.store(old.flipped());
+        let keeps_closed = number > 1 && !is_weak(Site::KeepClosed);
+        cell.store(if keeps_closed { old.flipped().closing() } else { old.flipped() });
         if !is_weak(Site::FlipFence) {
             fence(Ordering::SeqCst);
         }
         let mut left: Vec<_> = Stamped::up_to(epoch).collect();
-        let stuck = self.waiter.wait(&left, epoch, timeout);
+        let stuck = self.waiter.wait(&left, epoch, timeout, || {
+            if cell.load().is_closing() {
+                cell.store(cell.load().reopened());
+            }
+        });
         cut.waited += began.elapsed();
         cut.read += left.len();
         left.retain(|bank| stuck.banks.iter().all(|(other, _)| other.key() != bank.key()));
@@ -200,7 +216,7 @@ impl Cutter {
         for &(bank, _) in &turn.stuck.banks {
             self.read_journal(bank);
         }
-        if is_last {
+        if is_last && !is_weak(Site::Flush) {
             self.histograms.flush();
         }
         let stuck = turn.stuck.banks.iter().map(|(bank, _)| pool(*bank));
@@ -334,6 +350,21 @@ impl Cutter {
     /// The latest exemplars of a histogram. Those that are new since the last call get the time `now`.
     pub fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
         self.histograms.exemplars(slot, now)
+    }
+}
+
+/// Closes the gates of `epoch` and of earlier ones, after the cut has announced it.
+fn close_all_gates(epoch: u64, cut: &mut Cut) {
+    // Pairs with the fence in `Local::enter`; see claim 1.
+    fence(Ordering::SeqCst);
+    let close = |bank: &Stamped| {
+        if !is_weak(Site::CloseGates) {
+            close_gates(bank.cells());
+        }
+    };
+    if Stamped::up_to(epoch).inspect(close).count() > 0 {
+        cut.barriers += 1;
+        cut.lost_barrier |= !barrier::heavy();
     }
 }
 

@@ -8,6 +8,7 @@ use crate::shard::{FREE, Shard};
 use crate::shared::Visit;
 use crate::storage::Cells;
 use crate::storage::layout::{STATE, UPDATING};
+use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, relax};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -30,7 +31,8 @@ impl Stamped {
     pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = Stamped> {
         let all =
             domain().shards.iter().flat_map(|shard| [0, 1].map(|index| Stamped { shard, index }));
-        all.filter(move |bank| (FREE + 1..=epoch).contains(&bank.shard.stamp(bank.index)))
+        let first = if is_weak(Site::EarlierBanks) { epoch } else { FREE + 1 };
+        all.filter(move |bank| (first..=epoch).contains(&bank.shard.stamp(bank.index)))
     }
 
     pub(super) fn cells(self) -> Cells {
@@ -108,7 +110,15 @@ impl Waiter {
     }
 
     /// Waits until every thread has left `banks` and every guest has left `epoch`, or is stuck.
-    pub(super) fn wait(&mut self, banks: &[Stamped], epoch: u64, timeout: Duration) -> Stuck {
+    ///
+    /// Calls `on_long_wait` before each further sleep once it has slept for more than [`LONGEST_SLEEP`].
+    pub(super) fn wait(
+        &mut self,
+        banks: &[Stamped],
+        epoch: u64,
+        timeout: Duration,
+        on_long_wait: impl Fn(),
+    ) -> Stuck {
         let banks = banks.iter().map(|&bank| (bank, UPDATING)).collect();
         let mut stuck = Stuck { banks, guests: Some(Visit::Update) };
         let (began, mut spins, mut sleep) = (Instant::now(), 0, SHORTEST_SLEEP);
@@ -116,7 +126,10 @@ impl Waiter {
             if cfg!(tachometer_loom) && timeout.is_zero() {
                 break;
             }
-            // A model has no clock: it waits for ever or not at all.
+            // A model has no clock: it waits for ever or not at all, and its third look makes the wait long.
+            if sleep == LONGEST_SLEEP || cfg!(tachometer_loom) && spins == 2 {
+                on_long_wait();
+            }
             if spins < SPINS || cfg!(tachometer_loom) {
                 spins += 1;
                 relax();

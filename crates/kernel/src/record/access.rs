@@ -124,10 +124,11 @@ pub fn apply(update: Update) {
 pub fn gauge(slot: u32) -> u64 {
     let bits = domain().shared().map_or(0, |shared| shared.gauge(slot as usize));
     let seat = LOCAL.with(|local| local.seat()).filter(|seat| seat.bank.load(STATE) == STAGED);
-    seat.iter().flat_map(|seat| seat.shard.staging.iter()).fold(bits, |bits, update| match update {
-        Update::Gauge { slot: changed, change } if changed == slot => change.apply(bits),
-        _ => bits,
-    })
+    // The access keeps a signal handler away from the staged updates.
+    let access = seat.map(|seat| Access::join(seat, STAGED));
+    let change = seat.and_then(|seat| seat.shard.staging.gauge_change(slot));
+    drop(access);
+    change.map_or(bits, |change| change.apply(bits))
 }
 
 /// Where the updates of a thread that is inside an epoch go: to its own bank if that has room, and otherwise to the shared one.
@@ -140,8 +141,7 @@ pub(super) struct Target {
 impl Target {
     /// Writes the staged updates of `from`. `is_commit`: nothing else will check whether they straddle a flip.
     pub(super) fn write_staged(self, from: Seat, is_commit: bool) {
-        from.shard.staging.iter().for_each(|update| self.write(update, is_commit));
-        from.shard.staging.clear();
+        from.shard.staging.drain(|update| self.write(update, is_commit));
     }
 
     /// Tells the cut that a group was open across its flip.

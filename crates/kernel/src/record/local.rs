@@ -240,5 +240,5 @@ impl ThreadState {
 /// Whether the calling thread is holding updates back.
 #[cfg(tachometer_loom)]
 pub fn is_staging() -> bool {
-    LOCAL.with(|local| local.seat()).is_some_and(|seat| seat.shard.staging.iter().next().is_some())
+    LOCAL.with(|local| local.seat()).is_some_and(|seat| !seat.shard.staging.is_empty())
 }

@@ -9,7 +9,6 @@ use super::layout::{
 };
 use crate::sync::{AtomicUsize, Ordering};
 use std::cell::Cell;
-use std::mem::MaybeUninit;
 
 /// The room for the structure that owns an arena. Its [scratch array](Arena::scratch) follows.
 const OWNER_BYTES: usize = 512;
@@ -110,9 +109,9 @@ impl Arena {
         self.banks.iter().all(|bank| bank.open(0..MARKS))
     }
 
-    /// The owner's array of `LEN` values, which lies before the banks. An owner has only one.
-    pub(crate) fn scratch<T, const LEN: usize>(&self) -> &'static [Cell<MaybeUninit<T>>] {
-        const { assert!(OWNER_BYTES + LEN * size_of::<T>() <= PREFIX_BYTES || cfg!(tachometer_loom)) };
+    /// The owner's array of `LEN` words, which lies before the banks. An owner has only one.
+    pub(crate) fn scratch<const LEN: usize>(&self) -> &'static [Cell<u64>] {
+        const { assert!(OWNER_BYTES + 8 * LEN <= PREFIX_BYTES) };
         self.base.scratch(OWNER_BYTES, LEN)
     }
 

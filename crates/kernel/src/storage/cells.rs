@@ -3,7 +3,6 @@
 use super::layout::GAUGES;
 use crate::platform::memory;
 use std::cell::Cell;
-use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -43,7 +42,7 @@ impl Cells {
         memory::reserve(bytes).map(Cells)
     }
 
-    /// Ends a reservation of `bytes` that was never shared.
+    /// Ends a reservation of `bytes` that nothing uses.
     pub(crate) fn unreserve(self, bytes: usize) {
         // SAFETY: callers pass what `reserve` returned, and keep no copy.
         unsafe { memory::unreserve(self.0, bytes) };
@@ -58,9 +57,9 @@ impl Cells {
         }
     }
 
-    /// Room for `len` values at `offset`, which takes no memory until it is written.
-    pub(crate) fn scratch<T>(self, offset: usize, len: usize) -> &'static [Cell<MaybeUninit<T>>] {
-        // SAFETY: the caller has opened enough aligned bytes that nothing else uses, and any content is valid.
+    /// `len` words at `offset`, for one thread at a time. They take no memory until they are written.
+    pub(crate) fn scratch(self, offset: usize, len: usize) -> &'static [Cell<u64>] {
+        // SAFETY: the caller has opened enough aligned bytes that nothing else uses, and stops using them before it ends the reservation.
         unsafe { NonNull::slice_from_raw_parts(self.0.add(offset).cast(), len).as_ref() }
     }
 

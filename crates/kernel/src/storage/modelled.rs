@@ -4,7 +4,6 @@ use super::layout::HISTOGRAM_GATE;
 use crate::sync::AtomicU64;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::mem::MaybeUninit;
 use std::ops::Range;
 
 thread_local! {
@@ -52,8 +51,8 @@ impl Cells {
         keep(value)
     }
 
-    pub(crate) fn scratch<T>(self, _: usize, len: usize) -> &'static [Cell<MaybeUninit<T>>] {
-        keep((0..len).map(|_| Cell::new(MaybeUninit::uninit())).collect::<Vec<_>>())
+    pub(crate) fn scratch(self, _: usize, len: usize) -> &'static [Cell<u64>] {
+        keep(vec![Cell::new(0); len])
     }
 
     pub(crate) fn at(self, offset: usize) -> Cells {

@@ -18,6 +18,8 @@ pub enum Site {
     FlipFence,
     /// Closing the gates before the flip.
     CloseGates,
+    /// Keeping the gates closed in an epoch that ends without a barrier.
+    KeepClosed,
     /// The release store that ends an update or a group.
     Leave,
     /// The second load of the epoch when a thread enters its own bank by the slow path.
@@ -48,6 +50,18 @@ pub enum Site {
     Straddle,
     /// Staging the groups that open during a cut.
     Stage,
+    /// Lending a large log to a thread whose group was too large to be staged.
+    LendStaging,
+    /// Adding to a float cell of a shared bank in one atomic step.
+    SharedFloat,
+    /// Reading the banks that earlier cuts could not drain.
+    EarlierBanks,
+    /// Taking back the deltas that a cut added from banks that it could not drain.
+    RollBack,
+    /// Adding all values that were read from journals before a cut ends.
+    Flush,
+    /// Merging a histogram also into the counts that the next cut restores.
+    MergeSaved,
     /// The extra turn for a shared bank that could not be drained.
     SharedPending,
     /// Revoking a lease.

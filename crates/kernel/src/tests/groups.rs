@@ -2,9 +2,12 @@
 
 use super::*;
 use crate::Usage;
-use crate::limits::MAX_STAGED_UPDATES;
 use crate::shared::Visit;
+use crate::staging::KEPT_CUTS;
 use crate::storage::layout::{DEFERRED, GROUPED, OVERLAP, STAGED, STATE, TORN};
+
+/// More updates than a thread can stage before a cut has lent it the large log.
+const MANY: u64 = 4_000;
 
 fn state() -> u64 {
     own_shard().arena.banks.iter().map(|bank| bank.load(STATE)).sum()
@@ -96,7 +99,7 @@ fn a_staged_group_is_written_when_it_closes() {
         holder.run(begin_update);
         let running = begin_cut();
         open();
-        for _ in 0..2 * MAX_STAGED_UPDATES {
+        for _ in 0..MANY {
             add(counter, 1);
         }
         add(other, 5);
@@ -118,7 +121,7 @@ fn a_staged_group_is_written_when_it_closes() {
         cut();
         assert_eq!(
             (total(counter), total(other), level(gauge), summary(histogram).0),
-            (2 * MAX_STAGED_UPDATES as u64, 6, 3.0, 1)
+            (MANY, 6, 3.0, 1)
         );
         assert_eq!(epoch(), 3);
     });
@@ -131,41 +134,80 @@ fn a_staged_group_holds_a_large_batch() {
         holder.run(begin_update);
         let running = begin_cut();
         open();
-        record::record_all(slot, &Vec::from_iter(1..=700));
+        record::record_all(slot, &Vec::from_iter(1..=3_000));
         assert_eq!(state(), STAGED);
         close();
         holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
         assert!(running.join().unwrap().is_complete() && cut().is_complete());
-        assert_eq!(summary(slot), (700, 245_350));
+        assert_eq!(summary(slot), (3_000, 4_501_500));
     });
 }
 
 #[test]
-fn a_staged_group_becomes_direct_when_it_is_full_or_the_cut_is_over() {
+fn a_staged_group_becomes_direct_when_the_cut_is_over() {
     fresh(|| {
         let (slot, holder) = (histogram(), Worker::new());
-        for staged in [MAX_STAGED_UPDATES, 1] {
-            holder.run(begin_update);
-            let mut running = Some(begin_cut());
-            let mut finish = || {
-                if let Some(cut) = running.take() {
-                    holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
-                    cut.join().unwrap();
-                }
-            };
-            open();
-            (0..staged).for_each(|_| observe(slot, 1));
-            if staged == 1 {
-                finish();
-            }
-            assert_eq!(state(), STAGED);
-            observe(slot, 1);
-            assert_eq!(state(), GROUPED);
-            close();
-            finish();
-        }
+        holder.run(begin_update);
+        let running = begin_cut();
+        open();
+        observe(slot, 1);
+        holder.run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        running.join().unwrap();
+        assert_eq!(state(), STAGED);
+        observe(slot, 1);
+        assert_eq!(state(), GROUPED);
+        close();
         cut();
-        assert_eq!(summary(slot).0, MAX_STAGED_UPDATES as u64 + 3);
+        assert_eq!(summary(slot).0, 2);
+    });
+}
+
+#[test]
+fn large_groups_are_staged_once_one_has_been_torn() {
+    fresh(|| {
+        let (first, histogram) = (allot(Class::Scalar, 2 * MANY as usize), histogram());
+        let float = locks::setup().allot_sums(1, true).unwrap().slot as u32;
+        let workers = [Worker::new(), Worker::new()];
+        let begin = move || {
+            open();
+            record::record_all(histogram, &[2; MANY as usize]);
+            for slot in (first..).step_by(2).take(MANY as usize) {
+                add(slot, 1);
+                raise(slot + 1, 1.0);
+                observe(histogram, 3);
+                update(Update::AddFloat { slot: float, value: 0.5 });
+            }
+        };
+        let check = |groups: u64| {
+            assert_eq!(summary(histogram), (2 * MANY * groups, u128::from(5 * MANY * groups)));
+            assert_eq!(level(float), (MANY * groups / 2) as f64);
+            for slot in (first..).step_by(2).take(MANY as usize) {
+                assert_eq!((total(slot), level(slot + 1)), (groups, groups as f64));
+            }
+        };
+        // The groups overlap. The first opens before the cut, and the next two are the first of their threads to need more room.
+        workers[0].run(begin);
+        let running = begin_cut();
+        for (turn, expected) in (1..).zip([GROUPED, GROUPED, STAGED, STAGED]) {
+            workers[turn % 2].run(begin);
+            workers[turn % 2].run(move || assert_eq!(state(), expected));
+            workers[(turn + 1) % 2].run(close);
+            wait_for_epoch(turn as u64 + 2, &running);
+        }
+        workers[0].run(close);
+        assert!(running.join().unwrap().is_complete());
+        check(5);
+
+        // Idle threads return their logs.
+        (0..KEPT_CUTS).for_each(|_| _ = cut());
+        workers[0].run(begin_update);
+        let running = begin_cut();
+        workers[1].run(begin);
+        workers[1].run(|| assert_eq!(state(), GROUPED));
+        workers[1].run(close);
+        workers[0].run(|| end_update(Update::Add { slot: 0, n: 0 }));
+        assert!(running.join().unwrap().is_complete() && cut().is_complete());
+        check(6);
     });
 }
 
@@ -208,7 +250,31 @@ fn groups_that_overlap_without_a_gap_are_left_whole_to_the_next_cut() {
         let last = running.join().unwrap();
         assert_eq!((last.moving, last.deferred, total(slot)), (0, 1, 126));
         assert!(last.is_settled());
+        // Only a wait of more than a millisecond adds a barrier.
+        assert!((2..=2 + last.waited.as_millis() as usize).contains(&last.barriers), "{last:?}");
         assert_eq!((cut().deferred, total(slot)), (0, 128));
+    });
+}
+
+#[test]
+fn gates_open_again_during_a_long_wait() {
+    fresh(|| {
+        let (slot, workers) = (scalar(), [Worker::new(), Worker::new()]);
+        workers[0].run(open);
+        let running = begin_cut();
+        workers[1].run(open);
+        workers[0].run(close);
+        wait_for_epoch(3, &running);
+        while domain().epoch.load().is_closing() {
+            thread::yield_now();
+        }
+        add(slot, 1);
+        assert_eq!(update(Update::Add { slot, n: 1 }), has_fast_paths());
+        workers[1].run(close);
+        let cut = running.join().unwrap();
+        assert_eq!((cut.moving, cut.barriers, total(slot), epoch()), (0, 3, 2, 4));
+        add(slot, 1);
+        assert_eq!(update(Update::Add { slot, n: 1 }), has_fast_paths());
     });
 }
 
@@ -217,14 +283,18 @@ fn the_flips_of_one_cut_are_limited() {
     fresh(|| {
         scalar();
         let (guests, brief) = (&domain().guests, Duration::from_nanos(1));
-        for (overlap, timeout, flips) in
-            [(TORN, FOREVER, 64), (TORN, brief, 16), (DEFERRED, brief, 2)]
-        {
+        let torn_while_looking_for_a_gap = [vec![DEFERRED; 63], vec![TORN, DEFERRED]].concat();
+        for (overlaps, timeout, outcome) in [
+            (vec![TORN; 64], FOREVER, (1, 0)),
+            (vec![TORN; 16], brief, (1, 0)),
+            (vec![DEFERRED; 2], brief, (0, 1)),
+            (torn_while_looking_for_a_gap, FOREVER, (0, 1)),
+        ] {
             // A guest in the middle of an update holds up each turn, and reports the overlap.
-            let first = epoch();
+            let (first, flips) = (epoch(), overlaps.len() as u64);
             guests.join(first, Visit::Update);
             let cut = thread::spawn(move || locks::cut(&mut locks::cutter(), timeout));
-            for old in first..first + flips {
+            for (old, overlap) in (first..).zip(overlaps) {
                 wait_for_epoch(old + 1, &cut);
                 if old + 1 < first + flips {
                     guests.join(old + 1, Visit::Update);
@@ -233,8 +303,7 @@ fn the_flips_of_one_cut_are_limited() {
                 guests.leave(old, Visit::Update);
             }
             let cut = cut.join().unwrap();
-            assert_eq!(epoch(), first + flips);
-            assert_eq!((cut.moving, cut.deferred), if overlap == TORN { (1, 0) } else { (0, 1) });
+            assert_eq!((epoch(), (cut.moving, cut.deferred)), (first + flips, outcome));
             assert!(cut.is_settled() && !cut.waited.is_zero());
         }
     });

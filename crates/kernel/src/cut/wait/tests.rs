@@ -44,7 +44,7 @@ fn a_stuck_thread_is_remembered_until_it_leaves() {
     let (banks, mut waiter) = ([0, 1].map(|index| Stamped { shard, index }), Waiter::new());
     for states in [[UPDATING, UPDATING], [0, UPDATING], [0, 0]] {
         banks.iter().zip(states).for_each(|(bank, state)| bank.cells().store(STATE, state));
-        let mut stuck = waiter.wait(&banks, 1, Duration::ZERO);
+        let mut stuck = waiter.wait(&banks, 1, Duration::ZERO, || ());
         let keys: Vec<_> = (0..2).filter(|&at| states[at] != 0).map(|at| (0, at)).collect();
         assert_eq!(waiter.banks.keys().copied().collect::<Vec<_>>(), keys);
         assert_eq!((stuck.len(), stuck.look(1)), (keys.len(), !keys.is_empty()));
@@ -56,7 +56,7 @@ fn guests_are_forgotten_by_parity() {
     for epoch in 1..5 {
         let mut waiter = Waiter::new();
         waiter.guests = [0; 2].map(|_| Some(waited(Duration::ZERO)));
-        assert_eq!(waiter.wait(&[], epoch, HOUR).len(), 0);
+        assert_eq!(waiter.wait(&[], epoch, HOUR, || ()).len(), 0);
         assert_eq!(waiter.guests.each_ref().map(Option::is_some), [epoch % 2 == 1, epoch % 2 == 0]);
     }
 }

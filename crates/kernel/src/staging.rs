@@ -1,0 +1,135 @@
+//! The updates that a staged group holds back until it closes.
+//!
+//! Each shard has a small [`Log`]. A group that outgrows it moves to a large one, which the cut *lends* to the shard, because an
+//! update must not ask the system for memory. So the first large group of a thread finds no room: it asks for the loan, writes its
+//! bank directly, and costs the cut another flip. The cut takes back a log that has not been used for [`KEPT_CUTS`] cuts.
+
+mod log;
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests;
+
+use crate::limits::MAX_STAGED_UPDATES;
+use crate::storage::Cells;
+use crate::storage::arena::Arena;
+use crate::sync::weaken::{Site, is_weak};
+use crate::sync::{AtomicU64, Ordering};
+use crate::update::{GaugeChange, Update};
+use log::{LONGEST_ENTRY, Log};
+use std::cell::Cell;
+
+const MODEL: bool = cfg!(tachometer_loom);
+
+// The sizes of the two logs in words, including their indexes.
+const SMALL_INDEX: usize = if MODEL { 1 } else { 512 };
+const SMALL_WORDS: usize = SMALL_INDEX + if MODEL { 4 } else { 3_520 };
+const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
+const LARGE_WORDS: usize = LARGE_INDEX + LONGEST_ENTRY * MAX_STAGED_UPDATES;
+
+// The states of the loan. From 1 to `KEPT_CUTS`, the large log is empty, and is taken back after that many cuts.
+const ABSENT: u64 = 0;
+pub(crate) const KEPT_CUTS: u64 = if MODEL { 2 } else { 16 };
+const WANTED: u64 = u64::MAX - 1;
+const IN_USE: u64 = u64::MAX;
+
+/// The staging area of a shard. Only its owner calls the methods, inside an update, except where they say otherwise.
+#[derive(Debug)]
+pub(crate) struct Staging {
+    small: Log,
+    /// The large log and its reservation. The owner may access it while the loan is [`IN_USE`], and the cut while it is [`ABSENT`] or
+    /// [`WANTED`].
+    large: Cell<Option<(Cells, Log)>>,
+    loan: AtomicU64,
+    /// The log that holds the updates.
+    current: Cell<Log>,
+}
+
+impl Staging {
+    pub(crate) fn new(arena: &Arena) -> Staging {
+        let small = Log::new(arena.scratch::<SMALL_WORDS>(), SMALL_INDEX);
+        let (large, loan) = (Cell::new(None), AtomicU64::new(ABSENT));
+        Staging { small, large, loan, current: Cell::new(small) }
+    }
+
+    /// Holds an update back, in amortized constant time. Returns `false` if there is no room.
+    pub(crate) fn push(&self, update: Update) -> bool {
+        let mut log = self.current.get();
+        let is_pushed = log.push(update) || self.grow(&mut log) && log.push(update);
+        self.current.set(log);
+        is_pushed
+    }
+
+    /// Moves the updates from the small log to the large one. If there is none, asks for it and returns `false`.
+    #[cold]
+    fn grow(&self, log: &mut Log) -> bool {
+        let take = |loan| match loan {
+            ABSENT => Some(WANTED),
+            1..=KEPT_CUTS => Some(IN_USE),
+            _ => None,
+        };
+        // Acquire: pairs with the release in `lend`.
+        let loan = self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, take);
+        let Ok(1..=KEPT_CUTS) = loan else { return false };
+        let Some((_, mut large)) = self.large.get() else { return false };
+        log.drain(|update| {
+            let is_pushed = large.push(update);
+            debug_assert!(is_pushed);
+        });
+        *log = large;
+        true
+    }
+
+    /// Passes on the updates and forgets them.
+    pub(crate) fn drain(&self, each: impl FnMut(Update)) {
+        let mut log = self.current.replace(self.small);
+        log.drain(each);
+        if !log.shares_memory_with(self.small) {
+            // Release: pairs with the acquire in `trim`.
+            self.loan.store(KEPT_CUTS, Ordering::Release);
+        }
+    }
+
+    /// The combined change that is held back for a gauge.
+    pub(crate) fn gauge_change(&self, slot: u32) -> Option<GaugeChange> {
+        self.current.get().gauge_change(slot)
+    }
+
+    #[cfg(any(test, tachometer_loom))]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.current.get().is_empty()
+    }
+
+    /// Provides the large log if a group has asked for it and the system has the memory. Only the cut calls this.
+    pub(crate) fn lend(&self) {
+        // Relaxed: the owner has not accessed the log since this or an earlier cut took it back.
+        if self.loan.load(Ordering::Relaxed) != WANTED || is_weak(Site::LendStaging) {
+            return;
+        }
+        let Some(memory) = Cells::reserve(8 * LARGE_WORDS) else { return };
+        if !memory.open(0..8 * LARGE_WORDS) {
+            return memory.unreserve(8 * LARGE_WORDS);
+        }
+        self.large.set(Some((memory, Log::new(memory.scratch(0, LARGE_WORDS), LARGE_INDEX))));
+        // Release: pairs with the acquire in `grow`.
+        self.loan.store(KEPT_CUTS, Ordering::Release);
+    }
+
+    /// Counts a cut, and frees the large log if it has been idle for long enough. Only the cut calls this.
+    pub(crate) fn trim(&self) {
+        let age = |loan| (1..=KEPT_CUTS).contains(&loan).then(|| loan - 1);
+        // Acquire: pairs with the release in `drain`.
+        if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, age) == Ok(1)
+            && let Some((memory, _)) = self.large.take()
+        {
+            memory.unreserve(8 * LARGE_WORDS);
+        }
+    }
+
+    /// Forgets the updates, in a forked child. The owner may have been in the middle of any method.
+    pub(crate) fn wipe(&self) {
+        self.current.set(self.small);
+        self.small.wipe();
+        let large = self.large.get().inspect(|(_, large)| large.wipe());
+        // Relaxed: the child has one thread.
+        self.loan.store(large.map_or(ABSENT, |_| KEPT_CUTS), Ordering::Relaxed);
+    }
+}

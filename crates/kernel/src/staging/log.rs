@@ -1,0 +1,232 @@
+//! A sequence of updates in a fixed array of words.
+//!
+//! An entry is a [`Header`] and some words of data. All updates of a scalar are combined in one entry, which a hash index finds.
+//! Consecutive values of a histogram share an entry, and take one word each.
+
+use crate::floats;
+use crate::update::{GaugeChange, Traced, Update};
+use std::cell::Cell;
+
+/// The words of an entry with an exemplar. No update takes more.
+pub(super) const LONGEST_ENTRY: usize = 5;
+
+/// What the data of an entry is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// The sum of the additions to a counter.
+    Add,
+    /// The sum of the additions to a float cell.
+    AddFloat,
+    /// The new bits of a gauge.
+    SetGauge,
+    /// The sum of the additions to a gauge.
+    AddGauge,
+    /// Values of a histogram.
+    Values,
+    /// A value and its weight.
+    Weighted,
+    /// A value, its trace and its span.
+    Traced,
+}
+
+impl Kind {
+    const ALL: [Kind; 7] = {
+        use Kind::*;
+        [Add, AddFloat, SetGauge, AddGauge, Values, Weighted, Traced]
+    };
+
+    /// Whether entries of these kinds can be combined. Handles of several kinds share the sink, so a slot does not imply a kind.
+    fn combines_with(self, other: Kind) -> bool {
+        let is_gauge = |kind| matches!(kind, Kind::SetGauge | Kind::AddGauge);
+        self == other || is_gauge(self) && is_gauge(other)
+    }
+}
+
+/// The first word of an entry.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Header {
+    kind: Kind,
+    slot: u32,
+    /// For a scalar, the [link](Log::index) to the next entry with the same hash. For a histogram, the words of data. 24 bits.
+    extra: usize,
+}
+
+impl Header {
+    fn encode(self) -> u64 {
+        u64::from(self.slot) << 32 | (self.extra as u64) << 8 | self.kind as u64
+    }
+
+    fn decode(word: u64) -> Header {
+        let (slot, extra) = ((word >> 32) as u32, word as u32 as usize >> 8);
+        Header { kind: Kind::ALL[usize::from(word as u8)], slot, extra }
+    }
+}
+
+/// A view of a log. Of the copies of one, only one may have entries.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Log {
+    /// By hash of the slot, a *link* to the newest entry of a scalar: the position of its data, or zero.
+    index: &'static [Cell<u64>],
+    entries: &'static [Cell<u64>],
+    /// The words of `entries` that are in use.
+    len: usize,
+    /// The position of the last entry, if there is one.
+    last: usize,
+}
+
+impl Log {
+    /// Creates an empty log in zeroed `words`, of which the first `index` are for its index.
+    pub(super) fn new(words: &'static [Cell<u64>], index: usize) -> Log {
+        debug_assert!(words.len() < 1 << 24);
+        let (index, entries) = words.split_at(index);
+        Log { index, entries, len: 0, last: 0 }
+    }
+
+    pub(super) fn is_empty(self) -> bool {
+        self.len == 0
+    }
+
+    pub(super) fn shares_memory_with(self, other: Log) -> bool {
+        std::ptr::eq(self.index, other.index)
+    }
+
+    /// Adds an update. Returns `false` without an effect if there is no room.
+    pub(super) fn push(&mut self, update: Update) -> bool {
+        match update {
+            Update::Add { slot, n } => self.push_scalar(Kind::Add, slot, n),
+            Update::AddFloat { slot, value } => {
+                self.push_scalar(Kind::AddFloat, slot, value.to_bits())
+            }
+            Update::Gauge { slot, change: GaugeChange::Set(bits) } => {
+                self.push_scalar(Kind::SetGauge, slot, bits)
+            }
+            Update::Gauge { slot, change: GaugeChange::Add(value) } => {
+                self.push_scalar(Kind::AddGauge, slot, value.to_bits())
+            }
+            Update::Record { slot, value, n: 1 } => self.push_value(slot, value),
+            Update::Record { slot, value, n } => {
+                self.append(Header { kind: Kind::Weighted, slot, extra: 2 }, &[value, n])
+            }
+            Update::Traced { slot, traced: Traced { value, trace: [high, low], span } } => {
+                let header = Header { kind: Kind::Traced, slot, extra: 4 };
+                self.append(header, &[value, high, low, span])
+            }
+        }
+    }
+
+    fn push_scalar(&mut self, kind: Kind, slot: u32, data: u64) -> bool {
+        let Some((link, header)) = self.find(kind, slot) else {
+            let newest = self.bucket(slot);
+            let is_pushed =
+                self.append(Header { kind, slot, extra: newest.get() as usize }, &[data]);
+            if is_pushed {
+                newest.set(self.last as u64 + 1);
+            }
+            return is_pushed;
+        };
+        let combined = &self.entries[link];
+        match kind {
+            Kind::Add => combined.set(combined.get().wrapping_add(data)),
+            Kind::SetGauge => {
+                self.entries[link - 1].set(Header { kind, ..header }.encode());
+                combined.set(data);
+            }
+            _ => combined.set(floats::add(combined.get(), f64::from_bits(data))),
+        }
+        true
+    }
+
+    fn push_value(&mut self, slot: u32, value: u64) -> bool {
+        let last = (!self.is_empty()).then(|| self.header(self.last));
+        let Some(last) = last.filter(|last| last.kind == Kind::Values && last.slot == slot) else {
+            return self.append(Header { kind: Kind::Values, slot, extra: 1 }, &[value]);
+        };
+        let Some(free) = self.entries.get(self.len) else { return false };
+        free.set(value);
+        self.entries[self.last].set(Header { extra: last.extra + 1, ..last }.encode());
+        self.len += 1;
+        true
+    }
+
+    fn append(&mut self, header: Header, data: &[u64]) -> bool {
+        let Some(free) = self.entries.get(self.len..=self.len + data.len()) else { return false };
+        free[0].set(header.encode());
+        for (word, value) in free[1..].iter().zip(data) {
+            word.set(*value);
+        }
+        (self.last, self.len) = (self.len, self.len + free.len());
+        true
+    }
+
+    fn header(self, position: usize) -> Header {
+        Header::decode(self.entries[position].get())
+    }
+
+    /// The word of the index for `slot`. Fibonacci hashing spreads both neighbouring and evenly spaced slots.
+    fn bucket(self, slot: u32) -> &'static Cell<u64> {
+        &self.index[(slot.wrapping_mul(0x9E37_79B9) as usize * self.index.len()) >> 32]
+    }
+
+    /// The links and headers of the entries with the same hash as `slot`.
+    pub(super) fn chain(self, slot: u32) -> impl Iterator<Item = (usize, Header)> {
+        let follow = move |link: usize| Some((link, self.header(link.checked_sub(1)?)));
+        let newest = follow(self.bucket(slot).get() as usize);
+        std::iter::successors(newest, move |(_, header)| follow(header.extra))
+    }
+
+    fn find(self, kind: Kind, slot: u32) -> Option<(usize, Header)> {
+        self.chain(slot).find(|(_, header)| header.slot == slot && header.kind.combines_with(kind))
+    }
+
+    /// The combined change of a gauge.
+    pub(super) fn gauge_change(self, slot: u32) -> Option<GaugeChange> {
+        let (link, header) = self.find(Kind::SetGauge, slot)?;
+        Some(gauge_change(header.kind, self.entries[link].get()))
+    }
+
+    /// Passes on the updates in the order of their entries, and leaves the log empty.
+    pub(super) fn drain(&mut self, mut each: impl FnMut(Update)) {
+        let mut rest = &self.entries[..std::mem::take(&mut self.len)];
+        while let Some((header, after)) = rest.split_first() {
+            let Header { kind, slot, extra } = Header::decode(header.get());
+            let is_scalar = !matches!(kind, Kind::Values | Kind::Weighted | Kind::Traced);
+            if is_scalar {
+                self.bucket(slot).set(0);
+            }
+            let (data, next) = after.split_at(if is_scalar { 1 } else { extra });
+            let first = data[0].get();
+            match kind {
+                Kind::Add => each(Update::Add { slot, n: first }),
+                Kind::AddFloat => each(Update::AddFloat { slot, value: f64::from_bits(first) }),
+                Kind::SetGauge | Kind::AddGauge => {
+                    each(Update::Gauge { slot, change: gauge_change(kind, first) });
+                }
+                Kind::Values => {
+                    for value in data {
+                        each(Update::Record { slot, value: value.get(), n: 1 });
+                    }
+                }
+                Kind::Weighted => each(Update::Record { slot, value: first, n: data[1].get() }),
+                Kind::Traced => {
+                    let (trace, span) = ([data[1].get(), data[2].get()], data[3].get());
+                    each(Update::Traced { slot, traced: Traced { value: first, trace, span } });
+                }
+            }
+            rest = next;
+        }
+    }
+
+    /// Clears the index without relying on the entries. Words that are zero are not written, so their pages are not copied.
+    pub(super) fn wipe(self) {
+        for word in self.index.iter().filter(|word| word.get() != 0) {
+            word.set(0);
+        }
+    }
+}
+
+fn gauge_change(kind: Kind, data: u64) -> GaugeChange {
+    match kind {
+        Kind::SetGauge => GaugeChange::Set(data),
+        _ => GaugeChange::Add(f64::from_bits(data)),
+    }
+}
