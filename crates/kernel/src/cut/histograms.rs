@@ -6,6 +6,7 @@ use crate::domain::domain;
 use crate::histogram::{Counts, Extremes};
 use crate::prefetch;
 use crate::storage::Cells;
+use crate::sync::weaken::{Site, is_weak};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -200,6 +201,12 @@ impl Histograms {
         if let Some(counts) = self.counts(from).cloned() {
             let extremes = self.take_recent(from);
             self.change(to, extremes).merge(&counts);
+            // The values must outlast the roll-back of an incomplete cut.
+            let saved = self.provisional.iter_mut().filter(|(slot, _)| *slot == to);
+            for (_, saved) in saved.filter(|_| !is_weak(Site::MergeSaved)) {
+                let empty = || Arc::new(Counts::new(domain().shape(to)));
+                Arc::make_mut(saved.get_or_insert_with(empty)).merge(&counts);
+            }
         }
     }
 
