@@ -1,6 +1,6 @@
 //! Runs loom models of the kernel, and canaries: models that must fail.
 //!
-//! The models are in `tests/models`, and `docs/verification.md` describes them. Run them with
+//! The models are in `tests`, and `docs/verification.md` describes them. Run them with
 //! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir target/loom`.
 
 #![cfg(tachometer_loom)]
@@ -22,6 +22,31 @@ pub use threads::*;
 thread_local! {
     static EXECUTIONS: Cell<usize> = const { Cell::new(0) };
     static REACHED: RefCell<BTreeMap<&'static str, bool>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// How loom reports a data race.
+pub const RACE: &str = "Causality violation";
+
+/// Declares a test for each model, with its bound on preemptions.
+#[macro_export]
+macro_rules! models {
+    ($($name:ident: $bound:literal, $model:expr;)*) => {$(
+        #[test]
+        fn $name() {
+            $crate::bounded($bound, || $model);
+        }
+    )*};
+}
+
+/// Declares a test for each canary: the site, a part of the expected failure, the bound on preemptions, and the model.
+#[macro_export]
+macro_rules! canaries {
+    ($($name:ident: $site:ident, $failure:expr, $bound:literal, $model:expr;)*) => {$(
+        #[test]
+        fn $name() {
+            $crate::canary($crate::Site::$site, $failure, Some($bound), || $model);
+        }
+    )*};
 }
 
 /// Explores every execution.

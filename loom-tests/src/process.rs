@@ -1,5 +1,6 @@
 //! A process with a few series. It calls the kernel as the engine does.
 
+use std::sync::Mutex;
 use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
 use tachometer_kernel::model::{self, Settings};
@@ -24,6 +25,8 @@ const VALUE: u64 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Counter,
+    /// A float cell. Only for `tests/floats.rs`, which gives the reason.
+    Float,
     /// A gauge that is added to.
     Gauge,
     /// A gauge that is set to one, so it can be incremented only once.
@@ -41,8 +44,15 @@ pub struct Series {
 impl Series {
     /// Allocates a slot.
     pub fn register(slots: &mut Slots, kind: Kind) -> Series {
-        let range = slots.allot(Series { kind, slot: 0 }.range().class, 1).expect("a free slot");
-        Series { kind, slot: range.slot as u32 }
+        // The kernel expects one registration at a time, and the set of float cells is common to all tests.
+        static FLOATS: Mutex<()> = Mutex::new(());
+        let range = if kind == Kind::Float {
+            let _one_at_a_time = FLOATS.lock();
+            slots.allot_sums(1, true)
+        } else {
+            slots.allot(Series { kind, slot: 0 }.range().class, 1).ok()
+        };
+        Series { kind, slot: range.expect("a free slot").slot as u32 }
     }
 
     pub fn range(self) -> Range {
@@ -55,6 +65,7 @@ impl Series {
         let slot = self.slot;
         match self.kind {
             Kind::Counter => Update::Add { slot, n: 1 },
+            Kind::Float => Update::AddFloat { slot, value: 1.0 },
             Kind::Gauge => Update::Gauge { slot, change: GaugeChange::Add(1.0) },
             Kind::SetGauge => Update::Gauge { slot, change: GaugeChange::Set(1f64.to_bits()) },
             Kind::Histogram => Update::Record { slot, value: VALUE, n: 1 },
@@ -146,9 +157,15 @@ impl Process {
         let bits = self.cutter.scalar(series.slot as usize);
         match series.kind {
             Kind::Counter => bits,
-            Kind::Gauge | Kind::SetGauge => f64::from_bits(bits) as u64,
+            Kind::Float | Kind::Gauge | Kind::SetGauge => f64::from_bits(bits) as u64,
             Kind::Histogram => self.count_and_sum(series).0,
         }
+    }
+
+    /// The increments of a counter or a float cell, read as a handle does: without a cut.
+    pub fn latest(&self, series: Series) -> u64 {
+        let bits = self.cutter.latest(series.slot as usize);
+        if series.kind == Kind::Float { f64::from_bits(bits) as u64 } else { bits }
     }
 
     /// The totals of a histogram as of the last cut.

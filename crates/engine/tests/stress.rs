@@ -5,9 +5,16 @@
 //! - nothing is lost or counted twice while threads come and go (`conservation`, `destructors`, `kept_groups`);
 //! - a thread that stands still inside a record holds a reader up for no longer than the cut's time limit, its
 //!   snapshots say so, and nothing is lost once it goes on (`a_group_left_open`, `stopped_by_a_signal`);
-//! - memory is bounded by the threads alive at once, whatever they record (`short_lived_threads`, `many_records`).
+//! - memory is bounded by the threads alive at once, whatever they record (`short_lived_threads`, `many_records`);
+//! - large groups keep snapshots complete (`large_groups`);
+//! - float metrics, values read through handles, and totals that pass between series are exact (`totals`).
 //!
 //! `TACHOMETER_STRESS_SECONDS` sets how long the first two look; three seconds unless set.
+
+#[path = "stress/large_groups.rs"]
+mod large_groups;
+#[path = "stress/totals.rs"]
+mod totals;
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -58,6 +65,33 @@ fn conservation() {
         let lives = if cfg!(debug_assertions) { 2_000 } else { 6_000 };
         conservation::run(&engine, &registry, lives, 8, 150);
     });
+}
+
+/// Repeats `step` on two threads, and meanwhile calls `check` `checks` times, with the number of steps that have finished.
+///
+/// An optimized build checks ten times as often. Returns the final number of steps.
+fn while_running(checks: u32, step: &(dyn Fn() + Sync), mut check: impl FnMut(u64)) -> u64 {
+    let (stop, finished) = (AtomicBool::new(false), AtomicU64::new(0));
+    std::thread::scope(|scope| {
+        let _stop = causality::SetOnDrop(&stop);
+        for _ in 0..2 {
+            scope.spawn(|| {
+                while !stop.load(Ordering::Relaxed) {
+                    step();
+                    finished.fetch_add(1, Ordering::Release);
+                }
+            });
+        }
+        let mut seen = 0;
+        for _ in 0..checks * if cfg!(debug_assertions) { 1 } else { 10 } {
+            while finished.load(Ordering::Relaxed) == seen {
+                std::thread::yield_now();
+            }
+            seen = finished.load(Ordering::Acquire);
+            check(seen);
+        }
+    });
+    finished.into_inner()
 }
 
 /// Metrics that live as long as the process, as threads' destructors ask.

@@ -1,12 +1,12 @@
 //! Claim 5: a complete cut has all of a group or none of it.
 
-use crate::{canaries, models};
+use crate::{RACE, canaries, models};
 use loom::thread::yield_now;
 use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
 use loom_tests::Start::{self, Guest, Idle, Warm};
 use loom_tests::{Process, SCALARS, Series, Thread, close, finish, group, sometimes};
-use tachometer_kernel::model::Settings;
-use tachometer_kernel::record::{GaugeChange, Update, is_staging};
+use tachometer_kernel::model::{Settings, during_empty_cut};
+use tachometer_kernel::record::{GaugeChange, Group, Update, is_staging};
 use tachometer_kernel::sync::barrier::Mode;
 
 const FENCES: Settings = Settings { mode: Mode::Fence, ..SCALARS };
@@ -47,7 +47,7 @@ fn nested([first, second, third]: [Series; 3]) {
     });
 }
 
-/// A model has room for two staged updates.
+/// A model has room for two staged updates, until a cut lends it more.
 fn overflowing([first, second, third]: [Series; 3]) {
     group(|group| {
         first.increment_in(group);
@@ -77,6 +77,57 @@ fn back_to_back(kinds: [Kind; 2]) {
     sometimes("a group is deferred across the last flip", cut.deferred > 0);
     finish(thread);
     process.assert_totals(&[(first, 3), (second, 3)]);
+}
+
+/// The same with groups that outgrow the small log, so that the cut must lend the large one while they run.
+fn large_back_to_back() {
+    let (mut process, series) = Process::new(SCALARS, [Counter; 3]);
+    let increment = move |group: &Group| series.into_iter().for_each(|one| one.increment_in(group));
+    let mut thread = Thread::new(&mut process, Idle);
+    // The first group finds no room, so it asks for the log and will be torn.
+    let first = during_empty_cut(|| {
+        let first = thread.run(Group::open);
+        thread.run(|| increment(&first));
+        first
+    });
+    let thread = thread.spawn(move || {
+        close(first);
+        for _ in 0..2 {
+            group(|group| {
+                increment(group);
+                sometimes("a large group is staged", is_staging());
+                yield_now();
+            });
+        }
+    });
+    assert!(process.cut().is_complete(), "gave up on a thread that makes progress");
+    let values = series.map(|one| process.value(one));
+    assert_eq!(values, [values[0]; 3], "part of a group");
+    finish(thread);
+    process.assert_totals(&series.map(|one| (one, 3)));
+}
+
+/// Groups make the cut flip three times. A plain update after them races with the last flip, which may have no barrier.
+fn flips_without_a_barrier() {
+    let (mut process, [grouped, plain]) = Process::new(SCALARS, [Counter; 2]);
+    let mut thread = Thread::new(&mut process, Warm);
+    let first = thread.run(Group::open);
+    thread.run(|| grouped.increment_in(&first));
+    let thread = thread.spawn(move || {
+        close(first);
+        group(|group| {
+            yield_now();
+            grouped.increment_in(group);
+        });
+        plain.increment();
+    });
+    let cut = process.cut();
+    assert!(cut.is_complete());
+    let values = [grouped, plain].map(|one| process.value(one));
+    assert!(values[0] == 2 || values[1] == 0, "an update without an earlier group");
+    sometimes("a flip has no barrier", cut.read == 3 && cut.barriers == 2 && values[1] == 1);
+    finish(thread);
+    process.assert_totals(&[(grouped, 2), (plain, 1)]);
 }
 
 /// A group adds to a gauge that another thread saves and changes. That thread's changes are even, so the lowest bit is the group's.
@@ -137,6 +188,8 @@ models! {
     staged_and_then_direct: 2, unstaged();
     counters_back_to_back: 0, back_to_back([Counter, Counter]);
     gauges_back_to_back: 0, back_to_back([Gauge, Counter]);
+    large_groups_back_to_back: 0, large_back_to_back();
+    an_update_during_repeated_flips: 1, flips_without_a_barrier();
     direct_with_a_contended_gauge: 1, contended_gauge(false);
     staged_with_a_contended_gauge: 2, contended_gauge(true);
 }
@@ -144,4 +197,6 @@ models! {
 canaries! {
     canary_amend_gauge: AmendGauge, "part of a group", 3, committed([Counter, Gauge]);
     canary_stage: Stage, "gave up", 0, back_to_back([Counter, Counter]);
+    canary_lend_staging: LendStaging, "gave up", 0, large_back_to_back();
+    canary_keep_closed: KeepClosed, RACE, 1, flips_without_a_barrier();
 }

@@ -7,33 +7,12 @@ mod expiry;
 mod groups;
 mod histograms;
 mod incomplete;
+mod latest;
 mod lease;
+mod merging;
 mod messages;
 mod publish;
 mod shards;
 mod totals;
 
-/// Declares a test for each model, with its bound on preemptions.
-macro_rules! models {
-    ($($name:ident: $bound:literal, $model:expr;)*) => {$(
-        #[test]
-        fn $name() {
-            loom_tests::bounded($bound, || $model);
-        }
-    )*};
-}
-
-/// Declares a test for each canary: the site, a part of the expected failure, the bound on preemptions, and the model.
-macro_rules! canaries {
-    ($($name:ident: $site:ident, $failure:expr, $bound:literal, $model:expr;)*) => {$(
-        #[test]
-        fn $name() {
-            loom_tests::canary(loom_tests::Site::$site, $failure, Some($bound), || $model);
-        }
-    )*};
-}
-
-use {canaries, models};
-
-/// How loom reports a data race.
-const RACE: &str = "Causality violation";
+use loom_tests::{RACE, canaries, models};

@@ -1,0 +1,73 @@
+//! Threads that are always inside large groups leave every snapshot complete, with whole groups.
+
+use super::while_running;
+use tachometer::{Engine, Group, Registry, Snapshot, group};
+use test_support::loopback::NEVER;
+use test_support::own_process;
+
+/// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number of groups in it.
+fn check(
+    registry: &Registry,
+    record: impl Fn(&Group) + Sync,
+    groups_in: impl Fn(&Snapshot) -> u64,
+) {
+    let engine = Engine::builder().registry(registry).interval(NEVER).cut_timeout(NEVER);
+    let engine = engine.start().unwrap();
+    let made = while_running(3, &|| record(&group()), |_| {
+        let now = engine.refresh();
+        assert!(now.is_complete(), "{:?}", now.stragglers());
+        groups_in(&now);
+    });
+    assert_eq!(groups_in(&engine.refresh()), made);
+}
+
+#[test]
+fn batches() {
+    own_process(|| {
+        for len in [1_000, 10_000] {
+            let registry = Registry::new();
+            let batches = registry.counter("batches_total", "Batches.").unwrap();
+            let sizes = registry.histogram("sizes", "Sizes of entries.").unwrap();
+            let values = vec![1_500; len];
+            let record = |group: &Group| {
+                group.add(&batches, 1);
+                group.record_all(&sizes, &values);
+            };
+            check(&registry, record, |now| {
+                let batches = now.counter("batches_total").unwrap();
+                assert_eq!(now.histogram("sizes").unwrap().count(), batches * len as u64);
+                batches
+            });
+        }
+    });
+}
+
+#[test]
+fn separate_updates_of_every_kind() {
+    const COUNTERS: u64 = 1_000;
+    own_process(|| {
+        let registry = Registry::new();
+        let counter = |n: u64| registry.metric("jobs_total", "Jobs.").label("n", n.to_string());
+        let counters: Vec<_> = (0..COUNTERS).map(|n| counter(n).counter().unwrap()).collect();
+        let sizes = registry.histogram("sizes", "Sizes of jobs.").unwrap();
+        let level = registry.gauge("level", "The number of the last job.").unwrap();
+        let spent = registry.metric("spent_total", "Cost of jobs.").float_counter().unwrap();
+        let record = |group: &Group| {
+            for (counter, n) in counters.iter().zip(1..) {
+                group.add(counter, 1);
+                group.record(&sizes, 7);
+                group.record_n(&sizes, 8, 2);
+                group.set(&level, f64::from(n));
+                spent.add(0.5);
+            }
+        };
+        check(&registry, record, |now| {
+            let jobs = now.counter("jobs_total").unwrap();
+            let sizes = now.histogram("sizes").unwrap();
+            assert_eq!((sizes.count(), sizes.sum()), (3 * jobs, u128::from(23 * jobs)));
+            assert_eq!(jobs % COUNTERS, 0);
+            jobs / COUNTERS
+        });
+        assert_eq!(spent.value(), (counters[0].value() * COUNTERS / 2) as f64);
+    });
+}

@@ -1,0 +1,61 @@
+//! Totals that pass from one series to another after a cut, while a thread keeps recording.
+
+use crate::{canaries, models};
+use loom_tests::Kind::{Counter, Histogram};
+use loom_tests::Start::{self, Guest, Warm};
+use loom_tests::{BUCKETS, JOURNAL, ONE_BLOCK, Process, SCALARS, Thread, close, finish, sometimes};
+use tachometer_kernel::model::Settings;
+use tachometer_kernel::record::Group;
+
+/// A counter's total is moved after a cut that may give up, while a thread adds to both counters. No update is lost or doubled.
+fn transferred(start: Start) {
+    let (mut process, [from, to]) = Process::new(SCALARS, [Counter; 2]);
+    let mut thread = Thread::new(&mut process, start);
+    thread.run(|| from.increment());
+    let thread = thread.spawn(move || [to, from].into_iter().for_each(|one| one.increment()));
+    let cut = process.cut_without_waiting();
+    let (moved, kept) = (process.value(from), process.value(to));
+    sometimes("a provisional update is moved", !cut.is_complete() && moved == 2);
+    process.cutter.transfer(from.slot as usize, to.slot as usize, moved);
+    assert_eq!([from, to].map(|one| process.value(one)), [0, kept + moved]);
+    finish(thread);
+    assert_eq!([from, to].map(|one| process.latest(one)), [2 - moved, 1 + moved]);
+    process.assert_totals(&[(from, 2 - moved), (to, 1 + moved)]);
+}
+
+/// A histogram that has ended is merged into one that a group records in. As in the engine, the cut is settled but may be incomplete.
+fn merged(settings: Settings) {
+    let settings = Settings { pool: 2 * settings.pool, shared_pool: 2 * ONE_BLOCK, ..settings };
+    let (mut process, [from, to]) = Process::new(settings, [Histogram; 2]);
+    let mut thread = Thread::new(&mut process, Warm);
+    thread.run(|| from.increment());
+    let group = thread.run(Group::open);
+    thread.run(|| to.increment_in(&group));
+    let thread = thread.spawn(move || {
+        to.increment_in(&group);
+        close(group);
+    });
+    let cut = process.cut_without_waiting();
+    let kept = process.value(to);
+    sometimes("the cut has part of the group", cut.is_settled() && kept == 1);
+    let merged = u64::from(cut.is_settled());
+    if cut.is_settled() {
+        process.cutter.merge(from.slot as usize, to.slot as usize);
+    }
+    assert_eq!(process.value(to), kept + merged, "a value was not merged");
+    finish(thread);
+    process.assert_totals(&[(to, 2 + merged)]);
+}
+
+models! {
+    transfer: 2, transferred(Warm);
+    transfer_with_a_guest: 2, transferred(Guest);
+    merge_of_journals: 2, merged(JOURNAL);
+    merge_of_buckets: 1, merged(BUCKETS);
+}
+
+canaries! {
+    canary_roll_back: RollBack, "lost or doubled", 2, transferred(Warm);
+    canary_flush: Flush, "not merged", 2, merged(JOURNAL);
+    canary_merge_saved: MergeSaved, "lost", 1, merged(BUCKETS);
+}
