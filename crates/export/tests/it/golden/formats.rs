@@ -1,0 +1,158 @@
+//! The encoders, each with the way its sender reports a delivery and its output becomes text.
+
+use super::wire;
+use base64::Engine as _;
+use hdrhistogram::serialization::Deserializer;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::{
+    CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, OpenMetricsEncoder,
+    OtlpEncoder, ProtobufEncoder, RemoteWriteEncoder, RemoteWriteRequests, RemoteWriteVersion,
+    Snapshot, StatsdEncoder, Temporality, TextEncoder,
+};
+
+pub(super) trait Format {
+    /// Encodes `snapshot`, tells the encoder whether it was delivered, and returns it as text.
+    fn send(&mut self, snapshot: &Arc<Snapshot>, is_delivered: bool) -> String;
+
+    /// Returns what a sender that stops at `time` sends last, if the format has such a message.
+    fn stop(&mut self, _time: Duration) -> Option<String> {
+        None
+    }
+}
+
+/// The name of a file, and the format that it holds.
+pub(super) type Named = (&'static str, Box<dyn Format>);
+
+/// The formats whose output depends on one snapshot alone.
+pub(super) fn pages() -> Vec<Named> {
+    vec![
+        ("text", page(TextEncoder::new())),
+        ("openmetrics", page(OpenMetricsEncoder::new())),
+        ("protobuf", Box::new(ProtobufEncoder::new())),
+        ("graphite", page(GraphiteEncoder::new())),
+        ("influx", page(InfluxEncoder::new().with_buckets(true))),
+        ("csv", page(CsvEncoder::new().with_hdr(true))),
+        ("json", page(JsonEncoder::new())),
+    ]
+}
+
+/// The formats whose output also depends on what was sent before.
+pub(super) fn streams() -> Vec<Named> {
+    use RemoteWriteVersion::{V1, V2};
+    let otlp = |encoder: OtlpEncoder, temporality| -> Box<dyn Format> {
+        Box::new(encoder.resource("service.name", "golden").unwrap().temporality(temporality))
+    };
+    vec![
+        ("remote-write-1", Box::new(RemoteWriteEncoder::new(V1))),
+        ("remote-write-1-classic", Box::new(RemoteWriteEncoder::new(V1).classic_histograms(true))),
+        ("remote-write-2", Box::new(RemoteWriteEncoder::new(V2))),
+        ("otlp-cumulative", otlp(OtlpEncoder::protobuf(), Temporality::Cumulative)),
+        ("otlp-delta", otlp(OtlpEncoder::protobuf(), Temporality::Delta)),
+        ("otlp-delta-json", otlp(OtlpEncoder::json(), Temporality::Delta)),
+        ("statsd", Box::new(StatsdEncoder::new())),
+        ("statsd-plain", Box::new(StatsdEncoder::plain())),
+        ("statsd-whole", Box::new(StatsdEncoder::new().distributions().whole_counters())),
+        ("graphite-push", pushed_page(GraphiteEncoder::new())),
+        ("influx-push", pushed_page(InfluxEncoder::new())),
+    ]
+}
+
+struct Page<E>(E);
+
+fn page(encoder: impl Encoder + 'static) -> Box<dyn Format> {
+    Box::new(Page(encoder))
+}
+
+fn pushed_page(mut encoder: impl Encoder + 'static) -> Box<dyn Format> {
+    encoder.prepare_for_push();
+    page(encoder)
+}
+
+impl<E: Encoder> Format for Page<E> {
+    fn send(&mut self, snapshot: &Arc<Snapshot>, _: bool) -> String {
+        decode_hdr(&text(self.0.to_vec(snapshot)))
+    }
+}
+
+impl Format for ProtobufEncoder {
+    fn send(&mut self, snapshot: &Arc<Snapshot>, _: bool) -> String {
+        wire::metric_families(&self.to_vec(snapshot))
+    }
+}
+
+impl Format for StatsdEncoder {
+    fn send(&mut self, snapshot: &Arc<Snapshot>, is_delivered: bool) -> String {
+        let lines = text(self.to_vec(snapshot));
+        if is_delivered {
+            self.acknowledge(snapshot);
+        }
+        lines
+    }
+}
+
+impl Format for OtlpEncoder {
+    fn send(&mut self, snapshot: &Arc<Snapshot>, is_delivered: bool) -> String {
+        let body = self.to_vec(snapshot);
+        match is_delivered {
+            true => self.commit(),
+            false => self.rollback(),
+        }
+        let request = match self.content_type() == OtlpEncoder::JSON {
+            // One line for each metric.
+            true => text(body).replace("{\"name\":", "\n{\"name\":"),
+            false => wire::otlp(&body),
+        };
+        request.replace(concat!('"', env!("CARGO_PKG_VERSION"), '"'), "VERSION")
+    }
+}
+
+impl Format for RemoteWriteEncoder {
+    fn send(&mut self, snapshot: &Arc<Snapshot>, is_delivered: bool) -> String {
+        let requests = requests(self.version(), self.encode(snapshot));
+        if !is_delivered {
+            self.lost(snapshot.generation());
+        }
+        requests
+    }
+
+    fn stop(&mut self, time: Duration) -> Option<String> {
+        Some(requests(self.version(), self.end(time)))
+    }
+}
+
+fn requests(version: RemoteWriteVersion, bodies: RemoteWriteRequests<'_>) -> String {
+    let decode = |body| {
+        let message = snap::raw::Decoder::new().decompress_vec(body).unwrap();
+        match version == RemoteWriteVersion::V1 {
+            true => wire::remote_write_1(&message),
+            false => wire::remote_write_2(&message),
+        }
+    };
+    bodies.map(decode).collect::<Vec<_>>().join("--- next request\n")
+}
+
+/// Returns `bytes` as lines that each end with a line feed.
+fn text(bytes: Vec<u8>) -> String {
+    String::from_utf8(bytes).unwrap().lines().map(|line| format!("{line}\n")).collect()
+}
+
+/// Replaces each compressed HdrHistogram with the range and the count of its buckets.
+fn decode_hdr(mut text: &str) -> String {
+    let mut decoded = String::new();
+    while let Some(start) = text.find("HISTF") {
+        let is_base64 = |c: &u8| c.is_ascii_alphanumeric() || b"+/=".contains(c);
+        let end = start + text[start..].bytes().take_while(is_base64).count();
+        let bytes = base64::engine::general_purpose::STANDARD.decode(&text[start..end]).unwrap();
+        let histogram: hdrhistogram::Histogram<u64> =
+            Deserializer::new().deserialize(&mut &bytes[..]).unwrap();
+        decoded += &format!("{}<{} digits", &text[..start], histogram.sigfig());
+        for bucket in histogram.iter_recorded() {
+            let (high, count) = (bucket.value_iterated_to(), bucket.count_at_value());
+            decoded += &format!(" {}..={high}:{count}", histogram.lowest_equivalent(high));
+        }
+        decoded.push('>');
+        text = &text[end..];
+    }
+    decoded + text
+}

@@ -1,0 +1,127 @@
+//! Compares the output of every encoder with the files in `tests/golden`: see the README there.
+
+mod formats;
+mod pushed;
+mod recorded;
+mod scraped;
+mod wire;
+
+use recorded::{Floats, Integers, Summaries, delivery, lifecycle};
+use scraped::{included, polled_peer, polled_text};
+use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::{Engine, ManualClock, Registry, Snapshot};
+use test_support::generated::assert_current;
+use test_support::{by_hand_with, own_process};
+
+/// A small Unix time keeps the timestamps in the files short.
+const START: Duration = Duration::from_secs(1_000);
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// What happens to a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fate {
+    Sent,
+    /// It is encoded, but the receiver does not get it.
+    SendFails,
+    /// No encoder sees it.
+    Skipped,
+}
+
+struct Step {
+    description: &'static str,
+    fate: Fate,
+    snapshot: Arc<Snapshot>,
+}
+
+/// An engine with a manual clock, and the snapshots that a scenario has taken from it.
+struct Timeline {
+    registry: Registry,
+    clock: ManualClock,
+    pusher: Option<pushed::Tap>,
+    engine: Engine,
+    steps: Vec<Step>,
+}
+
+impl Timeline {
+    fn new() -> Timeline {
+        let (registry, clock) = (Registry::new(), ManualClock::at(START));
+        let engine = by_hand_with(&registry, &clock);
+        Timeline { registry, clock, pusher: None, engine, steps: Vec::new() }
+    }
+
+    /// Ends an interval with a snapshot.
+    fn step(&mut self, fate: Fate, description: &'static str) {
+        self.clock.advance(INTERVAL);
+        let mut snapshot = self.engine.refresh();
+        assert!(snapshot.is_complete());
+        if let Some(pusher) = self.pusher.as_mut().filter(|_| fate != Fate::Skipped) {
+            snapshot = pusher.next(fate);
+        }
+        self.steps.push(Step { description, fate, snapshot });
+    }
+}
+
+/// Checks every format against the files in `folder`.
+fn check(folder: &str, scenario: fn(&mut Timeline)) {
+    own_process(|| {
+        let mut timeline = Timeline::new();
+        scenario(&mut timeline);
+        compare(folder, &timeline.steps, formats::pages().into_iter().chain(formats::streams()));
+    });
+}
+
+/// Like [`check`], but a pusher chooses the snapshots, and only the push formats are checked.
+fn check_pushed(folder: &str, scenario: fn(&mut Timeline)) {
+    own_process(|| {
+        let mut timeline = Timeline::new();
+        timeline.pusher = Some(pushed::Tap::start(&timeline.engine));
+        scenario(&mut timeline);
+        compare(folder, &timeline.steps, formats::streams());
+    });
+}
+
+fn compare(folder: &str, steps: &[Step], formats: impl IntoIterator<Item = formats::Named>) {
+    for (name, mut format) in formats {
+        let mut text = String::new();
+        for Step { description, fate, snapshot } in steps {
+            let time = snapshot.unix_time().as_secs();
+            writeln!(text, "=== {time} s, {fate:?}: {description}").unwrap();
+            if *fate != Fate::Skipped {
+                text += &format.send(snapshot, *fate == Fate::Sent);
+            }
+        }
+        if let Some(last) = format.stop(steps.last().unwrap().snapshot.unix_time() + INTERVAL) {
+            write!(text, "=== the sender stops\n{last}").unwrap();
+        }
+        assert_current(&format!("crates/export/tests/golden/{folder}/{name}.txt"), &text);
+    }
+}
+
+macro_rules! tests {
+    ($($name:ident: $check:ident($folder:literal, $scenario:expr);)*) => {$(
+        #[test]
+        fn $name() {
+            $check($folder, $scenario);
+        }
+    )*};
+}
+
+tests! {
+    integer_lifecycle: check("integer/lifecycle", lifecycle::<Integers>);
+    integer_delivery: check("integer/delivery", delivery::<Integers>);
+    integer_delivery_pushed: check_pushed("integer/delivery-pushed", delivery::<Integers>);
+    float_lifecycle: check("float/lifecycle", lifecycle::<Floats>);
+    float_delivery: check("float/delivery", delivery::<Floats>);
+    float_delivery_pushed: check_pushed("float/delivery-pushed", delivery::<Floats>);
+    summary_lifecycle: check("summary/lifecycle", lifecycle::<Summaries>);
+    summary_delivery: check("summary/delivery", delivery::<Summaries>);
+    summary_delivery_pushed: check_pushed("summary/delivery-pushed", delivery::<Summaries>);
+    scraped_text: check("scraped/text", polled_text);
+    scraped_text_pushed: check_pushed("scraped/text-pushed", polled_text);
+    scraped_peer: check("scraped/peer", polled_peer);
+    scraped_peer_pushed: check_pushed("scraped/peer-pushed", polled_peer);
+    scraped_included: check("scraped/included", included);
+    scraped_included_pushed: check_pushed("scraped/included-pushed", included);
+}

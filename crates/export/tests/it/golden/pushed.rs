@@ -1,0 +1,68 @@
+//! Captures the snapshots that a pusher gives to a protocol.
+//!
+//! They differ from the engine's, because the pusher adds the series that ended since the last
+//! delivery. The protocol holds the pusher's thread until the scenario asks for the next snapshot,
+//! so the result does not depend on timing.
+
+use super::Fate;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use tachometer::push::{Payload, Protocol};
+use tachometer::{Engine, Pusher, Snapshot, Target};
+use test_support::push::fake::{Fake, PATIENCE, say};
+use test_support::push::steps::eager;
+
+#[derive(Debug)]
+struct Capture {
+    snapshots: mpsc::Sender<Arc<Snapshot>>,
+    resume: mpsc::Receiver<()>,
+}
+
+impl Protocol for Capture {
+    fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
+        // Both calls fail once the scenario has ended.
+        if self.snapshots.send(snapshot.clone()).is_ok() && self.resume.recv().is_ok() {
+            payloads.push(Payload::new(b"payload".to_vec(), "text/plain"));
+        }
+    }
+
+    fn waits(&self) -> bool {
+        true
+    }
+}
+
+pub(super) struct Tap {
+    snapshots: mpsc::Receiver<Arc<Snapshot>>,
+    /// Dropped before the pusher, which waits for its thread.
+    resume: mpsc::Sender<()>,
+    /// The fate of the payload that the protocol is holding back.
+    held: Option<Fate>,
+    refuses: Arc<AtomicBool>,
+    _pusher: Pusher,
+    _server: Fake,
+}
+
+impl Tap {
+    pub(super) fn start(engine: &Engine) -> Tap {
+        let refuses = Arc::new(AtomicBool::new(false));
+        let flag = refuses.clone();
+        let server = Fake::answering("127.0.0.1:0", move |_, stream| {
+            let status = if flag.load(Ordering::SeqCst) { "400 Bad Request" } else { "200 OK" };
+            say(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
+        });
+        let ((sender, snapshots), (resume, receiver)) = (mpsc::channel(), mpsc::channel());
+        let capture = Capture { snapshots: sender, resume: receiver };
+        let target = eager(Target::http_with(server.url(), capture));
+        let pusher = Pusher::builder(engine).target("golden", target).start().unwrap();
+        Tap { snapshots, resume, held: None, refuses, _pusher: pusher, _server: server }
+    }
+
+    /// Lets the previous payload meet its fate, and returns the snapshot for the next one.
+    pub(super) fn next(&mut self, fate: Fate) -> Arc<Snapshot> {
+        if let Some(previous) = self.held.replace(fate) {
+            self.refuses.store(previous == Fate::SendFails, Ordering::SeqCst);
+            self.resume.send(()).unwrap();
+        }
+        self.snapshots.recv_timeout(PATIENCE).expect("the pusher prepares a payload")
+    }
+}
