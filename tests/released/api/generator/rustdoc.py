@@ -93,6 +93,10 @@ class Library:
             if not is_public(item):
                 continue
             use = item["inner"].get("use")
+            if use and use["is_glob"] and use["id"] in crate.items:
+                # A private module has no path, so it can only be found by its ID.
+                yield from self._members(Definition(crate, crate.items[use["id"]]))
+                continue
             key = crate.key(use["id"] if use else id_)
             if key is None:
                 raise SystemExit(f"cannot resolve the public item {item['name'] or use['source']}")
