@@ -26,6 +26,7 @@ fn main() -> ExitCode {
         trial("an_empty_post_has_a_length", http_client::an_empty_post_has_a_length),
         trial("7d59e481/features", || features::features_are_kept("7d59e481")),
         trial("018ab02/features", || features::features_are_kept("018ab02")),
+        trial("7362652c/features", || features::features_are_kept("7362652c")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

@@ -70,6 +70,11 @@ fn commands_of_018ab02_are_accepted() {
     assert_accepted("018ab02/lists/commands.txt");
 }
 
+#[test]
+fn commands_of_7362652c_are_accepted() {
+    assert_accepted("7362652c/lists/commands.txt");
+}
+
 /// A child process that is killed on drop.
 struct Running(Child);
 
@@ -81,11 +86,20 @@ impl Drop for Running {
     }
 }
 
-/// The archive holds the history that `programs/files.rs` describes.
 #[test]
 fn an_archive_packed_by_018ab02_opens() {
+    assert_archive_opens("018ab02");
+}
+
+#[test]
+fn an_archive_packed_by_7362652c_opens() {
+    assert_archive_opens("7362652c");
+}
+
+/// The archive holds the history that `programs/files.rs` describes.
+fn assert_archive_opens(release: &str) {
     let mut command = tacho("open --listen 127.0.0.1:0 --rules off");
-    command.arg(format!("{RELEASED}/018ab02/data/history.tar.gz"));
+    command.arg(format!("{RELEASED}/{release}/data/history.tar.gz"));
     let mut open = Running(command.stderr(Stdio::piped()).spawn().expect("tacho starts"));
     let mut lines = BufReader::new(open.0.stderr.take().expect("a pipe")).lines();
     let mut log = String::new();

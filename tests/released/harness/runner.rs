@@ -15,8 +15,11 @@ pub fn run(program: &str) -> Result {
     let mut command = command(program)?;
     match program {
         "7d59e481/axum" => return axum_serves(command),
-        "7d59e481/files" => return reads_data(program, &["data", "018ab02/data/files"]),
+        "7d59e481/files" => {
+            return reads_data(program, &["data", "018ab02/data/files", "7362652c/data/files"]);
+        }
         "018ab02/recorded" => return reads_data(program, &["018ab02/data/recorded"]),
+        "7362652c/kinds" => return reads_data(program, &["7362652c/data/kinds"]),
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),
@@ -25,6 +28,10 @@ pub fn run(program: &str) -> Result {
         "018ab02/service" => {
             command.args(["--for", "0"]).env("LISTEN", "127.0.0.1:0");
             command.env_remove("HISTORY").env_remove("WEBHOOK").env_remove("OTLP")
+        }
+        "7362652c/service" => {
+            command.args(["--for", "0"]).env_remove("METRICS_CONFIG");
+            command.env("TACHOMETER_LISTENER_ADDRESS", "127.0.0.1:0")
         }
         _ => &mut command,
     };

@@ -21,3 +21,12 @@ mod release_018ab02 {
     #[cfg(feature = "all")]
     mod all;
 }
+
+#[rustfmt::skip]
+mod release_7362652c {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}

@@ -1,0 +1,37 @@
+//! Runs three nodes of tikv's `raft`, stops the leader, and prints the Raft series of all nodes.
+//!
+//! `cargo run --example raft --features raft`
+
+mod cluster;
+
+use cluster::{Cluster, ELECTION_TICKS, Result};
+use tachometer::{Engine, Registry, TextEncoder};
+
+fn main() -> Result {
+    let registry = Registry::new();
+    let engine = Engine::builder().registry(&registry).own_metrics(false).start()?;
+    let mut cluster = Cluster::of_three(&registry)?;
+    let first = write(&mut cluster, 100)?;
+    cluster.nodes.remove(&first);
+    write(&mut cluster, 100)?;
+    cluster.start(first)?;
+    cluster.run(ELECTION_TICKS)?;
+
+    let now = engine.refresh();
+    assert_eq!(now.counter_with("raft_proposals_total", &[("result", "ok")])?, 200);
+    assert_eq!(now.counter_with("raft_elections_total", &[("result", "won")])?, 2);
+    let mut page = Vec::new();
+    TextEncoder::new().encode(&now, &mut page);
+    print!("{}", String::from_utf8(page)?);
+    Ok(())
+}
+
+/// Waits for an election, commits `entries` entries, and returns the leader's id.
+fn write(cluster: &mut Cluster, entries: u64) -> Result<u64> {
+    cluster.run(2 * ELECTION_TICKS)?;
+    for number in 0..entries {
+        cluster.leader().ok_or("no leader")?.propose(Vec::new(), number.to_le_bytes().to_vec())?;
+        cluster.run(1)?;
+    }
+    Ok(cluster.leader().ok_or("no leader")?.raft.id)
+}
