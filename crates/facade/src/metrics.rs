@@ -41,7 +41,8 @@
 //! Label names are sanitized in the same way. In addition, leading underscores are collapsed into
 //! one, and a histogram's `le` label becomes `exported_le`. If two label names collide, the later
 //! one wins. Names and values are truncated to the [limits](tachometer_engine::limits). A label with an
-//! empty value is equivalent to no label.
+//! empty value is equivalent to no label. A metric's own label takes precedence over a label of the
+//! registry's [scope](Registry::scope). If their values differ, the series is not part of that scope.
 //!
 //! Describe a metric before its first use. Later descriptions are ignored.
 //!
@@ -51,7 +52,8 @@
 //! requested, by reason:
 //!
 //! - `conflict`: an update to a metric whose name is already used by another type, such as a gauge
-//!   with the name of a counter.
+//!   with the name of a counter. A second copy of a `process_*` counter or gauge is ignored without
+//!   being counted.
 //! - `value`: a value that a histogram cannot hold because it is negative, infinite, NaN or too
 //!   large.
 //! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
@@ -68,24 +70,24 @@
 //! limit, takes a lock.
 
 mod compat;
-mod distributions;
 mod handle;
+mod summaries;
 mod table;
 
 pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
-use super::names::{Measure, Names, clean_labels};
-use distributions::CompatHistograms;
+use super::names::{Measure, Names};
 use handle::{Handle, Refused};
 use metrics::{Key, KeyName, Label, Metadata, SharedString, Unit};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
 use std::time::Duration;
+use summaries::CompatSummaries;
 use table::Remembered;
 use tachometer_engine::adapter::{Generation, Sweep, add_sweeper};
-use tachometer_engine::{Counter, Error, Gauge, Histogram, Kind, Registry};
+use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
 /// documentation](self).
@@ -104,8 +106,10 @@ struct Series {
     counters: Shelf<Counter>,
     gauges: Shelf<Gauge>,
     histograms: Shelf<Histogram>,
-    /// If set, it takes the place of `histograms`.
-    compat: OnceLock<CompatHistograms>,
+    /// The histograms that `compat` gives buckets.
+    float_histograms: Shelf<FloatHistogram>,
+    /// If set, it and `float_histograms` take the place of `histograms`.
+    compat: OnceLock<CompatSummaries>,
 }
 
 /// The handles of one type of metric.
@@ -137,6 +141,7 @@ impl Recorder {
             counters: Shelf::new(),
             gauges: Shelf::new(),
             histograms: Shelf::new(),
+            float_histograms: Shelf::new(),
             compat: OnceLock::new(),
         };
         // Relaxed: only unique.
@@ -160,7 +165,7 @@ impl Recorder {
         settings.check()?;
         let Series { names, counters, gauges, histograms, compat, .. } = &*self.series;
         let is_used = counters.cache.len() + gauges.cache.len() + histograms.cache.len() > 0;
-        if is_used || compat.set(CompatHistograms::new(settings)).is_err() {
+        if is_used || compat.set(CompatSummaries::new(settings)).is_err() {
             let reason = "set it once, before the first metric is recorded".to_owned();
             return Err(Error::InvalidSetting { setting: "prometheus_compat", reason });
         }
@@ -246,22 +251,45 @@ impl Recorder {
         }
         Some(handle)
     }
+
+    /// The histogram of `key` if the recorder follows the exporter.
+    #[inline(never)]
+    fn compat_histogram(&self, key: &Key) -> Option<metrics::Histogram> {
+        let Series { names, idle, float_histograms, compat, .. } = &*self.series;
+        let compat = compat.get()?;
+        if let Some(handle) = table::find::<FloatHistogram>(self.id, key) {
+            return Some(metrics::Histogram::from_arc(handle));
+        }
+        if let Some(summary) = compat.known(key) {
+            return Some(metrics::Histogram::from_arc(summary));
+        }
+        let with_buckets = self.learn(float_histograms, key).map(metrics::Histogram::from_arc);
+        let summary = || compat.make(names, key, idle.get().copied());
+        with_buckets.or_else(|| summary().map(metrics::Histogram::from_arc))
+    }
+
+    /// The handle of a metric that cannot be registered. It is `None` if that is no loss.
+    #[cold]
+    fn refused(&self, kind: Kind, key: &Key) -> Option<Arc<Refused>> {
+        let names = &self.series.names;
+        let is_expected = kind != Kind::Histogram && names.is_duplicate_process_metric(key.name());
+        (!is_expected).then(|| Arc::new(Refused(names.refused.conflict.clone())))
+    }
 }
 
 impl Series {
-    #[inline(never)]
-    fn compat_histogram(&self, key: &Key) -> Option<metrics::Histogram> {
-        self.compat.get()?.find(&self.names, key, self.idle.get().copied())
-    }
-
     /// Finds or makes the handle of `key`. Also returns whether it is the overflow series.
     fn make<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<(Arc<Handle<M>>, bool)> {
+        let bounds = match M::KIND {
+            Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.names, key.name())?),
+            _ => None,
+        };
         let mut kept = shelf.kept.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(made) = shelf.cache.with(key.get_hash(), |other| other == key, Arc::clone) {
             return Some((made, false));
         }
         let labels = key.labels().map(|label| (label.key(), label.value()));
-        let clean = clean_labels(M::KIND, labels.clone()).into_iter();
+        let clean = self.names.labels(M::KIND, labels.clone()).into_iter();
         let clean: Vec<_> = clean.map(|(name, value)| Label::new(name, value)).collect();
         let canonical = Key::from_parts(key.name().to_owned(), clean);
         if let Some(Kept { handle: Some(handle), cached }) = kept.get_mut(&canonical) {
@@ -270,7 +298,7 @@ impl Series {
             }
             return Some((handle.clone(), false));
         }
-        let made = self.names.bound(M::KIND, key.name(), labels)?;
+        let made = self.names.bound(M::KIND, key.name(), labels, bounds)?;
         let overflow = made.overflow;
         let key = key.to_retained();
         let handle = Arc::new(Handle::new(key.clone(), made, self.names.clone()));
@@ -319,7 +347,8 @@ impl Sweep for Series {
         let Some(&idle) = self.idle.get() else { return };
         self.counters.sweep(idle, generation);
         self.histograms.sweep(idle, generation);
-        self.compat.get().into_iter().for_each(CompatHistograms::sweep);
+        self.float_histograms.sweep(idle, generation);
+        self.compat.get().into_iter().for_each(CompatSummaries::sweep);
     }
 }
 
@@ -336,11 +365,11 @@ macro_rules! methods {
             match self.handle(&self.series.$shelf, key) {
                 Some(handle) => metrics::$metric::from_arc(handle),
                 None => {
-                    $(if let Some(other) = self.series.$otherwise(key) {
+                    $(if let Some(other) = self.$otherwise(key) {
                         return other;
                     })?
-                    let conflict = self.series.names.refused.conflict.clone();
-                    metrics::$metric::from_arc(Arc::new(Refused(conflict)))
+                    let refused = self.refused(Kind::$metric, key);
+                    refused.map_or_else(metrics::$metric::noop, metrics::$metric::from_arc)
                 }
             }
         }

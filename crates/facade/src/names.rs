@@ -7,80 +7,53 @@
     allow(dead_code, reason = "each facade uses a part")
 )]
 
+mod measure;
+
+pub(crate) use measure::Measure;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::adapter::{
-    ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, register_slot, unbind,
+    ADAPTER_REFUSALS, HeldSlot, attached, configured_family_limit, overridden_scope, register_slot,
+    unbind,
 };
+use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::external::is_process_metric;
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
 };
 use tachometer_engine::naming::check_buckets;
+use tachometer_engine::runtime::is_registered;
 use tachometer_engine::{
-    Buckets, Counter, Definition, Error, Kind, Metric, Precision, Registry, Unit, WeakRegistry,
+    Buckets, Counter, Definition, Error, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
+    Precision, Registry, Unit, UpDownCounter, WeakRegistry,
 };
 use tachometer_input::text::truncate;
 
-/// How a histogram of floats is recorded in integers.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Measure {
-    pub(crate) unit: Unit,
-    /// How many recorded units one of the caller's has.
-    pub(crate) scale: f64,
+/// A type of metric that an adapter records in.
+pub(crate) trait Native: Sized + 'static {
+    const KIND: Kind;
+
+    /// The handle of a series of this kind.
+    fn of(held: HeldSlot) -> Option<Self>;
 }
 
-impl Measure {
-    /// For whole numbers.
-    pub(crate) const PLAIN: Measure = Measure { unit: Unit::None, scale: 1.0 };
-    /// For what may have fractions, up to 18 billion.
-    pub(crate) const FRACTION: Measure = Measure { unit: Unit::Billionths, scale: 1e9 };
+macro_rules! native {
+    ($($metric:ident $convert:ident,)*) => { $(
+        impl Native for $metric {
+            const KIND: Kind = Kind::$metric;
 
-    /// For durations in units of so many nanoseconds.
-    pub(crate) const fn time(nanoseconds: f64) -> Measure {
-        Measure { unit: Unit::Nanoseconds, scale: nanoseconds }
-    }
-
-    /// For sizes in units of so many bytes.
-    pub(crate) const fn size(bytes: f64) -> Measure {
-        Measure { unit: Unit::Bytes, scale: bytes }
-    }
-
-    /// What the ending of a name tells, else `otherwise`.
-    pub(crate) fn of(name: &str, otherwise: Measure) -> Measure {
-        match clean_name(name, true) {
-            name if name.ends_with("_seconds") => Measure::time(1e9),
-            name if name.ends_with("_bytes") => Measure::size(1.0),
-            // Their large numbers matter, and not their fractions.
-            name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Measure::PLAIN,
-            _ => otherwise,
+            fn of(held: HeldSlot) -> Option<Self> {
+                held.$convert()
+            }
         }
-    }
-
-    /// `value` in recorded units, to the nearest. `None` if it is negative, infinite or NaN, or too large for its unit; whole numbers are
-    /// at most 2⁶⁴ - 1.
-    #[inline]
-    pub(crate) fn recorded(self, value: f64) -> Option<u64> {
-        const END: f64 = 18_446_744_073_709_551_616.0;
-        self.usual(value).or_else(|| {
-            let scaled = value * self.scale;
-            // The cast saturates, which is only right for the caller's own unit.
-            let fits = scaled < END || scaled == value;
-            ((0.0..f64::INFINITY).contains(&value) && fits).then_some(scaled as u64)
-        })
-    }
-
-    /// As `recorded`, for what gives less than 2⁵².
-    #[inline(always)]
-    pub(crate) fn usual(self, value: f64) -> Option<u64> {
-        /// From here on floats are whole numbers, so that adding this rounds to the nearest, ties to the even.
-        const WHOLE: f64 = (1_u64 << 52) as f64;
-        let scaled = value * self.scale;
-        // Bits of floats are in the order of the floats; those of negative, infinite and NaN are above all others.
-        let usual = scaled.to_bits() < WHOLE.to_bits();
-        usual.then(|| (scaled + WHOLE).to_bits() - WHOLE.to_bits())
-    }
+    )* };
+}
+native! {
+    Counter into_handle, UpDownCounter into_handle, Gauge into_handle, Histogram into_handle,
+    FloatCounter into_float_counter, FloatHistogram into_float_histogram,
 }
 
 /// Counts what could not be recorded, by reason.
@@ -99,6 +72,8 @@ pub(crate) struct Refused {
 pub(crate) struct Names {
     /// Weak, as the registry keeps what observes instruments, which has this.
     pub(crate) registry: WeakRegistry,
+    /// The labels of the registry's scope.
+    scope: Labels,
     /// [`UNSET`] leaves it to the registry's settings.
     limit: AtomicUsize,
     /// Whether names are sanitized by [`exporter_name`], and are one metric if they then collide.
@@ -123,7 +98,7 @@ struct Table {
     series: HashMap<String, HashSet<Labels>>,
 }
 
-/// Labels as [`clean_labels`] returns them.
+/// Labels as [`Names::labels`] returns them.
 pub(crate) type Labels = Vec<(String, String)>;
 
 /// How many cache entries a series may take on average. Labels in another order, or with empty values, are another entry.
@@ -162,10 +137,12 @@ impl Names {
             value: refused("value")?,
         };
         let table = attached(registry, facade, Mutex::default);
+        let scope = registry.constant_labels().to_vec();
         let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET));
         let any_case = facade == "opentelemetry";
         Ok(Names {
             registry,
+            scope,
             limit,
             like_exporter: AtomicBool::new(false),
             any_case,
@@ -213,6 +190,25 @@ impl Names {
         }
     }
 
+    /// The labels that tell a series from the others in this scope. Each takes precedence over the scope's label of that name.
+    pub(crate) fn labels<'a>(
+        &self,
+        kind: Kind,
+        labels: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Labels {
+        let mut labels = clean_labels(kind, labels);
+        labels.retain(|label| !self.scope.contains(label));
+        labels
+    }
+
+    /// Whether `name` is a standard metric of the process that something other than this adapter exports already.
+    pub(crate) fn is_duplicate_process_metric(&self, name: &str) -> bool {
+        let exported = clean_name(name, true);
+        is_process_metric(&exported)
+            && !self.lock().taken.contains(&exported)
+            && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &exported))
+    }
+
     fn lock(&self) -> MutexGuard<'_, Table> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -243,35 +239,38 @@ impl Names {
 
     /// The series of `name` and `labels`, which is made if it is new. `None` if the name has another type, or cannot be
     /// registered.
-    pub(crate) fn series<'a, M: Metric>(
+    pub(crate) fn series<'a, M: Native>(
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<Made<M>> {
         let Made { metric: bound, measure, overflow, is_new } =
-            self.bound(M::KIND, name, labels)?;
-        Some(Made { metric: bound.into_handle()?, measure, overflow, is_new })
+            self.bound(M::KIND, name, labels, None)?;
+        Some(Made { metric: M::of(bound)?, measure, overflow, is_new })
     }
 
-    /// As `series`, but returns the slot without a handle.
+    /// As `series`, but returns the slot without a handle. A float histogram is given its `bounds`.
     pub(crate) fn bound<'a>(
         &self,
         kind: Kind,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
+        bounds: Option<&[f64]>,
     ) -> Option<Made<HeldSlot>> {
         let registry = self.registry.upgrade()?;
         let (mut table, key) = (self.lock(), self.key(name));
         let new = table.known(kind, if self.is_like_exporter() { &key } else { name }, &key)?;
-        let (labels, series) = (clean_labels(kind, labels), table.series.get(&key));
+        let (labels, series) = (self.labels(kind, labels), table.series.get(&key));
         let is_known = series.is_some_and(|series| series.contains(&labels));
         let overflow = !is_known && series.map_or(0, HashSet::len) >= self.limit();
         let unit = if kind == Kind::Histogram { new.measure.unit } else { Unit::None };
-        let builder = registry.metric(&new.exported, &new.help).unit(unit).buckets(new.buckets);
-        let builder = match overflow {
-            true => builder.label("overflow", "true"),
-            false => labels.iter().fold(builder, |b, (key, value)| b.label(key, value)),
-        };
+        let labels =
+            if overflow { vec![("overflow".to_owned(), "true".to_owned())] } else { labels };
+        let scope = overridden_scope(&registry, &labels);
+        let buckets = bounds.map_or(new.buckets, Buckets::computed);
+        let builder = scope.metric(&new.exported, &new.help).unit(unit).buckets(buckets);
+        let builder =
+            labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let metric = register_slot(builder, kind).ok()?;
         let measure = new.measure;
         // Also a metric whose only series is the overflow keeps its name.
@@ -306,8 +305,9 @@ impl Names {
         let key = self.key(name);
         let Table { names, taken, series, .. } = &mut *table;
         let Some((known, own)) = names.get(&key).zip(series.get_mut(&key)) else { return false };
-        let labels = clean_labels(known.kind, labels);
-        let gone = unbind(&registry, &known.exported, known.kind, labels.clone(), bound);
+        let labels = self.labels(known.kind, labels);
+        let scope = overridden_scope(&registry, &labels);
+        let gone = unbind(&scope, &known.exported, known.kind, labels.clone(), bound);
         if gone && own.remove(&labels) && own.is_empty() {
             // Frees the name, so that names that come and go do not pile up.
             taken.remove(&known.exported);
@@ -328,7 +328,9 @@ impl Table {
     }
 
     fn name(&self, kind: Kind, raw: &str, key: &str) -> Name {
-        let said = self.described.get(&(kind, key.to_owned())).cloned();
+        // A description does not know whether its histogram has explicit buckets.
+        let described = if is_histogram(kind) { Kind::Histogram } else { kind };
+        let said = self.described.get(&(described, key.to_owned())).cloned();
         let (help, said) = said.unwrap_or_default();
         let clean = clean_name(raw, true);
         let measure = said.unwrap_or_else(|| Measure::of(raw, Measure::FRACTION));
@@ -408,17 +410,14 @@ fn clean_name(raw: &str, colons: bool) -> String {
 }
 
 /// The labels that identify a series: valid, within the limits, sorted by name, and without those whose value is empty.
-pub(crate) fn clean_labels<'a>(
-    kind: Kind,
-    labels: impl Iterator<Item = (&'a str, &'a str)>,
-) -> Labels {
+fn clean_labels<'a>(kind: Kind, labels: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
     let mut clean = Labels::new();
     for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {
         let mut key = clean_name(key, false);
         if key.starts_with("__") {
             key = format!("_{}", key.trim_start_matches('_'));
         }
-        if key == "le" && kind == Kind::Histogram {
+        if key == "le" && is_histogram(kind) {
             key = "exported_le".to_owned();
         }
         let key = truncate(&key, MAX_NAME_BYTES);
@@ -463,29 +462,5 @@ mod tests {
         assert_ne!(take("a.b"), hashed);
         assert_eq!(take(&"x".repeat(1_000)).len(), MAX_NAME_BYTES);
         take(&"x".repeat(1_001));
-    }
-
-    #[test]
-    fn values_are_rounded_to_the_nearest_and_ties_to_the_even() {
-        let whole = (1_u64 << 52) as f64;
-        let near = [
-            -0.0,
-            0.0,
-            0.4,
-            0.5,
-            0.6,
-            1.5,
-            2.5,
-            12.6,
-            whole - 0.5,
-            whole - 1.0,
-            whole,
-            whole + 1.0,
-        ];
-        let far = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
-        for value in near.into_iter().chain(far) {
-            let expected = value.round_ties_even() as u64;
-            assert_eq!(Measure::PLAIN.recorded(value), Some(expected), "{value}");
-        }
     }
 }

@@ -18,7 +18,7 @@
 //! | OpenTelemetry | tachometer |
 //! |---|---|
 //! | `u64` counter | [`Counter`] |
-//! | `f64` counter | [`Gauge`], because tachometer's counters are integers |
+//! | `f64` counter | [`FloatCounter`] |
 //! | `i64` up-down counter | [`UpDownCounter`] |
 //! | `f64` up-down counter | [`Gauge`] |
 //! | Gauge | [`Gauge`] |
@@ -26,7 +26,7 @@
 //! | Histogram with the unit `By`, `KiBy`, `MiBy` or `GiBy`, or a name that ends in `_bytes` | [`Histogram`] in bytes |
 //! | Any other `f64` histogram | [`Histogram`] in billionths, for values up to 18 billion; larger values are rejected |
 //! | Any other `u64` histogram | [`Histogram`] of integers |
-//! | Observable `u64` counter | [`Counter`], which resets when the observed value decreases |
+//! | Observable `u64` or `f64` counter | [`Counter`] or [`FloatCounter`], which resets when the observed value decreases |
 //! | Any other observable instrument | [`Gauge`] |
 //!
 //! A histogram is exported with the bounds of `with_boundaries`, converted to its exported unit.
@@ -72,7 +72,7 @@
 mod observed;
 
 use super::cache::{Cache, HASHER};
-use super::names::{Made, Measure, Names, Refused};
+use super::names::{Made, Measure, Names, Native, Refused};
 use observed::Observed;
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
@@ -84,7 +84,7 @@ use std::borrow::Cow;
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use tachometer_engine::{
-    Counter, Error, Gauge, Histogram, Kind, Metric, Registry, Unit, UpDownCounter,
+    Counter, Error, FloatCounter, Gauge, Histogram, Kind, Registry, Unit, UpDownCounter,
 };
 
 /// How many instruments a provider caches. Further ones work too, but building them again starts with an empty cache of series.
@@ -143,26 +143,31 @@ impl<M, T, F: Fn(&Made<M>, T, &Refused) + Copy + Send + Sync + 'static> Record<M
     }
 }
 
-/// A sum of floats, which is a gauge that is added to. One that `rises` refuses negative values.
+/// A sum of floats. It refuses values that are not finite, and a counter also those that are negative.
 #[derive(Clone, Copy)]
-struct Sum {
-    rises: bool,
-}
+struct Sum;
 
-impl Record<Gauge, f64> for Sum {
-    #[inline(always)]
-    fn takes(self, value: f64) -> bool {
-        value.is_finite() && !(self.rises && value < 0.0)
-    }
+macro_rules! sum {
+    ($metric:ident, $least:expr) => {
+        impl Record<$metric, f64> for Sum {
+            #[inline(always)]
+            fn takes(self, value: f64) -> bool {
+                ($least..=f64::MAX).contains(&value)
+            }
 
-    #[inline(always)]
-    fn record(self, made: &Made<Gauge>, value: f64, refused: &Refused) {
-        match self.takes(value) {
-            true => made.metric.add(value),
-            false => refused.value.inc(),
+            #[inline(always)]
+            fn record(self, made: &Made<$metric>, value: f64, refused: &Refused) {
+                if Record::<$metric, f64>::takes(self, value) {
+                    made.metric.add(value);
+                } else {
+                    refused.value.inc();
+                }
+            }
         }
-    }
+    };
 }
+sum!(FloatCounter, 0.0);
+sum!(Gauge, f64::MIN);
 
 fn add(made: &Made<Counter>, value: u64, _: &Refused) {
     made.metric.add(value);
@@ -203,7 +208,7 @@ struct Instrument<M, F> {
     record: F,
 }
 
-impl<M: Metric, F> Instrument<M, F> {
+impl<M: Native, F> Instrument<M, F> {
     /// Applies `found` to the series of `attributes`, which is made if it is new. `None` if the name has another type.
     fn find<R>(&self, attributes: &[KeyValue], found: impl Fn(&Made<M>) -> R) -> Option<R> {
         let make = || {
@@ -224,7 +229,7 @@ impl<M: Metric, F> Instrument<M, F> {
 
 impl<M, T, F> SyncInstrument<T> for Instrument<M, F>
 where
-    M: Metric + Clone + Send + Sync,
+    M: Native + Clone + Send + Sync,
     T: Copy,
     F: Record<M, T>,
 {
@@ -310,7 +315,7 @@ struct InstrumentKey {
 
 impl Instruments {
     /// Finds or creates an instrument. `otherwise` is how a histogram is recorded if neither `unit` nor its name gives a unit.
-    fn instrument<M: Metric + Send + Sync, F: Send + Sync + 'static>(
+    fn instrument<M: Native + Send + Sync, F: Send + Sync + 'static>(
         &self,
         name: Cow<'static, str>,
         help: Option<Cow<'static, str>>,
@@ -356,7 +361,7 @@ macro_rules! instruments {
     )* };
 }
 
-/// The same of observed instruments. All but a counter of `u64` are gauges.
+/// The same of observed instruments. All but counters are gauges.
 macro_rules! observed {
     ($($name:ident: $handle:ident<$number:ty>, $kind:ident;)*) => { $(
         fn $name(
@@ -376,9 +381,9 @@ macro_rules! observed {
 impl InstrumentProvider for Instruments {
     instruments! {
         u64_counter: Counter<u64>, InstrumentBuilder, Counter, add, PLAIN;
-        f64_counter: Counter<f64>, InstrumentBuilder, Gauge, Sum { rises: true }, PLAIN;
+        f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, Sum, PLAIN;
         i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, step, PLAIN;
-        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, Sum { rises: false }, PLAIN;
+        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, Sum, PLAIN;
         u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), PLAIN;
         i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), PLAIN;
         f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), PLAIN;
@@ -388,7 +393,7 @@ impl InstrumentProvider for Instruments {
 
     observed! {
         u64_observable_counter: ObservableCounter<u64>, Counter;
-        f64_observable_counter: ObservableCounter<f64>, Gauge;
+        f64_observable_counter: ObservableCounter<f64>, FloatCounter;
         i64_observable_up_down_counter: ObservableUpDownCounter<i64>, Gauge;
         f64_observable_up_down_counter: ObservableUpDownCounter<f64>, Gauge;
         u64_observable_gauge: ObservableGauge<u64>, Gauge;

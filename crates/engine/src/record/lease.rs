@@ -1,8 +1,11 @@
 //! Recording in a slot that can be taken back while handles of it exist. [`tachometer_kernel::lease`] explains why nothing is lost.
 
+use super::float::bounds::Bounds;
+use super::float::cells::BucketCells;
 use super::gauge::GaugeRef;
 use crate::registry::HeldSlot;
 use std::marker::PhantomData;
+use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::lease;
 use tachometer_kernel::record::{Access, Entry, Update, try_add_leased};
 use tachometer_kernel::slots::SINK;
@@ -69,5 +72,49 @@ impl Lease {
     fn apply(&self, update: impl FnOnce(u32) -> Update) -> bool {
         let access = Access::enter();
         self.0.claim().map(|slot| access.apply(update(slot))).is_some()
+    }
+}
+
+/// What a float histogram needs in addition to its [`Lease`].
+#[derive(Debug)]
+pub struct LeasedBuckets {
+    /// Relaxed: it is stored before the lease is renewed, and loaded after the lease is claimed.
+    detail: AtomicU32,
+    bounds: &'static Bounds,
+    scale: f64,
+}
+
+impl LeasedBuckets {
+    /// Creates it for the float histogram in `held`.
+    pub fn new(held: &HeldSlot) -> LeasedBuckets {
+        let (detail, of) = (AtomicU32::new(held.detail()), held.definition());
+        LeasedBuckets { detail, bounds: Bounds::of(of), scale: of.unit.divisor() as f64 }
+    }
+
+    /// Returns the upper bounds of the buckets.
+    pub fn bounds(&self) -> &'static [f64] {
+        self.bounds.as_slice()
+    }
+
+    /// Moves to the series in `held`, which has the same bounds and unit. Call this before [`Lease::renew`].
+    pub fn renew(&self, held: &HeldSlot) {
+        assert_eq!(
+            held.definition().bounds(),
+            self.bounds(),
+            "the slots are those of other buckets"
+        );
+        self.detail.store(held.detail(), Ordering::Relaxed);
+    }
+
+    /// Records `value` `n` times. Returns `false` without an effect if `lease` has ended.
+    pub fn record(&self, lease: &Lease, value: f64, n: u64) -> bool {
+        let access = Access::enter();
+        let Some(slot) = lease.0.claim() else { return false };
+        let detail = self.detail.load(Ordering::Relaxed);
+        let cells = BucketCells { slot, detail, scale: self.scale };
+        for update in cells.updates(self.bounds, value, n).filter(|_| n > 0) {
+            access.apply(update);
+        }
+        true
     }
 }

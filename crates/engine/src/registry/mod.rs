@@ -162,6 +162,23 @@ impl Registry {
     }
 }
 
+/// Returns the view of `registry` in which to register a series whose `own` labels take precedence over those of the scope.
+pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Registry {
+    let kept: Vec<_> = inherited(&registry.scope, own).cloned().collect();
+    if kept.len() == registry.scope.len() {
+        return registry.clone();
+    }
+    Registry { inner: registry.inner.clone(), scope: kept.into() }
+}
+
+/// The labels of `scope` whose names are not among those of `own`.
+pub(crate) fn inherited<'a>(
+    scope: &'a [(String, String)],
+    own: &'a [(String, String)],
+) -> impl Iterator<Item = &'a (String, String)> {
+    scope.iter().filter(|(name, _)| own.iter().all(|other| other.0 != *name))
+}
+
 /// Returns `true` if `registry` has a metric of this name, even if that is a family without series.
 pub fn is_registered(registry: &Registry, name: &str) -> bool {
     let _setup = locks::setup();

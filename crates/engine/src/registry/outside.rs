@@ -62,7 +62,7 @@ impl Foreign {
 #[derive(Debug)]
 pub(crate) struct NewSeries {
     pub(crate) definition: Definition,
-    /// Without those of the scope, in any order.
+    /// In any order. They take precedence over those of the scope.
     pub(crate) labels: Vec<(String, String)>,
     pub(crate) foreign: Foreign,
 }
@@ -129,7 +129,7 @@ impl Registry {
         set_values: impl FnOnce(),
     ) -> Vec<Result<Placed, Refusal>> {
         let check = |NewSeries { definition, labels, foreign }| {
-            let all = self.scope.iter().cloned().chain(labels).collect();
+            let all = super::inherited(&self.scope, &labels).chain(&labels).cloned().collect();
             match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
                 Ok(labels) => Ok((definition, labels, foreign)),
                 Err(error) => Err(Refusal { name: definition.name, cause: Cause::Invalid, error }),

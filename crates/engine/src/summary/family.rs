@@ -1,4 +1,4 @@
-//! The series of a metric that is recorded as floats in shared atomics, and published before each snapshot.
+//! The series of a summary, which are recorded in shared atomics and published before each snapshot.
 
 use super::sketch::{Sketch, Window};
 use super::{Summary, SummarySettings};
@@ -6,8 +6,8 @@ use crate::adapter::{add_collector_of, add_sweeper, attached};
 use crate::degraded::{Condition, Part};
 use crate::diagnostics::registry_condition;
 use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs};
-use crate::registry::checked_labels;
 use crate::registry::expiry::{Generation, Sweep};
+use crate::registry::{checked_labels, inherited};
 use crate::tell::Level;
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
@@ -20,27 +20,15 @@ use tachometer_kernel::locks;
 /// The number of slices in the window of a summary.
 const SLICES: u32 = 3;
 
-/// How a distribution is exported.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Exported {
-    /// As a summary.
-    Summary {
-        /// Its quantiles and window.
-        settings: SummarySettings,
-        /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0 instead of NaN, and a name
-        /// that ends in `sum` or `count` does not get that suffix again.
-        like_exporter: bool,
-    },
-    /// As a histogram with exact counts at these ascending bounds.
-    Histogram(Arc<[f64]>),
-}
-
 /// All series of one metric.
 #[derive(Debug)]
-pub struct Distributions {
+pub struct Summaries {
     name: String,
     help: String,
-    exported: Exported,
+    settings: SummarySettings,
+    /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0 instead of NaN, and a name that
+    /// ends in `sum` or `count` does not get that suffix again.
+    like_exporter: bool,
     precision: Precision,
     expire_after: Option<Duration>,
     scope: LabelPairs,
@@ -70,6 +58,8 @@ struct State {
 struct Series {
     recorded: Arc<Recorded>,
     window: Window,
+    /// The totals since it was created or last expired.
+    sum: f64,
     count: u64,
     updated_at: Duration,
     /// `None` if the series has expired.
@@ -79,59 +69,50 @@ struct Series {
 /// What handles write to.
 #[derive(Debug)]
 pub(super) struct Recorded {
-    cells: Cells,
-    /// The bits of a float.
+    sketch: Sketch,
+    /// The bits of the sum of the values that no snapshot has taken yet.
     sum: AtomicU64,
     /// Set after each update and cleared before the cells are read, all sequentially consistent, so no update stays unread.
     is_dirty: AtomicBool,
     pub(super) is_expired: AtomicBool,
 }
 
-#[derive(Debug)]
-enum Cells {
-    Sketch(Sketch),
-    /// A count for each bound, and one for `+Inf`.
-    Buckets(Arc<[f64]>, Box<[AtomicU64]>),
-}
-
 impl Recorded {
     pub(super) fn record(&self, value: f64, n: u64) {
         let add = |sum| Some((f64::from_bits(sum) + value * n as f64).to_bits());
         let _ = self.sum.fetch_update(SeqCst, SeqCst, add);
-        match &self.cells {
-            Cells::Sketch(sketch) => sketch.record(value, n),
-            Cells::Buckets(bounds, counts) => {
-                counts[bounds.partition_point(|bound| *bound < value)].fetch_add(n, SeqCst);
-            }
-        }
+        self.sketch.record(value, n);
         if !self.is_dirty.load(SeqCst) {
             self.is_dirty.store(true, SeqCst);
         }
     }
 }
 
-impl Distributions {
-    /// Finds or registers the metric `name` in this scope of `registry`. Its series expire after they were idle for `expire_after`.
+impl Summaries {
+    /// Finds or registers the metric `name` in this scope of `registry`. Its series expire after they were idle for `expire_after`,
+    /// and then return from zero. With `like_exporter`, they are those of `metrics-exporter-prometheus`.
     ///
     /// # Errors
     /// The name is invalid, or the metric is registered with other settings.
     pub fn register(
         registry: &Registry,
-        (name, help): (&str, &str),
-        exported: Exported,
+        name: &str,
+        help: &str,
+        settings: SummarySettings,
+        like_exporter: bool,
         expire_after: Option<Duration>,
-    ) -> Result<Arc<Distributions>, Error> {
+    ) -> Result<Arc<Summaries>, Error> {
         Definition::new(name, help, Kind::Gauge, Unit::None).check()?;
         let collected = || {
             let mut collected = Collected::new(registry);
-            collected.omits_repeated_suffixes =
-                matches!(exported, Exported::Summary { like_exporter: true, .. });
+            collected.omits_repeated_suffixes = like_exporter;
             collected
         };
-        let family = attached(registry, name, || Distributions {
+        let family = attached(registry, name, || Summaries {
             name: name.to_owned(),
             help: help.to_owned(),
-            exported: exported.clone(),
+            settings: settings.clone(),
+            like_exporter,
             precision: registry.precision_of(Kind::Histogram, name, None),
             expire_after,
             scope: registry.constant_labels().to_vec(),
@@ -148,12 +129,14 @@ impl Distributions {
                 format!("{name} is exported again"),
             ),
         });
-        if (&family.exported, family.expire_after) != (&exported, expire_after) {
-            let existing = format!("{name:?} as {:?}", family.exported);
-            return Err(Error::Conflict { existing, refused: format!("{name:?} as {exported:?}") });
+        let known = (&family.settings, family.like_exporter, family.expire_after);
+        if known != (&settings, like_exporter, expire_after) {
+            let describe = |settings| format!("summary {name:?} with {settings:?}");
+            let (existing, refused) = (describe(&family.settings), describe(&settings));
+            return Err(Error::Conflict { existing, refused });
         }
         family.hooked.call_once(|| {
-            add_collector_of(registry, &family, Distributions::collect);
+            add_collector_of(registry, &family, Summaries::collect);
             let sweep: Arc<dyn Sweep> = family.time.clone();
             add_sweeper(registry, Arc::downgrade(&sweep));
         });
@@ -191,20 +174,23 @@ impl Distributions {
         if state.series.len() >= limit {
             return Ok(None);
         }
-        let (cells, reserved) = match &self.exported {
-            Exported::Summary { .. } => (Cells::Sketch(Sketch::new(self.precision)), "quantile"),
-            Exported::Histogram(bounds) => {
-                let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
-                (Cells::Buckets(bounds.clone(), counts), "le")
-            }
+        let quantile = ("quantile".to_owned(), "1".to_owned());
+        let all = inherited(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
+        checked_labels(all.collect(), Kind::Summary)?;
+        let recorded = Arc::new(Recorded {
+            sketch: Sketch::new(self.precision),
+            sum: AtomicU64::new(0),
+            is_dirty: AtomicBool::new(true),
+            is_expired: AtomicBool::new(false),
+        });
+        let mut series = Series {
+            recorded: recorded.clone(),
+            window: Window::default(),
+            sum: 0.0,
+            count: 0,
+            updated_at: Duration::ZERO,
+            value: None,
         };
-        let own = [(reserved.to_owned(), "1".to_owned())];
-        checked_labels([&self.scope[..], &labels, &own].concat(), Kind::Gauge)?;
-        let (is_dirty, is_expired) = (AtomicBool::new(true), AtomicBool::new(false));
-        let recorded = Arc::new(Recorded { cells, sum: AtomicU64::new(0), is_dirty, is_expired });
-        let (window, updated_at) = (Window::default(), Duration::ZERO);
-        let mut series =
-            Series { recorded: recorded.clone(), window, count: 0, updated_at, value: None };
         series.value = Some(self.value(&series));
         state.series.insert(labels.clone(), series);
         state.is_stale = true;
@@ -242,17 +228,12 @@ impl Distributions {
         let recorded = &*series.recorded;
         // Until the time is known, the series stays dirty, so that its values are dated by the next snapshot.
         let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
-        let mut has_changed = is_dirty;
-        if let (Cells::Sketch(sketch), Exported::Summary { settings, .. }) =
-            (&recorded.cells, &self.exported)
-        {
-            has_changed |= now.is_some_and(|now| series.window.expire(now, settings.window));
-            if is_dirty {
-                let taken = series.window.take(sketch, now, settings.window / SLICES);
-                series.count = series.count.wrapping_add(taken);
-            }
-        }
+        let window = self.settings.window;
+        let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, window));
         if is_dirty {
+            let taken = series.window.take(&recorded.sketch, now, window / SLICES);
+            series.count = series.count.wrapping_add(taken);
+            series.sum += f64::from_bits(recorded.sum.swap(0, SeqCst));
             series.updated_at = now.unwrap_or_default();
         }
         let idle_for = now.unwrap_or_default().saturating_sub(series.updated_at);
@@ -260,6 +241,7 @@ impl Distributions {
         // Relaxed: only a hint to drop cached handles.
         recorded.is_expired.store(is_expired, Relaxed);
         if is_expired {
+            (series.window, series.sum, series.count) = Default::default();
             return series.value.take().is_some();
         }
         if has_changed {
@@ -269,28 +251,11 @@ impl Distributions {
     }
 
     fn value(&self, series: &Series) -> CollectedValue {
-        let sum = || f64::from_bits(series.recorded.sum.load(SeqCst));
-        match (&series.recorded.cells, &self.exported) {
-            (Cells::Sketch(sketch), Exported::Summary { settings, like_exporter }) => {
-                let values = series.window.quantiles(sketch, &settings.quantiles);
-                let values = values.into_iter().flatten();
-                let values =
-                    values.chain(std::iter::repeat(if *like_exporter { 0.0 } else { f64::NAN }));
-                let quantiles = settings.quantiles.iter().copied().zip(values).collect();
-                CollectedValue::Summary { quantiles, sum: sum(), count: series.count }
-            }
-            (Cells::Buckets(bounds, counts), _) => {
-                let mut count = 0_u64;
-                let cumulative = counts.iter().map(|cell| {
-                    count = count.wrapping_add(cell.load(SeqCst));
-                    count
-                });
-                let cumulative: Vec<u64> = cumulative.collect();
-                let buckets = bounds.iter().copied().zip(cumulative).collect();
-                CollectedValue::Histogram { buckets, sum: sum(), count }
-            }
-            (Cells::Sketch(_), Exported::Histogram(_)) => unreachable!("cells follow the export"),
-        }
+        let ranks = &self.settings.quantiles;
+        let values = series.window.quantiles(&series.recorded.sketch, ranks).into_iter().flatten();
+        let unknown = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
+        let quantiles = ranks.iter().copied().zip(values.chain(unknown)).collect();
+        CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 
     /// Returns the first error, if a series was left out. It is tried again before the next snapshot.
@@ -311,7 +276,7 @@ impl Distributions {
 }
 
 /// This runs when the scope is unregistered.
-impl Drop for Distributions {
+impl Drop for Summaries {
     fn drop(&mut self) {
         // No other thread can reach the lock any more, so `fork` need not wait for it.
         let State { series, collected, .. } =

@@ -4,7 +4,7 @@ pub(crate) mod family;
 mod sketch;
 
 use crate::{Error, Registry};
-use family::{Distributions, Exported, Recorded};
+use family::{Recorded, Summaries};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -131,8 +131,7 @@ impl Registry {
         settings: SummarySettings,
     ) -> Result<Summary, Error> {
         settings.check()?;
-        let exported = Exported::Summary { settings, like_exporter: false };
-        let family = Distributions::register(self, (name, help), exported, None)?;
+        let family = Summaries::register(self, name, help, settings, false, None)?;
         let (summary, _) = family.series(Vec::new(), usize::MAX)?.expect("there is no limit");
         Ok(summary)
     }

@@ -3,9 +3,10 @@
 use crate::names::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tachometer_engine::adapter::Exported;
+use tachometer_engine::adapter::configured_buckets;
+use tachometer_engine::limits::MAX_BUCKETS;
 use tachometer_engine::naming::check_summary;
-use tachometer_engine::{Error, SummarySettings};
+use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 
 /// Makes a [`Recorder`](super::Recorder) export the series of `metrics-exporter-prometheus`.
 ///
@@ -25,16 +26,17 @@ use tachometer_engine::{Error, SummarySettings};
 /// - A histogram is a [summary](tachometer_engine::Summary), with the quantiles 0, 0.5, 0.9, 0.95,
 ///   0.99, 0.999 and 1 over one minute. They are 0 while that window is empty. If its name ends
 ///   in `sum` or `count`, that sample has the bare name instead of a second suffix.
-/// - A histogram that has buckets is exported with exact counts at their bounds.
+/// - A histogram that has buckets is a [float histogram](tachometer_engine::FloatHistogram), with
+///   exact counts at their bounds.
 /// - Values can be negative or of any size. NaN and infinite values are rejected.
 ///
 /// Label names, series limits and rejected updates are as in the [default mode](super), and a
-/// summary's own `quantile` label becomes `exported_quantile`. Histograms are recorded in atomics
-/// that all threads share, so they are slower than in the default mode.
+/// summary's own `quantile` label becomes `exported_quantile`. Summaries are recorded in atomics
+/// that all threads share, so they are slower than histograms and outside the consistent cut.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct PrometheusCompat {
-    summaries: SummarySettings,
+    pub(super) summaries: SummarySettings,
     buckets: Option<Arc<[f64]>>,
     by_name: BTreeMap<Matcher, Arc<[f64]>>,
 }
@@ -89,21 +91,28 @@ impl PrometheusCompat {
                 let reason = format!("{bounds:?} is not a list of finite, ascending numbers");
                 return Err(Error::InvalidSetting { setting: "buckets", reason });
             }
+            if bounds.len() > MAX_BUCKETS {
+                let reason = format!(
+                    "{} bounds are more than the limit of {MAX_BUCKETS}; use fewer",
+                    bounds.len()
+                );
+                return Err(Error::InvalidSetting { setting: "buckets", reason });
+            }
         }
         check_summary(&self.summaries)
     }
 
-    /// How the histogram with the sanitized `name` is exported.
-    pub(super) fn exported(&self, name: &str) -> Exported {
+    /// The bounds of the histogram with the sanitized `name`, or `None` if it is a summary.
+    pub(super) fn bounds(&self, registry: &Registry, name: &str) -> Option<&[f64]> {
+        if let Some(buckets) = configured_buckets(registry, name) {
+            return Some(buckets.bounds(Unit::None));
+        }
         let matching = self.by_name.iter().find(|(matcher, _)| match matcher {
             Matcher::Full(full) => name == full,
             Matcher::Prefix(prefix) => name.starts_with(prefix),
             Matcher::Suffix(suffix) => name.ends_with(suffix),
         });
-        match matching.map(|(_, bounds)| bounds).or(self.buckets.as_ref()) {
-            Some(bounds) => Exported::Histogram(bounds.clone()),
-            None => Exported::Summary { settings: self.summaries.clone(), like_exporter: true },
-        }
+        matching.map(|(_, bounds)| bounds).or(self.buckets.as_ref()).map(|bounds| &bounds[..])
     }
 }
 

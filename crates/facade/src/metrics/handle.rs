@@ -4,21 +4,23 @@
 //! its slot is revoked, then the series is unregistered. A record that finds its lease revoked brings the series back first,
 //! with the same slot, or with a fresh one, from zero: no record is lost. Gauges do not expire: what they show holds.
 
-use super::super::names::{Made, Measure, Names};
+use super::super::names::{Made, Measure, Names, Native};
 use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
-use tachometer_engine::adapter::{Generation, HeldSlot, Idle, Lease, Step};
-use tachometer_engine::{Counter, Gauge, Histogram, Kind, Metric};
+use tachometer_engine::adapter::{Generation, HeldSlot, Idle, Lease, LeasedBuckets, Step};
+use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
 /// The handle of one series of the type `M`.
 // Aligned, so that what a record reads is not in the cache line of the reference count, which every macro changes.
 #[repr(align(64))]
 pub(super) struct Handle<M> {
     lease: Lease,
+    /// Only a float histogram has these.
+    buckets: Option<Box<LeasedBuckets>>,
     measure: Measure,
     /// The largest value that was passed to a counter's `absolute`.
     absolute: AtomicU64,
@@ -41,10 +43,12 @@ impl<M> fmt::Debug for Handle<M> {
     }
 }
 
-impl<M: Metric> Handle<M> {
+impl<M: Native> Handle<M> {
     pub(super) fn new(key: Key, made: Made<HeldSlot>, names: Arc<Names>) -> Self {
         Handle {
             lease: Lease::new(&made.metric),
+            buckets: (M::KIND == Kind::FloatHistogram)
+                .then(|| Box::new(LeasedBuckets::new(&made.metric))),
             measure: made.measure,
             absolute: AtomicU64::new(0),
             names,
@@ -75,7 +79,9 @@ impl<M: Metric> Handle<M> {
     fn come_back(&self) -> bool {
         let mut tenure = self.lock();
         if tenure.bound.is_none() {
-            let Some(made) = self.names.bound(M::KIND, self.key.name(), self.labels()) else {
+            let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
+            let Some(made) = self.names.bound(M::KIND, self.key.name(), self.labels(), bounds)
+            else {
                 return false;
             };
             let counted = tenure.idle.counted();
@@ -94,6 +100,7 @@ impl<M: Metric> Handle<M> {
     /// Gives the lease the slot that `tenure`, which is this handle's, keeps.
     fn renew(&self, tenure: &Tenure) {
         if let Some(bound) = &tenure.bound {
+            self.buckets.iter().for_each(|buckets| buckets.renew(bound));
             self.lease.renew(bound);
         }
     }
@@ -111,8 +118,10 @@ impl<M: Metric> Handle<M> {
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
             Err(TryLockError::WouldBlock) => return false,
         };
-        let Some(slot) = tenure.bound.as_ref().map(HeldSlot::slot) else { return true };
-        let used = tenure.idle.count((generation.value)(slot, M::KIND));
+        let Some(count) = tenure.bound.as_ref().map(|bound| generation.count_of(bound)) else {
+            return true;
+        };
+        let used = tenure.idle.count(count);
         match tenure.idle.step(generation, used, |time| time >= idle) {
             Step::Stays => {}
             Step::Leaves => self.lease.revoke(),
@@ -204,6 +213,19 @@ impl HistogramFn for Handle<Histogram> {
     #[inline]
     fn record_many(&self, value: f64, count: usize) {
         self.record_n(value, count as u64);
+    }
+}
+
+impl HistogramFn for Handle<FloatHistogram> {
+    fn record(&self, value: f64) {
+        self.record_many(value, 1);
+    }
+
+    fn record_many(&self, value: f64, count: usize) {
+        match self.buckets.as_ref().filter(|_| value.is_finite()) {
+            Some(buckets) => self.surely(|| buckets.record(&self.lease, value, count as u64)),
+            None => self.names.refused.value.add(count as u64),
+        }
     }
 }
 

@@ -6,12 +6,12 @@
 
 use super::handle::Handle;
 use crate::limits::METRICS_THREAD_HANDLES;
+use crate::names::Native;
 use metrics::Key;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
-use tachometer_engine::Metric;
-use tachometer_engine::{Counter, Gauge, Histogram};
+use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram};
 
 /// The first size of a table. Each key has two neighbouring places.
 const SMALLEST: usize = 32;
@@ -32,7 +32,7 @@ struct KnownHandle<M> {
 }
 
 /// A type of metric that threads have a table for.
-pub(super) trait Remembered: Metric {
+pub(super) trait Remembered: Native {
     fn table() -> &'static LocalKey<RefCell<Table<Self>>>;
 }
 
@@ -50,7 +50,7 @@ macro_rules! remembered {
         }
     )* };
 }
-remembered! { Counter Gauge Histogram }
+remembered! { Counter Gauge Histogram FloatHistogram }
 
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]

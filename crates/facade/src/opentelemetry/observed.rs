@@ -3,7 +3,7 @@
 //!
 //! Building an instrument again adds its callbacks to the existing one. If several observe the same attributes, the newest wins.
 
-use super::super::names::{Labels, Names, clean_labels};
+use super::super::names::{Labels, Names};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Callback};
 use std::borrow::Cow;
@@ -161,7 +161,7 @@ impl<T> AsyncInstrument<T> for Observer<'_, T> {
         let Observed { names, kind, seen, .. } = self.observed;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
-        let labels = clean_labels(*kind, keys.zip(values.iter().map(|value| &**value)));
+        let labels = names.labels(*kind, keys.zip(values.iter().map(|value| &**value)));
         let Seen { values, current } = &mut *lock(seen);
         if values.len() >= names.limit() && !values.contains_key(&labels) {
             return names.refused.limit.inc();

@@ -5,7 +5,8 @@ use metrics_exporter_prometheus::{Matcher as Theirs, PrometheusBuilder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
-use tachometer::{Engine, ManualClock, Registry, RegistrySettings, SummarySettings};
+use tachometer::query::{Answer, Query, Settings};
+use tachometer::{Engine, History, ManualClock, Registry, RegistrySettings, SummarySettings};
 use test_support::{by_hand, by_hand_with, page_of};
 
 /// The `# TYPE` lines of a page, and its values by series. Bounds are spelled alike.
@@ -102,9 +103,7 @@ fn the_page_has_the_series_of_the_exporter() {
             let (their_page, our_page) = (exporter.handle().render(), page_of(&engine));
             let ((their_types, theirs), (our_types, ours)) = (parse(&their_page), parse(&our_page));
             assert_eq!(Vec::from_iter(ours.keys()), Vec::from_iter(theirs.keys()));
-            // Histograms with negative values have the same series, but each has a type of its own.
-            let is_kept = |line: &&&str| !line.contains("peer_score") && !line.contains("signed");
-            assert!(our_types.iter().filter(is_kept).eq(their_types.iter().filter(is_kept)));
+            assert_eq!(our_types, their_types);
             for ((series, ours), theirs) in ours.iter().zip(theirs.values()) {
                 let tolerance = match series {
                     _ if series.contains("quantile=") => 0.005 * theirs.abs(),
@@ -169,14 +168,15 @@ fn limits_and_idle_timeouts_apply_to_summaries() {
     assert_eq!(engine.refresh().select("wait_count", &[]).count(), 0);
     kept.record(1.0);
     of("c").record(1.0);
-    assert_eq!([("peer", "a"), ("peer", "c")].map(count), [Some(2), Some(1)]);
+    assert_eq!([("peer", "a"), ("peer", "c")].map(count), [Some(1), Some(1)]);
 }
 
 #[test]
 fn bad_settings_and_conflicts_are_reported() {
     let registry = Registry::new();
     let with = |settings| Recorder::new(&registry).unwrap().prometheus_compat(settings);
-    for bounds in [&[][..], &[2.0, 1.0], &[1.0, 1.0], &[f64::NAN]] {
+    let too_many: Vec<_> = (0..=tachometer::limits::MAX_BUCKETS).map(|n| n as f64).collect();
+    for bounds in [&[][..], &[2.0, 1.0], &[1.0, 1.0], &[f64::NAN], &too_many] {
         assert!(with(PrometheusCompat::new().buckets(bounds)).is_err(), "{bounds:?}");
     }
     let summaries = SummarySettings::new().quantiles(&[99.0]);
@@ -212,5 +212,125 @@ fn both_modes_obey_the_settings_of_the_registry() {
         let buckets =
             "step_duration_bucket{le=\"5e-05\"} 1\nstep_duration_bucket{le=\"0.0005\"} 2\n";
         assert!(page.contains(buckets), "{page}");
+    }
+}
+
+/// The default mode, summaries, and histograms with buckets.
+fn all_modes() -> [Option<PrometheusCompat>; 3] {
+    [None, Some(PrometheusCompat::new()), Some(PrometheusCompat::new().buckets(&[0.5, 2.0]))]
+}
+
+fn recorder(registry: &Registry, mode: Option<PrometheusCompat>) -> Recorder {
+    let recorder = Recorder::new(registry).unwrap();
+    mode.into_iter().fold(recorder, |recorder, mode| recorder.prometheus_compat(mode).unwrap())
+}
+
+/// The values of `query` at the latest snapshot.
+fn ask(engine: &Engine, history: &History, query: &str) -> Vec<f64> {
+    let now_ms = engine.snapshot().unix_time().as_millis() as i64;
+    let answer = Query::parse(query).unwrap().instant(history, now_ms, &Settings::default());
+    let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
+    samples.iter().map(|sample| sample.value.as_float().unwrap()).collect()
+}
+
+#[test]
+fn a_histogram_with_buckets_has_precise_quantiles() {
+    let registry = Registry::new();
+    let recorder = recorder(&registry, Some(PrometheusCompat::new().buckets(&[0.25, 0.5])));
+    let engine = by_hand(&registry);
+    with_local_recorder(&recorder, || {
+        describe_histogram!("job_seconds", "Jobs.");
+        [0.25, 0.3, 0.49, f64::NAN].into_iter().for_each(|it| histogram!("job_seconds").record(it));
+    });
+    let now = engine.refresh();
+    let jobs = now.histogram("job_seconds").unwrap();
+    assert_eq!(jobs.explicit().unwrap().cumulative(), [1, 3]);
+    assert_eq!((jobs.count(), jobs.max()), (3, Some(490_000_000)));
+    assert!(jobs.quantile(0.5).unwrap().abs_diff(300_000_000) < 3_000_000);
+    assert_eq!(now.select("job_seconds", &[]).next().unwrap().definition.help, "Jobs.");
+}
+
+#[test]
+fn an_expired_distribution_returns_from_zero_through_an_old_handle() {
+    for mode in all_modes() {
+        let registry = Registry::new();
+        let recorder = recorder(&registry, mode.clone()).idle_timeout(Duration::from_secs(10));
+        let (engine, pass) = clocked(&registry);
+        let history = History::builder().start(&engine).unwrap();
+        let ask = |query| ask(&engine, &history, query);
+        pass(&engine, 1);
+        let kept = with_local_recorder(&recorder, || histogram!("job_seconds"));
+        kept.record_many(9.0, 100);
+        pass(&engine, 30);
+        assert!(ask("job_seconds_count").is_empty(), "{mode:?}");
+        kept.record(1.0);
+        pass(&engine, 3);
+        let totals =
+            ["job_seconds_count", "job_seconds_sum", "round(increase(job_seconds_count[10s]))"];
+        assert_eq!(totals.map(ask), [[1.0]; 3], "{mode:?}");
+        assert!(ask("job_seconds{quantile='1'}").iter().all(|max| *max == 1.0), "{mode:?}");
+    }
+}
+
+#[test]
+fn the_mean_is_right_from_the_first_value() {
+    for mode in all_modes() {
+        let registry = Registry::new();
+        let (recorder, (engine, pass)) = (recorder(&registry, mode.clone()), clocked(&registry));
+        let history = History::builder().start(&engine).unwrap();
+        pass(&engine, 10);
+        with_local_recorder(&recorder, || histogram!("request_seconds").record(30.0));
+        pass(&engine, 20);
+        let mean = "round(rate(request_seconds_sum[5m]) / rate(request_seconds_count[5m]), 0.5)";
+        assert_eq!(ask(&engine, &history, mean), [30.0], "{mode:?}");
+    }
+}
+
+#[test]
+fn a_metrics_own_label_wins_over_a_global_one() {
+    for mode in all_modes() {
+        let registry = Registry::new();
+        let scope = registry.scope([("service", "shop"), ("zone", "a")]).unwrap();
+        let recorder = recorder(&scope, mode).idle_timeout(Duration::from_secs(10));
+        let (engine, pass) = clocked(&registry);
+        with_local_recorder(&recorder, || {
+            for labels in [&[("service", "billing")][..], &[("service", "shop")], &[]] {
+                counter!("calls_total", labels).increment(1);
+                gauge!("queue_length", labels).increment(1.0);
+                histogram!("wait", labels).record(1.0);
+            }
+        });
+        let page = page_of(&engine);
+        for name in ["calls_total", "queue_length", "wait_count"] {
+            for (service, value) in [("billing", 1), ("shop", 2)] {
+                let line = format!("\n{name}{{service=\"{service}\",zone=\"a\"}} {value}\n");
+                assert!(page.contains(&line), "{line}{page}");
+            }
+        }
+        assert_eq!(engine.snapshot().counter("tachometer_facade_refused_total"), Ok(0));
+        pass(&engine, 20);
+        let page = page_of(&engine);
+        assert!(!page.contains("calls_total") && !page.contains("wait"), "{page}");
+    }
+}
+
+#[test]
+fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
+    for mode in all_modes() {
+        let registry = Registry::new();
+        registry.gauge("process_open_fds", "Files.").unwrap().set(7.0);
+        registry.gauge("open_orders", "Orders.").unwrap();
+        let (recorder, engine) = (recorder(&registry, mode), by_hand(&registry));
+        let refused = || engine.refresh().counter("tachometer_facade_refused_total").unwrap();
+        with_local_recorder(&recorder, || {
+            gauge!("process.open_fds").set(12.0);
+            assert_eq!((refused(), engine.snapshot().gauge("process_open_fds")), (0, Ok(7.0)));
+            gauge!("open_orders").set(1.0);
+            assert_eq!(refused(), 1);
+            // The application's own two metrics have one name.
+            counter!("process_jobs").increment(1);
+            gauge!("process_jobs").set(1.0);
+            assert_eq!(refused(), 2);
+        });
     }
 }

@@ -52,6 +52,20 @@ fn every_kind_of_instrument() {
 }
 
 #[test]
+fn counters_of_floats_are_float_counters() {
+    let registry = Registry::new();
+    let meter = MeterProvider::new(&registry).unwrap().meter("m");
+    meter.f64_counter("euros").build().add(0.5, &[]);
+    let _joules =
+        meter.f64_observable_counter("joules").with_callback(|it| it.observe(1.5, &[])).build();
+    let now = by_hand(&registry).refresh();
+    for (name, value) in [("euros", 0.5), ("joules", 1.5)] {
+        let kind = now.select(name, &[]).next().unwrap().definition.kind;
+        assert_eq!((kind, now.float_counter(name)), (tachometer::Kind::FloatCounter, Ok(value)));
+    }
+}
+
+#[test]
 fn observables_are_asked_once_a_snapshot() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");

@@ -51,8 +51,9 @@ fn instruments_built_at_the_call_site_count_distinct_series() {
         );
         assert_eq!(now.up_down_counter_with("carts", &error), Ok(-20));
         let gauge = |name| now.gauge_with(name, &error).unwrap();
-        let gauges = ["euros", "balance", "height", "depth", "load"].map(gauge);
-        assert_eq!(gauges, [10.0, -10.0, 50.0, -50.0, 12.5]);
+        let gauges = ["balance", "height", "depth", "load"].map(gauge);
+        assert_eq!(gauges, [-10.0, 50.0, -50.0, 12.5]);
+        assert_eq!(now.float_counter_with("euros", &error), Ok(10.0));
         let sum = |name| now.histogram_with(name, &error).unwrap().sum_exported();
         assert_eq!(["items", "price"].map(sum), [60.0, 10.0]);
     }

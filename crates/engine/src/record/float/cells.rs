@@ -41,11 +41,22 @@ impl BucketCells {
             return;
         }
         let access = Access::enter();
-        access.apply(Update::AddFloat { slot: self.slot, value: value * n as f64 });
-        access.apply(Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n });
-        if let Some(value) = self.in_detail(value) {
-            access.apply(Update::Record { slot: self.detail, value, n });
-        }
+        self.updates(bounds, value, n).for_each(|update| access.apply(update));
+    }
+
+    /// The updates that add `value` `n` times.
+    #[inline]
+    pub(crate) fn updates(
+        self,
+        bounds: &Bounds,
+        value: f64,
+        n: u64,
+    ) -> impl Iterator<Item = Update> + Clone {
+        let sum = Update::AddFloat { slot: self.slot, value: value * n as f64 };
+        let bucket = Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n };
+        let detail =
+            self.in_detail(value).map(|value| Update::Record { slot: self.detail, value, n });
+        [sum, bucket].into_iter().chain(detail)
     }
 
     /// `value` in the unit of the detail, unless there is no detail or it cannot hold the value.

@@ -1,19 +1,19 @@
-//! The histograms of a recorder that exports the series of `metrics-exporter-prometheus`.
+//! The summaries of a recorder that exports the series of `metrics-exporter-prometheus`.
 
 use super::PrometheusCompat;
 use crate::cache::Cache;
-use crate::names::{Names, clean_labels};
+use crate::names::Names;
 use metrics::{HistogramFn, Key};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tachometer_engine::adapter::{Distributions, Exported, configured_buckets, has_expired};
-use tachometer_engine::{Counter, Kind, Summary, Unit};
+use tachometer_engine::adapter::{Summaries, has_expired};
+use tachometer_engine::{Counter, Kind, Summary};
 
 /// How many cached keys each series may have on average. Labels in another order, or with empty values, make another key.
 const SPELLINGS: usize = 8;
 
 #[derive(Debug)]
-pub(super) struct CompatHistograms {
+pub(super) struct CompatSummaries {
     settings: PrometheusCompat,
     cache: Cache<Key, Arc<Handle>>,
     /// The entries of `cache`, and whether each created its series. Locked to add one.
@@ -21,50 +21,50 @@ pub(super) struct CompatHistograms {
 }
 
 #[derive(Debug)]
-struct Handle {
+pub(super) struct Handle {
     series: Summary,
     refused: Counter,
 }
 
-impl CompatHistograms {
+impl CompatSummaries {
     pub(super) fn new(settings: PrometheusCompat) -> Self {
-        CompatHistograms { settings, cache: Cache::new(), cached: Mutex::default() }
+        CompatSummaries { settings, cache: Cache::new(), cached: Mutex::default() }
     }
 
-    /// The histogram of `key`, or `None` if it cannot be registered.
-    pub(super) fn find(
+    /// The bounds of the histogram `name`, or `None` if it is a summary.
+    pub(super) fn bounds(&self, names: &Names, name: &str) -> Option<&[f64]> {
+        self.settings.bounds(&names.registry.upgrade()?, &names.key(name))
+    }
+
+    /// The summary of `key`, if it is in the cache.
+    pub(super) fn known(&self, key: &Key) -> Option<Arc<Handle>> {
+        self.cache.with(key.get_hash(), |other| other == key, Arc::clone)
+    }
+
+    /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot be registered.
+    #[cold]
+    pub(super) fn make(
         &self,
         names: &Names,
         key: &Key,
         idle: Option<Duration>,
-    ) -> Option<metrics::Histogram> {
-        let handle = self.known(key).or_else(|| self.make(names, key, idle))?;
-        Some(metrics::Histogram::from_arc(handle))
-    }
-
-    fn known(&self, key: &Key) -> Option<Arc<Handle>> {
-        self.cache.with(key.get_hash(), |other| other == key, Arc::clone)
-    }
-
-    #[cold]
-    fn make(&self, names: &Names, key: &Key, idle: Option<Duration>) -> Option<Arc<Handle>> {
+    ) -> Option<Arc<Handle>> {
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = self.known(key) {
             return Some(known);
         }
         let (registry, name) = (names.registry.upgrade()?, names.key(key.name()));
-        let exported = match configured_buckets(&registry, &name) {
-            Some(buckets) => Exported::Histogram(buckets.bounds(Unit::None).into()),
-            None => self.settings.exported(&name),
-        };
-        let is_summary = matches!(exported, Exported::Summary { .. });
+        if self.settings.bounds(&registry, &name).is_some() {
+            return None;
+        }
         let labels = key.labels().map(|label| match label.key() {
-            "quantile" if is_summary => ("exported_quantile", label.value()),
+            "quantile" => ("exported_quantile", label.value()),
             other => (other, label.value()),
         });
-        let labels = clean_labels(if is_summary { Kind::Gauge } else { Kind::Histogram }, labels);
+        let labels = names.labels(Kind::Summary, labels);
         let help = names.help(Kind::Histogram, key.name());
-        let family = Distributions::register(&registry, (&name, &help), exported, idle).ok()?;
+        let settings = self.settings.summaries.clone();
+        let family = Summaries::register(&registry, &name, &help, settings, true, idle).ok()?;
         let handle = |series| Arc::new(Handle { series, refused: names.refused.value.clone() });
         let Some((series, is_new)) = family.series(labels, names.limit()).ok()? else {
             names.refused.limit.inc();
