@@ -76,13 +76,14 @@
 //!
 //! | Sample | In the engine |
 //! |---|---|
-//! | Counter | A counter. Counters store integers: nanoseconds for `…_seconds` and `…_seconds_total`, and billionths once any series of the name has had a fraction. If a value fits neither form, such as NaN, the metric becomes a gauge in snapshots, but the Prometheus formats still report a counter |
+//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series joins it while its value fits |
 //! | Gauge, state set or unknown type | A gauge |
 //! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
 //! | tachometer histogram | A histogram with identical buckets. It exports the `le` bounds of all sources that have the metric |
-//! | Histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as counters, `NAME_sum` as a gauge |
+//! | Histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as float counters, `NAME_sum` as a gauge |
+//! | Gauge histogram | `NAME_bucket{le}`, `NAME_gcount` and `NAME_gsum` as gauges |
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
-//! | Summary | `NAME{quantile}` and `NAME_sum` as gauges, `NAME_count` as a counter |
+//! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.

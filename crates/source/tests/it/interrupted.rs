@@ -90,8 +90,9 @@ fn otlp_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
     let (mut encoder, mut totals) = (OtlpEncoder::json().temporality(Temporality::Delta), [0.0; 2]);
     for snapshot in sent {
         let json = String::from_utf8(encoder.to_vec(snapshot)).unwrap();
-        for (total, key) in totals.iter_mut().zip(["\"asInt\":\"", "\"count\":\""]) {
-            let values = json.split(key).skip(1).filter_map(|rest| rest.split('"').next());
+        for (total, key) in totals.iter_mut().zip(["\"asDouble\":", "\"count\":\""]) {
+            let values =
+                json.split(key).skip(1).filter_map(|rest| rest.split(['"', ',', '}']).next());
             *total += values.map(|value| value.parse::<f64>().unwrap()).sum::<f64>();
         }
         encoder.commit();

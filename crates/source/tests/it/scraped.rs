@@ -338,3 +338,26 @@ fn samples_keep_their_names() {
     assert_eq!(now.series().map(|it| it.definition.name.as_str()).collect::<Vec<_>>(), names);
     assert_eq!(["both_total", "both"].map(|name| now.counter(name)), [Ok(3), Ok(4)]);
 }
+
+#[test]
+fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
+    let stand = Stand::new(false);
+    let relay = |name, bound| {
+        let peer = Stand::new(false);
+        let metric = peer.registry.metric("slo_seconds", "Latency.");
+        metric.float_histogram(&[bound]).unwrap().record(0.49);
+        Target::new(&stand, name, every(1)).relay(&peer);
+        // The second poll is that of the sources whose series had to change their form.
+        (0..2).for_each(|_| stand.after(1));
+        stand.engine.refresh()
+    };
+    relay("a", 0.3);
+    let both = relay("b", 0.3).histogram("slo_seconds").unwrap();
+    assert_eq!((both.count(), both.max()), (2, Some(490_000_000)));
+    let now = relay("c", 0.7);
+    let below =
+        |source, le| now.counter_with("slo_seconds_bucket", &[("source", source), ("le", le)]).ok();
+    assert_eq!([below("a", "0.3"), below("a", "0.7"), below("c", "0.7")], [Some(0), None, Some(1)]);
+    assert_eq!(now.counter("slo_seconds_count"), Ok(3));
+    assert!(stand.sources.status().iter().all(|source| source.left_out.is_empty()));
+}
