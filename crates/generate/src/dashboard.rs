@@ -89,7 +89,9 @@ impl Dashboard {
             let name = series.full_name();
             dashboard.subject = match series.kind() {
                 // A histogram is stored either under its own name or as classic series.
-                Kind::Histogram => format!(r#"{{__name__=~"{name}|{name}_count"}}"#),
+                Kind::Histogram | Kind::FloatHistogram => {
+                    format!(r#"{{__name__=~"{name}|{name}_count"}}"#)
+                }
                 _ => name.to_owned(),
             };
         }

@@ -6,6 +6,7 @@
 pub(crate) mod chunk;
 pub(crate) mod head;
 
+use crate::explicit;
 use crate::packing::plain;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
@@ -90,7 +91,6 @@ impl Runs {
     }
 
     /// The value that [`Runs::push_base`] has set for `row`.
-    #[cfg(feature = "promql")]
     fn base(&self, row: usize) -> Option<&Base> {
         let mut bases = self.more.as_ref()?.bases.iter();
         bases.find(|(start, _)| usize::from(*start) == row).map(|(_, base)| base)
@@ -156,7 +156,7 @@ impl Base {
     pub(crate) fn gain(&self) -> Option<Gain> {
         match self {
             Base::None => None,
-            Base::Live(histogram) => Some(Gain::whole(histogram)),
+            Base::Live(histogram) => Some(explicit::whole(histogram)),
             Base::Packed(bytes) => Some(plain::take_whole(bytes)),
         }
     }
@@ -164,7 +164,7 @@ impl Base {
     /// The same in as few bytes as are quickly read.
     pub(crate) fn packed(&self) -> Base {
         match self {
-            Base::Live(histogram) => Base::pack(&Gain::whole(histogram)),
+            Base::Live(histogram) => Base::pack(&explicit::whole(histogram)),
             _ => self.clone(),
         }
     }
@@ -180,5 +180,8 @@ impl Base {
 
 /// Bytes of a histogram, counted as if the history alone held it.
 pub(crate) fn weight(histogram: &HistogramSnapshot) -> usize {
-    histogram.cells().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
+    let explicit = histogram.explicit().map_or(0, |explicit| {
+        size_of_val(explicit) + size_of_val(explicit.cumulative()) + 2 * SHARED
+    });
+    explicit + histogram.cells().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
 }

@@ -24,6 +24,7 @@
 
 mod column;
 mod conditions;
+mod explicit;
 pub mod formats;
 mod held;
 mod last;
@@ -60,7 +61,7 @@ use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
 use tachometer_engine::runtime::Subscriber;
-use tachometer_engine::{Definition, Error, Kind, Snapshot};
+use tachometer_engine::{Definition, Error, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 
 /// The stored snapshots of an engine. See the documentation of `tachometer::history`.
@@ -213,22 +214,13 @@ impl History {
         };
         let carries = |series: &&store::series::Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
-        let mut found: Vec<_> = named().filter(carries).filter_map(read).collect();
+        let found: Vec<_> = named().filter(carries).filter_map(read).collect();
         // With an upgrade a metric may have become another: then it is what it was last.
         if let Some((last, _)) =
             found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.seen))
         {
-            let mut of = last.key.definition.clone();
-            found.retain(|(series, _)| series.key.definition.kind == of.kind);
-            // A histogram or counter is in whole units until its first duration or fraction. Earlier fractions must not be lost.
-            if matches!(of.kind, Kind::Histogram | Kind::Counter) {
-                let mut all = found.iter().map(|(series, _)| &series.key.definition);
-                if let Some(finer) = all.find(|other| other.unit.divisor() > of.unit.divisor()) {
-                    Arc::make_mut(&mut of).unit = finer.unit;
-                }
-            }
-            let series = found.into_iter().map(|(_, reading)| reading).collect();
-            return Ok(Window { of, rows, series });
+            let last = last.key.definition.clone();
+            return Ok(Window::new(last, rows, found.into_iter().map(|(_, one)| one).collect()));
         }
         let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (named().next(), named().find(carries)) {

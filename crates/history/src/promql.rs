@@ -16,14 +16,15 @@ mod zeros;
 
 use crate::History;
 use crate::reading::Reading;
+use crate::store::Store;
 use crate::store::series::Series as Stored;
 use crate::total::Total;
 use joined::Joined;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
-use tachometer_engine::Kind;
-use tachometer_engine::columns::{Gain, reported_kind};
+use tachometer_engine::columns::Gain;
+use tachometer_engine::{Definition, Kind};
 use tachometer_query::current::{counts_from_zero, take};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
@@ -103,11 +104,12 @@ impl Source for History {
         for (series, labels) in selected {
             found.extend(read(series, labels)?.map(|one| Arc::new(one) as _));
         }
-        if let Some(asked) = classic::Asked::of(matchers).filter(|_| found.is_empty()) {
+        if let Some((asked, successor)) = self.parts(&store, matchers, found.is_empty())? {
             let selected = self.shared.held.known().select(&store, &asked.matchers)?;
             for (series, labels) in selected.into_iter().filter(|one| one.0.key.is_histogram()) {
                 if let Some(histogram) = read(series, labels)? {
-                    found.extend(asked.series(histogram, matchers)?);
+                    let definition = classic::with_bounds(series, successor.as_ref());
+                    found.extend(asked.series((histogram, &definition), matchers)?);
                 }
             }
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
@@ -141,7 +143,7 @@ impl Source for History {
                 store.ends(series, &parts, zeros, &mut stretches).map(|ends| (labels, ends)),
             );
         }
-        Ok(Some(found).filter(|found| !found.is_empty() || classic::Asked::of(matchers).is_none()))
+        Ok(self.parts(&store, matchers, found.is_empty())?.is_none().then_some(found))
     }
 
     /// Supports only float series. The values of the latest snapshot are stored contiguously, so no
@@ -175,7 +177,7 @@ impl Source for History {
             let value = Sample::Float(series.key.exported(bits));
             samples.push(InstantSample { labels, time_ms, value });
         }
-        Ok(Some(samples).filter(|all| !all.is_empty() || classic::Asked::of(matchers).is_none()))
+        Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
     }
 
     /// Lists all metric names by reading one series of each, instead of all series.
@@ -206,31 +208,61 @@ impl Source for History {
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let store = self.store();
-        let mut all = BTreeMap::new();
+        let mut all: BTreeMap<&str, &Stored> = BTreeMap::new();
         for series in store.series.iter().flatten() {
-            let definition = &series.key.definition;
-            if metric.is_some_and(|metric| metric != definition.name) {
-                continue;
+            let name = series.key.definition.name.as_str();
+            if metric.is_none_or(|metric| metric == name) {
+                // After an upgrade, a metric is what it was last.
+                let last = all.entry(name).or_insert(series);
+                if !last.live && (series.live || series.seen > last.seen) {
+                    *last = series;
+                }
             }
-            let kind = match reported_kind(definition) {
-                Kind::Counter => "counter",
-                Kind::Histogram => "histogram",
+        }
+        let describe = |series: &Stored| {
+            let definition = &series.key.definition;
+            let kind = match definition.kind {
+                Kind::Counter | Kind::FloatCounter => "counter",
+                Kind::Histogram | Kind::FloatHistogram => "histogram",
+                Kind::Summary => "summary",
                 Kind::Info => "info",
                 Kind::StateSet => "stateset",
                 _ => "gauge",
             };
-            all.entry(definition.name.clone()).or_insert_with(|| Metadata {
+            Metadata {
                 metric: definition.name.clone(),
                 kind,
                 help: definition.help.clone(),
                 unit: definition.unit.suffix().unwrap_or_default().to_owned(),
-            });
-        }
-        all.into_values().collect()
+            }
+        };
+        all.into_values().map(describe).collect()
     }
 }
 
+/// The parts of a histogram that a selector asks for, and the latest float histogram of that name.
+type Parts = (classic::Asked, Option<Arc<Definition>>);
+
 impl History {
+    /// Returns `None` if no parts of a histogram belong in the selection.
+    ///
+    /// Series that have the very name of a part hide those of an HDR histogram, which can be the same values at other bounds. They
+    /// do not hide those of a float histogram, whose samples format 1 may have as separate series.
+    fn parts(
+        &self,
+        store: &Store,
+        matchers: &[Matcher],
+        is_otherwise_empty: bool,
+    ) -> Result<Option<Parts>, QueryError> {
+        let Some(asked) = classic::Asked::of(matchers) else { return Ok(None) };
+        let named = self.shared.held.known().select(store, asked.name())?;
+        let named = named.into_iter().map(|(series, _)| series);
+        let floats = named.filter(|series| series.key.definition.kind == Kind::FloatHistogram);
+        let latest =
+            floats.max_by_key(|series| series.serial).map(|one| one.key.definition.clone());
+        Ok((is_otherwise_empty || latest.is_some()).then_some((asked, latest)))
+    }
+
     /// [`Source::latest`] from the last row in a range. A series that this row does not have has ended.
     fn last_row(
         &self,
@@ -243,9 +275,11 @@ impl History {
         let last = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms);
         let Some(part) = last else { return Ok(None) };
         let (parts, mut stretches) = ([(part, part.hi - 1..part.hi)], Vec::new());
-        let mut samples = Vec::new();
+        let mut samples: Vec<InstantSample> = Vec::new();
         for (series, labels) in self.shared.held.known().select(&store, matchers)? {
-            if series.key.is_histogram() || store.may_be_scraped(series) {
+            // A coarser row can have a series under both its old and its new definition.
+            let is_repeated = samples.last().is_some_and(|last| last.labels == labels);
+            if series.key.is_histogram() || store.may_be_scraped(series) || is_repeated {
                 return Ok(None);
             }
             if let Some(Ends { last: (time_ms, value), .. }) =
@@ -254,7 +288,7 @@ impl History {
                 samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
             }
         }
-        Ok(Some(samples).filter(|all| !all.is_empty() || classic::Asked::of(matchers).is_none()))
+        Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
     }
 }
 

@@ -2,14 +2,15 @@
 
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
+use crate::explicit;
 use crate::store::series::{Key, Series};
 use crate::store::tier::Part;
 use crate::store::{Store, Zero};
 use crate::total::Total;
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::Gain;
+use tachometer_engine::{HistogramSnapshot, Kind};
 
 /// Rows of one reading, shared by all of its series.
 #[derive(Clone, Debug)]
@@ -150,8 +151,61 @@ impl Reading {
         })
     }
 
+    /// How much a float counter rose in the rows after `after`. A value below the previous one counts from zero.
+    pub(crate) fn float_increase(&self, after: i64) -> f64 {
+        let exported = |bits| self.key.exported(bits);
+        let mut rose = self.rise(after, i64::MAX, |cell| exported(cell.value()));
+        if self.key.definition.kind == Kind::Gauge {
+            // Format 1 stored some counters as gauges, whose falls do not start a new run.
+            let mut before = None;
+            self.scalars(|time, value| {
+                let value = value.map(exported);
+                let pair = std::mem::replace(&mut before, value).zip(value);
+                let fall = pair.filter(|(had, has)| time > after && has < had);
+                let continues = |one: &Stretch<_>| one.origin == Origin::Continues;
+                let fall = fall.filter(|_| self.stretches(time - 1, time).iter().all(continues));
+                rose += fall.map_or(0.0, |(had, _)| had);
+            });
+        }
+        rose
+    }
+
+    /// The sum of the values that a float histogram gained in the rows after `after` up to `to`.
+    pub(crate) fn float_sum(&self, after: i64, to: i64) -> f64 {
+        self.rise(after, to, |cell| {
+            if let Some(latest) = self.latest_at(cell.time) {
+                return latest.sum_exported();
+            }
+            let Some((part, chunk, run, row)) = self.place(cell.time) else { return 0.0 };
+            let (start, precision) = (usize::from(run.start), self.key.definition.precision);
+            let base = chunk.base_at(start, run.origin, precision).map_or(0, |base| base.sum);
+            let gained = chunk.gained_sum(part.block, precision, start..row + 1);
+            explicit::float(base.wrapping_add(gained))
+        })
+    }
+
+    /// How much a cumulative `value` rose in the rows after `after` up to `to`.
+    fn rise(&self, after: i64, to: i64, value: impl Fn(Cell<&Chunk>) -> f64) -> f64 {
+        self.stretches(after, to).iter().fold(0.0, |rose, stretch| {
+            let had = match (stretch.origin, stretch.before) {
+                (Origin::New, _) => 0.0,
+                (Origin::Continues, Some(before)) => value(before),
+                _ => value(stretch.first),
+            };
+            rose + (value(stretch.last) - had)
+        })
+    }
+
+    /// The part, column, run and row of `time`, at which the series was there.
+    fn place(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
+        let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
+        let (part, chunk) = (self.rows.parts.get(at)?, self.columns[at].as_ref()?);
+        let row = part.times.partition_point(|&one| one < time);
+        let runs = chunk.runs(part.block, part.times.len());
+        Some((part, chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
+    }
+
     /// What a histogram had at this time, if that is the tier's last and it was there.
-    #[cfg(feature = "promql")]
     pub(crate) fn latest_at(&self, time: i64) -> Option<&HistogramSnapshot> {
         let last = self.rows.parts.last().and_then(|part| part.times.last())?;
         self.latest.as_deref().filter(|_| *last == time)
@@ -160,11 +214,8 @@ impl Reading {
     /// How many values a histogram had at `time`, at which it was there. Where a block begins with `enough`, that is the answer.
     #[cfg(feature = "promql")]
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
-        let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
-        let Some((part, Some(chunk))) = self.parts().nth(at) else { return 0 };
-        let row = part.times.partition_point(|&one| one < time);
-        let runs = chunk.runs(part.block, part.times.len());
-        let Some(run) = runs.filter(|run| usize::from(run.start) <= row).last() else { return 0 };
+        let Some((part, chunk, run, row)) = self.place(time) else { return 0 };
+        let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
         let (mut next, precision) = (usize::from(run.start), self.key.definition.precision);
         let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
         // Mostly the first few rows have enough.
@@ -182,6 +233,7 @@ impl Reading {
     #[cfg(feature = "promql")]
     pub(crate) fn counts(&self) -> Vec<(i64, u64)> {
         let mut counts = Vec::new();
+        let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
         let add = |total: &mut u64, gain: &Gain| *total = total.wrapping_add(count(gain));
         self.cumulative(0, add, |time, count| counts.push((time, *count)));
         counts
@@ -215,7 +267,7 @@ impl Reading {
                     chunk.gained(part.block, precision, (0..lo, true), |_, gain| total.sub(gain));
                 }
                 match latest {
-                    Some(latest) => total.add(&Gain::whole(latest)),
+                    Some(latest) => total.add(&explicit::whole(latest)),
                     None => owed = Some(index + 1),
                 }
             } else {
@@ -226,6 +278,9 @@ impl Reading {
                     chunk.gained(part.block, precision, (lo..hi, true), |_, gain| total.add(gain));
                 }
             }
+        }
+        if self.key.definition.kind == Kind::FloatHistogram {
+            total.sum = explicit::bits(self.float_sum(after, to));
         }
         total
     }
@@ -335,7 +390,6 @@ pub(crate) struct Stretch<C> {
 /// A series in one row. Its number is read when it is asked for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cell<C> {
-    #[cfg(feature = "promql")]
     pub(crate) time: i64,
     column: C,
     /// How many numbers the column has before it.
@@ -359,7 +413,6 @@ pub(crate) fn stretches<'a, C: Column>(
         let mut before = 0;
         column.runs(part.block, part.times.len(), |run| {
             let cell = |row: usize| Cell {
-                #[cfg(feature = "promql")]
                 time: part.times[row],
                 column,
                 index: before + row - usize::from(run.start),
@@ -384,11 +437,6 @@ pub(crate) fn stretches<'a, C: Column>(
             before += usize::from(run.len);
         });
     }
-}
-
-#[cfg(feature = "promql")]
-fn count(gain: &Gain) -> u64 {
-    gain.buckets.iter().fold(0, |count, (_, more)| count.wrapping_add(*more))
 }
 
 /// What came before a row of a run.

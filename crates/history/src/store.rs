@@ -195,9 +195,15 @@ impl Store {
         all.filter(|(pair, _)| differs(*pair)).map(|(_, at)| at).collect()
     }
 
-    /// Whether a series is a counter that falls to `value`, which an engine's own never do.
+    /// Whether a series is a counter that falls to `value`, which is a reset.
     fn falls(&self, id: u32, value: u64) -> bool {
-        value < self.values[id as usize] && self.classes[id as usize] == Class::Counter
+        let last = self.values[id as usize];
+        match self.classes[id as usize] {
+            Class::Counter => value < last,
+            // A series that has no value yet has zero here.
+            Class::FloatCounter => last != 0 && f64::from_bits(value) < f64::from_bits(last),
+            _ => false,
+        }
     }
 
     /// Makes the values of a snapshot the current ones. `changed` has at least the indices of the numbers that differ.

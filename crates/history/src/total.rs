@@ -1,9 +1,10 @@
 //! Sums of histogram gains, and their conversion to the histograms that readers see.
 
-use tachometer_engine::columns::{Gain, Parts, Sums, ends, most_ordinals};
+use crate::explicit::{self, Split};
+use tachometer_engine::columns::{Gain, Parts, Sums, ends, most_ordinals, recorded_bounds};
 use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 #[cfg(feature = "promql")]
-use tachometer_query::{Bucket, Distribution};
+use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
 /// What was gained as queries see it, in the exported unit. `counted` are the buckets that have counts, by ordinal.
 #[cfg(feature = "promql")]
@@ -12,13 +13,18 @@ pub(crate) fn distribution(
     sum: u128,
     of: &Definition,
 ) -> Distribution {
-    let (divisor, mut count) = (of.unit.divisor() as f64, 0);
+    let (divisor, mut count) = (of.unit.divisor() as f64, 0_u64);
     let bucket = |(ordinal, many): (usize, u64)| {
-        count += many;
+        count = count.wrapping_add(many);
         let (low, high) = ends(of.precision, ordinal);
         let [lower, upper] = [low, high].map(|end| end as f64 / divisor);
         Bucket { lower, upper, count: many as f64 }
     };
+    if let Some(buckets) = explicit::buckets(of) {
+        let Split { counts, detail } = Split::new(counted, buckets);
+        let (bounds, detail) = (of.buckets.bounds(of.unit), detail.into_iter().map(bucket));
+        return explicit_distribution(bounds, &counts, explicit::float(sum), detail.collect());
+    }
     let buckets: Vec<Bucket> = counted.map(bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
     Distribution::new(count as f64, sum, buckets)
@@ -29,7 +35,8 @@ pub(crate) fn distribution(
 pub(crate) struct Total {
     /// By ordinal. Wraps, as differences are added one side after the other.
     counts: Vec<u64>,
-    sum: u128,
+    /// For a float histogram, the bits of an `f64`.
+    pub(crate) sum: u128,
 }
 
 impl Total {
@@ -44,7 +51,7 @@ impl Total {
     }
 
     fn combine(&mut self, gain: &Gain, with: impl Fn(u64, u64) -> u64) {
-        let most = most_ordinals(Precision::Three);
+        let most = explicit::ordinal_limit(Precision::Three);
         let needed = gain.buckets.last().map_or(0, |bucket| (bucket.0 as usize + 1).min(most));
         if self.counts.len() < needed {
             self.counts.resize(needed, 0);
@@ -79,31 +86,77 @@ impl Total {
         distribution(self.counted(), self.sum, of)
     }
 
-    /// What a histogram of one precision and unit had, as one of another's. Values move by no more than either's precision.
-    pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> Total {
+    /// The values of the histogram `from` as a histogram of `to`. They move by no more than the precision of either.
+    ///
+    /// If `from` is a float histogram, `to` must be one too, and have none but its bounds.
+    pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [had, has] = [from, to].map(|one| one.unit.divisor());
-        let (whole, rest) = (self.sum / u128::from(had), self.sum % u128::from(had));
-        let rest = rest * u128::from(has) / u128::from(had);
-        let sum = whole.saturating_mul(has.into()).saturating_add(rest);
-        let counts = vec![0u64; most_ordinals(to.precision)];
-        let mut total = Total { counts, sum };
-        for (ordinal, count) in self.counted() {
-            let (low, high) = ends(from.precision, ordinal);
-            let value = (low as f64 + high as f64) / 2.0 * (has as f64 / had as f64);
-            let (mut at, mut after) = (0, total.counts.len() - 1);
-            while at < after {
-                let middle = (at + after) / 2;
-                let is_before = (ends(to.precision, middle).1 as f64) < value.floor();
-                if is_before { at = middle + 1 } else { after = middle }
+        let Some(buckets) = explicit::buckets(to) else {
+            let (whole, rest) = (self.sum / u128::from(had), self.sum % u128::from(had));
+            let rest = rest * u128::from(has) / u128::from(had);
+            let sums = Sums::Total(whole.saturating_mul(has.into()).saturating_add(rest));
+            let buckets = &moved(self.counted().collect(), from, to);
+            let (precision, unit) = (to.precision, to.unit);
+            return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
+        };
+        let mut counts = vec![0_u64; buckets];
+        let mut add = |at: usize, count: u64| counts[at] = counts[at].saturating_add(count);
+        let (detail, sum) = match explicit::buckets(from) {
+            Some(buckets) => {
+                let [own, bounds] = [from, to].map(|one| one.buckets.bounds(one.unit));
+                let split = Split::new(self.counted(), buckets);
+                for (upper, count) in own.iter().chain([&f64::INFINITY]).zip(split.counts) {
+                    add(bounds.partition_point(|bound| bound < upper), count);
+                }
+                (split.detail, explicit::float(self.sum))
             }
-            total.counts[at] = total.counts[at].wrapping_add(count);
-        }
-        total
+            None => {
+                // As in a scrape, a bound counts the whole HDR bucket that it is in.
+                let bounds = recorded_bounds(&Definition { unit: from.unit, ..to.clone() });
+                let negative = to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
+                for (ordinal, count) in self.counted() {
+                    let (low, _) = ends(from.precision, ordinal);
+                    add(bounds.partition_point(|bound| *bound < low).max(negative), count);
+                }
+                (self.counted().collect(), self.sum as f64 / had as f64)
+            }
+        };
+        // A sum that has become NaN says nothing about a range without values.
+        let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
+        Split { counts, detail: moved(detail, from, to) }.histogram(to, sum)
     }
 
     /// As a histogram. Its minimum and maximum are those of its buckets.
     pub(crate) fn histogram(&self, of: &Definition) -> HistogramSnapshot {
-        let (buckets, sums) = (&self.counted().collect::<Vec<_>>(), Sums::Total(self.sum));
-        Parts { precision: of.precision, unit: of.unit, buckets, sums, extremes: None }.assemble()
+        match explicit::buckets(of) {
+            Some(buckets) => {
+                Split::new(self.counted(), buckets).histogram(of, explicit::float(self.sum))
+            }
+            None => self.converted(of, of),
+        }
     }
+}
+
+/// Moves HDR buckets to another precision and unit.
+fn moved(buckets: Vec<(usize, u64)>, from: &Definition, to: &Definition) -> Vec<(usize, u64)> {
+    let [had, has] = [from, to].map(|one| one.unit.divisor());
+    if (from.precision, had) == (to.precision, has) {
+        return buckets;
+    }
+    let mut moved: Vec<(usize, u64)> = Vec::new();
+    for (ordinal, count) in buckets {
+        let (low, high) = ends(from.precision, ordinal);
+        let value = (low as f64 + high as f64) / 2.0 * (has as f64 / had as f64);
+        let (mut at, mut after) = (0, most_ordinals(to.precision) - 1);
+        while at < after {
+            let middle = (at + after) / 2;
+            let is_before = (ends(to.precision, middle).1 as f64) < value.floor();
+            if is_before { at = middle + 1 } else { after = middle }
+        }
+        match moved.last_mut().filter(|last| last.0 == at) {
+            Some(last) => last.1 = last.1.wrapping_add(count),
+            None => moved.push((at, count)),
+        }
+    }
+    moved
 }

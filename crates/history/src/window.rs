@@ -5,8 +5,8 @@ use crate::reading::{Cell, Reading, Rows, Stretch};
 use crate::store::axis::since_1970;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::{Definition, Error, HistogramSnapshot, Kind};
+use tachometer_engine::columns::{HistogramExt as _, is_counter, is_cumulative, is_histogram};
+use tachometer_engine::{Buckets, Definition, Error, HistogramSnapshot, Kind};
 
 /// The series of one metric over a time range.
 ///
@@ -18,16 +18,50 @@ use tachometer_engine::{Definition, Error, HistogramSnapshot, Kind};
 #[derive(Clone, Debug)]
 pub struct Window {
     /// What the metric is now: its precision and unit may have changed with an upgrade.
-    pub(crate) of: Arc<Definition>,
-    pub(crate) rows: Rows,
-    pub(crate) series: Vec<Reading>,
+    of: Arc<Definition>,
+    rows: Rows,
+    series: Vec<Reading>,
 }
 
 /// One series of a [`Window`].
 #[derive(Clone, Copy, Debug)]
 pub struct WindowSeries<'a>(&'a Reading);
 
+/// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind `last`.
+fn continues(earlier: Kind, last: Kind) -> bool {
+    match (earlier, last) {
+        // Format 1 has these as gauges.
+        (Kind::Gauge, Kind::Summary | Kind::FloatCounter) => true,
+        _ if is_counter(last) => is_counter(earlier),
+        _ if is_histogram(last) => is_histogram(earlier),
+        _ => earlier == last,
+    }
+}
+
 impl Window {
+    /// A window of those `series` that continue in a metric whose last definition is `of`.
+    pub(crate) fn new(mut of: Arc<Definition>, rows: Rows, mut series: Vec<Reading>) -> Window {
+        series.retain(|one| continues(one.key.definition.kind, of.kind));
+        let all = || series.iter().map(|one| &*one.key.definition);
+        // A histogram is in whole units until its first duration, and in format 1 a counter was until its first fraction.
+        let finer = all().find(|other| other.unit.divisor() > of.unit.divisor());
+        if let Some(finer) = finer.filter(|_| of.kind == Kind::Counter || is_histogram(of.kind)) {
+            Arc::make_mut(&mut of).unit = finer.unit;
+        }
+        // Only the counts at the bounds that all float histograms share are known.
+        let floats = all().filter(|one| one.kind == Kind::FloatHistogram);
+        let mut lists = floats.map(|one| one.buckets.bounds(one.unit));
+        if let Some(first) = lists.next() {
+            let mut shared = first.to_vec();
+            for list in lists.filter(|list| *list != first) {
+                shared.retain(|bound| list.contains(bound));
+            }
+            let of = Arc::make_mut(&mut of);
+            (of.kind, of.buckets) = (Kind::FloatHistogram, Buckets::computed(&shared));
+        }
+        Window { of, rows, series }
+    }
+
     /// Returns the times of the snapshot that the window starts after and of its last snapshot, as
     /// durations since the Unix epoch.
     ///
@@ -65,6 +99,10 @@ impl Window {
     /// The counts and the sum are exact, and quantiles are within the histogram's precision. The
     /// minimum and maximum are derived from the buckets.
     ///
+    /// A float histogram also has its [explicit buckets](HistogramSnapshot::explicit). If the window contains
+    /// a value that is known only by its explicit bucket, the quantiles come from those buckets and
+    /// there is no minimum or maximum.
+    ///
     /// # Errors
     ///
     /// Returns an error if the metric is not a histogram.
@@ -86,6 +124,8 @@ impl Window {
     }
 
     /// Returns the exact sum of the observations recorded in the window, in the recorded unit.
+    ///
+    /// The sum of a float histogram is rounded; [`HistogramSnapshot::sum_exported`] returns it as a float.
     ///
     /// # Errors
     ///
@@ -116,33 +156,64 @@ impl Window {
     /// Returns the counter's increase over the window, summed across all series. A series that was
     /// reset counts from zero.
     ///
-    /// A float counter is stored in billionths from its first fraction on. If any series of the
-    /// window has that [unit](WindowSeries::definition), so has the result.
+    /// For a float counter this is the whole part of [`Window::float_increase`].
     ///
     /// # Errors
     ///
     /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
+        if self.has_floats() {
+            return Ok((self.float_increase()? * self.of.unit.divisor() as f64) as u64);
+        }
         self.increase_after(self.rows.after)
+    }
+
+    /// Like [`Window::increase`], but returns a float in the exported unit, for a counter of either kind.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the metric is not a counter.
+    pub fn float_increase(&self) -> Result<f64, Error> {
+        self.float_increase_after(self.rows.after)
+    }
+
+    fn has_floats(&self) -> bool {
+        self.series().any(|series| series.definition().kind == Kind::FloatCounter)
+    }
+
+    fn float_increase_after(&self, after: i64) -> Result<f64, Error> {
+        if !self.has_floats() {
+            return Ok(self.increase_after(after)? as f64 / self.of.unit.divisor() as f64);
+        }
+        let one =
+            |series: &Reading| series.float_increase(after) + self.move_in_format_1(series, after);
+        Ok(self.series.iter().map(one).sum())
     }
 
     fn increase_after(&self, after: i64) -> Result<u64, Error> {
         self.series().try_fold(0u64, |sum, series| {
-            series.check("counter", |kind| kind == Kind::Counter)?;
-            let factor = self.of.unit.divisor() / series.definition().unit.divisor();
+            series.check("counter", is_counter)?;
+            let divisor = self.of.unit.divisor();
+            let factor = divisor / series.definition().unit.divisor();
             let own = series.0.increase(after).saturating_mul(factor);
-            Ok(sum.wrapping_add(own).wrapping_add(self.increase_at_move(series.0, after)))
+            let moved = (self.move_in_format_1(series.0, after) * divisor as f64).round() as u64;
+            Ok(sum.wrapping_add(own).wrapping_add(moved))
         })
     }
 
-    /// What a counter gained in the row in which it left `whole` for a series of a finer unit. Neither series has that on its own.
-    fn increase_at_move(&self, whole: &Reading, after: i64) -> u64 {
-        let factor = self.of.unit.divisor() / whole.key.definition.unit.divisor();
-        let is_finer = |other: &&Reading| {
-            other.key.definition.unit == self.of.unit && other.key.labels == whole.key.labels
+    /// In format 1, a counter's first fraction moved it from `whole` to a series of billionths. Returns what it gained in that
+    /// row, in the exported unit. Neither series has that on its own.
+    fn move_in_format_1(&self, whole: &Reading, after: i64) -> f64 {
+        let divisor = |one: &Reading| {
+            (one.key.definition.kind == Kind::Counter).then(|| one.key.definition.unit.divisor())
         };
-        let finer = (factor > 1).then(|| self.series.iter().find(is_finer)).flatten();
-        let Some(finer) = finer else { return 0 };
+        let is_finer =
+            |other: &&Reading| divisor(other) > Some(1) && other.key.labels == whole.key.labels;
+        let can_move = divisor(whole) == Some(1)
+            && (self.of.unit.divisor() > 1 || self.of.kind == Kind::FloatCounter);
+        let finer = can_move.then(|| self.series.iter().find(is_finer)).flatten();
+        let Some(finer) = finer else { return 0.0 };
+        let factor = finer.key.definition.unit.divisor();
         let mut had = Vec::new();
         whole.scalars(|_, value| had.push(value));
         let (mut row, mut gained) = (0usize, 0u64);
@@ -157,7 +228,7 @@ impl Window {
             }
             row += 1;
         });
-        gained
+        gained as f64 / factor as f64
     }
 
     /// Returns the counter's increase per second between the [`Window::bounds`], or 0 if no time
@@ -171,8 +242,11 @@ impl Window {
     /// Returns an error if the metric is not a counter.
     pub fn rate(&self) -> Result<f64, Error> {
         let (from, seconds) = (self.times().next().unwrap_or_default(), self.span().as_secs_f64());
-        let rose = self.increase_after(from)?;
-        Ok(if seconds > 0.0 { rose as f64 / seconds } else { 0.0 })
+        let rose = match self.has_floats() {
+            true => self.float_increase_after(from)? * self.of.unit.divisor() as f64,
+            false => self.increase_after(from)? as f64,
+        };
+        Ok(if seconds > 0.0 { rose / seconds } else { 0.0 })
     }
 
     /// Returns the change in a gauge or up-down counter between the window's bounds, summed across
@@ -227,10 +301,9 @@ impl<'a> WindowSeries<'a> {
     }
 
     fn histogram_of(&self, of: &Definition) -> Result<HistogramSnapshot, Error> {
-        self.check("histogram", |kind| kind == Kind::Histogram)?;
+        self.check("histogram", is_histogram)?;
         let (is, gained) = (self.definition(), self.0.gained(self.0.rows.after, i64::MAX));
-        let same = (is.precision, is.unit) == (of.precision, of.unit);
-        let mut histogram = if same { gained } else { gained.converted(is, of) }.histogram(of);
+        let mut histogram = gained.converted(is, of);
         histogram.set_time_unit(&of.name);
         Ok(histogram)
     }
@@ -241,8 +314,20 @@ impl<'a> WindowSeries<'a> {
     ///
     /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
-        self.check("counter", |kind| kind == Kind::Counter)?;
-        Ok(self.0.increase(self.0.rows.after))
+        match self.definition().kind {
+            Kind::Counter => Ok(self.0.increase(self.0.rows.after)),
+            _ => Ok(self.float_increase()? as u64),
+        }
+    }
+
+    /// Like [`Window::float_increase`], but for this series only.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the metric is not a counter.
+    pub fn float_increase(&self) -> Result<f64, Error> {
+        self.check("counter", is_counter)?;
+        Ok(self.0.float_increase(self.0.rows.after))
     }
 
     /// Like [`Window::delta`], but for this series only.
@@ -251,9 +336,7 @@ impl<'a> WindowSeries<'a> {
     ///
     /// Returns an error if the metric is a counter or a histogram.
     pub fn delta(&self) -> Result<f64, Error> {
-        self.check("gauge or up-down counter", |kind| {
-            !matches!(kind, Kind::Counter | Kind::Histogram)
-        })?;
+        self.check("gauge or up-down counter", |kind| !is_cumulative(kind))?;
         let stretches = self.0.stretches(self.0.rows.after, i64::MAX);
         let Some((first, last)) = stretches.first().zip(stretches.last()) else { return Ok(0.0) };
         let number = |cell: Cell<_>| self.0.key.number(cell.value());
@@ -267,7 +350,7 @@ impl<'a> WindowSeries<'a> {
     /// lacks it. The result is empty for a histogram.
     pub fn points(&self) -> Vec<(Duration, Option<f64>)> {
         let mut points = Vec::new();
-        if self.definition().kind == Kind::Histogram {
+        if self.0.key.is_histogram() {
             return points;
         }
         let mut there = false;

@@ -44,7 +44,7 @@ mod why;
 
 pub use answer::{Answer, InstantSample, Query, SampleRange};
 pub use context::Context;
-pub use distribution::{Bucket, Distribution, Layout};
+pub use distribution::{Bucket, Distribution, Layout, explicit_distribution};
 pub use error::QueryError;
 pub use functions::number::is_label_name;
 pub use labels::{Label, Labels, METRIC_NAME, SharedLabel};

@@ -6,11 +6,11 @@
 use super::json::{Value, list, object};
 use super::site::Site;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_engine::resources::{Memory, Processor, ShardUse};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_engine::{Kind, LabelEnum, Snapshot};
+use tachometer_engine::{LabelEnum, Snapshot};
 
 pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
     let used = ShardUse::now();
@@ -96,7 +96,7 @@ fn engine(handle: &EngineHandle) -> impl Value {
         let latest = &*handle.latest();
         let layout = &latest.columns().layout;
         let counter = |name| latest.counter(name).ok();
-        let histograms = layout.families.iter().filter(|it| it.definition.kind == Kind::Histogram);
+        let histograms = layout.families.iter().filter(|it| is_histogram(it.definition.kind));
         out.field("state", handle.vital().state())
             .field("generation", latest.generation())
             .field("age_seconds", handle.age(latest))

@@ -235,7 +235,6 @@ impl Chunk {
     }
 
     /// What a histogram had before the gain of `row`, in which a run with this origin starts.
-    #[cfg(feature = "promql")]
     pub(crate) fn base_at(&self, row: usize, origin: Origin, precision: Precision) -> Option<Gain> {
         match (origin, self.runs.base(row)) {
             (Origin::New, _) => None,
@@ -253,6 +252,16 @@ impl Chunk {
         each: impl FnMut(u32, &Gain),
     ) {
         self.gained_from(&mut plain::Cursor::default(), block, precision, rows, each);
+    }
+
+    /// The total of the sums that a histogram gained in these rows of `block`.
+    pub(crate) fn gained_sum(&self, block: u32, precision: Precision, rows: Range<usize>) -> u128 {
+        if let Some(gains) = self.grown().filter(|_| block == self.first) {
+            return plain::sum(&gains.rows, rows.start as u32..rows.end as u32);
+        }
+        let mut sum = 0_u128;
+        self.gained(block, precision, (rows, true), |_, gain| sum = sum.wrapping_add(gain.sum));
+        sum
     }
 
     /// Like [`Chunk::gained`], but continues where an earlier call for this block left `cursor`.

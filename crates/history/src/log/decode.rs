@@ -3,6 +3,7 @@
 use super::codec::Input;
 use super::encode::{KINDS, UNITS, flags};
 use crate::column::Origin;
+use crate::explicit;
 use crate::limits::MAX_SHARED_LABEL_SETS;
 use crate::store::series::Key;
 use crate::store::track::Class;
@@ -11,9 +12,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::columns::most_ordinals;
 use tachometer_engine::columns::precision_of;
-use tachometer_engine::limits::{MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
+use tachometer_engine::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::naming::{Labels, check_metric_name};
-use tachometer_engine::{Buckets, Definition};
+use tachometer_engine::{Buckets, Definition, Kind};
 
 /// The state of a series in a segment.
 #[derive(Debug)]
@@ -165,7 +166,7 @@ impl Decoder {
                     row.gains.push((number, series.gain(payload, input)?));
                     continue;
                 }
-                Class::Float => input.float(series.bits)?,
+                Class::Float | Class::FloatCounter => input.float(series.bits)?,
                 Class::Counter | Class::Integer => series.bits.wrapping_add(input.signed()? as u64),
             };
             row.scalars.push((number, series.bits));
@@ -202,9 +203,10 @@ impl Decoder {
             return Err("a flag is unknown");
         }
         let number = if says & flags::NAMED != 0 {
-            let key = self.key(input, names)?;
+            let key = self.key(input, names, says & flags::SUMMARY_SUM != 0)?;
             let class = Class::of(key.definition.kind);
-            let ordinals = most_ordinals(key.definition.precision) as u32;
+            let explicit = explicit::buckets(&key.definition).unwrap_or(0);
+            let ordinals = (explicit + most_ordinals(key.definition.precision)) as u32;
             self.series.push(Named { class, there: false, ordinals, bits: 0 });
             named.push(key);
             self.series.len() - 1
@@ -227,14 +229,19 @@ impl Decoder {
         Ok(Came { number, origin, began: self.time.saturating_sub(age), unknown, content })
     }
 
-    fn key(&mut self, input: &mut Input<'_>, names: &mut Names) -> Result<Key, &'static str> {
+    fn key(
+        &mut self,
+        input: &mut Input<'_>,
+        names: &mut Names,
+        is_summary_sum: bool,
+    ) -> Result<Key, &'static str> {
         let number = input.number()?;
         if number == self.definitions.len() as u64 {
             self.definitions.push(names.definition(definition(input)?));
         }
         let definition = usize::try_from(number).ok().and_then(|at| self.definitions.get(at));
         let definition = definition.ok_or("a definition is missing")?.clone();
-        Ok(Key { definition, labels: names.labels(input)? })
+        Ok(Key { definition, labels: names.labels(input)?, is_summary_sum })
     }
 }
 
@@ -261,6 +268,20 @@ fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
         figures @ 1..=3 => precision_of(figures),
         _ => return Err("a precision is unknown"),
     };
-    // The bounds that are exported are the program's, and it says them anew when it registers the metric.
-    Ok(Definition { name, help, kind, unit, precision, buckets: Buckets::Auto })
+    // The bounds of an HDR histogram only select what is exported. The program gives them again when it registers the metric.
+    let buckets = if kind == Kind::FloatHistogram { bounds(input)? } else { Buckets::Auto };
+    Ok(Definition { name, help, kind, unit, precision, buckets })
+}
+
+fn bounds(input: &mut Input<'_>) -> Result<Buckets, &'static str> {
+    let count = input.count()?;
+    if count > MAX_BUCKETS {
+        return Err("a histogram has too many bounds");
+    }
+    let words = input.take(8 * count)?.chunks_exact(8).filter_map(<[u8]>::first_chunk);
+    let bounds: Vec<f64> = words.map(|word| f64::from_le_bytes(*word)).collect();
+    if !bounds.iter().all(|bound| bound.is_finite()) || !bounds.is_sorted_by(|a, b| a < b) {
+        return Err("the bounds of a histogram are not finite and ascending");
+    }
+    Ok(Buckets::computed(&bounds))
 }

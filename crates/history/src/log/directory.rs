@@ -137,7 +137,7 @@ impl Directory {
             Err(Unfit::Version(version)) => {
                 let known = format::VERSION;
                 let reason = format!(
-                    "the file has format version {version}, but this program supports {known}: \
+                    "the file has format version {version}, but this program supports up to {known}: \
                      upgrade the program, or choose another directory"
                 );
                 return Err(unfit(&path, reason));

@@ -11,10 +11,13 @@
 //! | came | count; of each: flags, definition and labels or number, when it began, all that it has |
 //! | changed | count; of each: number, and what it gained, or the changed bits of a float |
 //!
+//! A float histogram has its bounds in its definition, and the counts and sums that [`explicit`] describes.
+//!
 //! Numbers of series are differences from the one before.
 
 use super::codec::{put, put_float, put_gain, put_signed, put_text};
 use crate::column::Origin;
+use crate::explicit;
 use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,11 +34,22 @@ pub(super) mod flags {
     pub(crate) const UNKNOWN: u8 = 4;
     /// What came before it began is not known.
     pub(crate) const BEGAN_UNKNOWN: u8 = 8;
-    pub(crate) const ALL: u8 = 15;
+    /// The series that is named is the sum of a summary.
+    pub(crate) const SUMMARY_SUM: u8 = 16;
+    pub(crate) const ALL: u8 = 31;
 }
 
-pub(super) const KINDS: [Kind; 6] =
-    [Kind::Counter, Kind::UpDownCounter, Kind::Gauge, Kind::Histogram, Kind::Info, Kind::StateSet];
+pub(super) const KINDS: [Kind; 9] = [
+    Kind::Counter,
+    Kind::UpDownCounter,
+    Kind::Gauge,
+    Kind::Histogram,
+    Kind::Info,
+    Kind::StateSet,
+    Kind::FloatCounter,
+    Kind::FloatHistogram,
+    Kind::Summary,
+];
 pub(super) const UNITS: [Unit; 6] =
     [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
 
@@ -216,6 +230,7 @@ impl Encoder {
             };
             says |= if place.unknown { flags::BEGAN_UNKNOWN } else { 0 };
             says |= if known { 0 } else { flags::NAMED };
+            says |= if key.is_some_and(|key| key.is_summary_sum) { flags::SUMMARY_SUM } else { 0 };
             self.came.count += 1;
             self.came.bytes.push(says);
             if let Some(key) = key {
@@ -231,7 +246,7 @@ impl Encoder {
                     self.came.bytes.extend_from_slice(&value.to_le_bytes());
                 }
                 Value::Histogram(now, _) => {
-                    let all = Gain::whole(now);
+                    let all = explicit::whole(now);
                     put_gain(&mut self.came.bytes, &all.buckets, all.sum);
                 }
             }
@@ -325,6 +340,11 @@ fn name(
         out.push(code(&KINDS, &definition.kind));
         out.push(code(&UNITS, &definition.unit));
         out.push(definition.precision.figures());
+        if definition.kind == Kind::FloatHistogram {
+            let bounds = definition.buckets.bounds(definition.unit);
+            put(out, bounds.len() as u64);
+            out.extend(bounds.iter().flat_map(|bound| bound.to_le_bytes()));
+        }
     }
     put(out, key.labels.len() as u64);
     for (label, value) in &key.labels {

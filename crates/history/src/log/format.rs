@@ -18,8 +18,8 @@ use std::io::Read;
 use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
 use tachometer_log::{Checksum, FRAME, Scanned, scan, seal};
 
-/// The version that is written and read.
-pub(super) const VERSION: u32 = 1;
+/// The version that is written. Version 2 adds float counters, float histograms and summaries to version 1, so one decoder reads both.
+pub(super) const VERSION: u32 = 2;
 const MAGIC: [u8; 8] = *b"tachhist";
 const PRELUDE: usize = 16;
 /// Bytes of a header.
@@ -35,7 +35,7 @@ pub(super) struct Header {
     pub(super) run: u64,
 }
 
-/// Why a file is no segment of this version.
+/// Why a file is not a segment of a known version.
 #[derive(Debug)]
 pub(super) enum Unfit {
     Version(u32),
@@ -80,7 +80,7 @@ impl Header {
             return Err(Unfit::Damaged);
         }
         let version = u32::from_le_bytes(word(&prelude[8..]));
-        if version != VERSION {
+        if !(1..=VERSION).contains(&version) {
             return Err(Unfit::Version(version));
         }
         let body = &whole.ok_or(Unfit::Torn)?[PRELUDE..];

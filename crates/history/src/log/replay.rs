@@ -132,6 +132,10 @@ impl<'a> Replay<'a> {
             let next = ids.last().and_then(|id| store.get(id.checked_add(1)?));
             let next = next.filter(|series| series.key == key).map(|series| series.place);
             let known = next.or_else(|| store.by_key.get(&key).copied());
+            if let Some(series) = known.and_then(|id| store.series[id as usize].as_mut()) {
+                // Segments of format 1 do not have the flag.
+                series.key.is_summary_sum |= key.is_summary_sum;
+            }
             let id = known.unwrap_or_else(|| store.admit(key, Origin::Unknown));
             if let Some(Some(series)) =
                 store.series.get_mut(id as usize).filter(|_| known.is_none())

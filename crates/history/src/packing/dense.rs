@@ -13,6 +13,7 @@ mod packer;
 pub(crate) mod range;
 mod segment;
 
+use crate::explicit::ordinal_limit;
 use crate::packing::bits::{unzigzag, zigzag};
 use crate::packing::dense::counts::Counts;
 use crate::packing::dense::range::{Chance, Coder, Numbers, RangeReader};
@@ -50,7 +51,7 @@ impl Stretches {
     }
 
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, before: &Stretches) {
-        let most = most_ordinals(precision).div_ceil(STRETCH) as u64;
+        let most = ordinal_limit(precision).div_ceil(STRETCH) as u64;
         let first = self.0.first().copied().map_or(0, u64::from);
         let end = self.0.last().map_or(0, |last| u64::from(last + 1));
         let mut numbers = Numbers::NEW;
@@ -104,12 +105,16 @@ impl Stretches {
 #[derive(Clone, Debug)]
 pub(crate) struct Sums {
     regular: Chance,
+    /// Whether a sum that the buckets do not explain needs more than 64 bits, and how many it needs up to there.
+    is_wide: Chance,
+    lengths: [Chance; 6],
     places: Numbers,
 }
 
 impl Sums {
     pub(crate) fn new() -> Sums {
-        Sums { regular: Chance::of(0xff00, 8), places: Numbers::NEW }
+        let (is_wide, lengths) = (Chance::EVEN, [Chance::EVEN; 6]);
+        Sums { regular: Chance::of(0xff00, 8), is_wide, lengths, places: Numbers::NEW }
     }
 
     pub(crate) fn code(
@@ -122,9 +127,15 @@ impl Sums {
         let (least, room) = bounds(&gain.buckets, precision);
         let above = gain.sum.wrapping_sub(least);
         if !coder.bit(&mut self.regular, above <= room) || room == u128::MAX {
-            let low = coder.bits(64, above as u64);
-            let above = u128::from(coder.bits(64, (above >> 64) as u64)) << 64 | u128::from(low);
-            gain.sum = least.wrapping_add(above);
+            // This is the usual case for a float histogram, whose sums are mostly of about the same length.
+            let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
+            let zeros = low.leading_zeros().min(63);
+            let bit = |(at, chance)| u32::from(coder.bit(chance, zeros >> at & 1 == 1)) << at;
+            let zeros: u32 = (0_u32..).zip(&mut self.lengths).map(bit).sum();
+            let low = coder.bits(64 - zeros, low);
+            let high =
+                if coder.bit(&mut self.is_wide, high > 0) { coder.bits(64, high) } else { 0 };
+            gain.sum = u128::from(high) << 64 | u128::from(low);
             return;
         }
         // The more values, the nearer to the middle in proportion.

@@ -70,6 +70,22 @@ pub(crate) fn rows_from(
     }
 }
 
+/// The total of the sums of these rows, whose buckets are skipped.
+pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
+    let (mut row, mut sum) = (0_u32, 0_u128);
+    while !bytes.is_empty() {
+        let (after, mut body) = next(&mut bytes);
+        row = row.wrapping_add(after);
+        if row >= rows.end {
+            break;
+        }
+        if row >= rows.start {
+            sum = sum.wrapping_add(take_varint(&mut body));
+        }
+    }
+    sum
+}
+
 /// Reads the next row: how many rows after the last one it is.
 pub(crate) fn take(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
     let (after, body) = next(bytes);

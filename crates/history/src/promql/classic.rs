@@ -2,9 +2,12 @@
 //! dashboards ask for them. A page shows them, and here they are made of the histogram, with the same bounds.
 
 use super::Queried;
+use crate::explicit;
+use crate::store::series::Series as Stored;
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_engine::columns::{Gain, ends, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
+use tachometer_engine::{Buckets, Definition, Kind};
 use tachometer_query::current::{selects, take};
 use tachometer_query::{
     Content, Distribution, Labels, METRIC_NAME, MatchOp, Matcher, QueryError, STALE, Series,
@@ -24,7 +27,7 @@ enum Part {
 /// The parts of a histogram that are asked for by one of their names.
 pub(super) struct Asked {
     part: Part,
-    /// Of the histogram.
+    /// Of the histogram. The last one is that of its name.
     pub(super) matchers: Vec<Matcher>,
 }
 
@@ -44,13 +47,17 @@ impl Asked {
         Some(Asked { part, matchers: own.chain([name]).collect() })
     }
 
-    /// The series of a histogram's parts that `matchers` take.
+    /// The matcher of the histogram's name.
+    pub(super) fn name(&self) -> &[Matcher] {
+        &self.matchers[self.matchers.len() - 1..]
+    }
+
+    /// The series of a histogram's parts that `matchers` take. `definition` has its bounds.
     pub(super) fn series(
         &self,
-        histogram: Queried,
+        (histogram, definition): (Queried, &Definition),
         matchers: &[Matcher],
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let definition = histogram.reading.key.definition.clone();
         let bounds = definition.buckets.bounds(definition.unit);
         let parts: Vec<(Part, Option<String>)> = match self.part {
             Part::Bucket(_) => bounds
@@ -63,10 +70,12 @@ impl Asked {
         };
         let (named, end) = (definition.name.as_str(), ["_sum", "_count", "_bucket"]);
         let recorded = match self.part {
-            Part::Bucket(_) => recorded_bounds(&definition),
+            Part::Bucket(_) => recorded_bounds(definition),
             _ => Box::default(),
         };
-        let of = Arc::new(Histogram { histogram, bounds: recorded, read: Mutex::default() });
+        let negative = bounds.partition_point(|bound| *bound < 0.0).min(recorded.len());
+        let of =
+            Arc::new(Histogram { histogram, bounds: recorded, negative, read: Mutex::default() });
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (part, bound) in parts {
             let end = match part {
@@ -87,6 +96,19 @@ impl Asked {
     }
 }
 
+/// The definition whose bounds the parts of a histogram have.
+///
+/// The log has no bounds for HDR histograms, as which format 1 also stored float histograms. Those that the program no longer
+/// has take the bounds of their `successor`, so that each bucket continues as one series.
+pub(super) fn with_bounds(series: &Stored, successor: Option<&Arc<Definition>>) -> Arc<Definition> {
+    let own = &series.key.definition;
+    let is_unknown = own.kind == Kind::Histogram && own.buckets == Buckets::Auto && !series.live;
+    match successor.filter(|_| is_unknown) {
+        Some(successor) => Arc::new(Definition { buckets: successor.buckets, ..(**own).clone() }),
+        None => own.clone(),
+    }
+}
+
 /// What was read last, and of which time.
 type Read = ((i64, i64), Arc<[Row]>);
 
@@ -95,6 +117,8 @@ struct Histogram {
     histogram: Queried,
     /// In the recorded unit; none, if no bucket is asked for.
     bounds: Box<[u64]>,
+    /// How many of them are below zero, and therefore below every HDR bucket.
+    negative: usize,
     read: Mutex<Option<Read>>,
 }
 
@@ -108,18 +132,25 @@ struct Row {
 struct Had {
     /// How many values are up to each bound; behind them how many there are. Empty, if there are none.
     below: Vec<u64>,
-    /// In the recorded unit.
+    /// In the recorded unit, or the bits of a float histogram's sum.
     sum: u128,
 }
 
 impl Histogram {
     fn add(&self, had: &mut Had, gain: &Gain) {
-        let precision = self.histogram.reading.key.definition.precision;
+        let of = &self.histogram.reading.key.definition;
+        let explicit = explicit::buckets(of);
         had.below.resize(self.bounds.len() + 1, 0);
         for &(ordinal, count) in &gain.buckets {
-            let (low, _) = ends(precision, ordinal as usize);
-            // A bound counts the whole bucket that it is in.
-            let first = self.bounds.partition_point(|bound| *bound < low);
+            let first = match explicit {
+                Some(buckets) if ordinal as usize >= buckets => break,
+                Some(_) => self.bounds.len().min(ordinal as usize),
+                None => {
+                    let (low, _) = ends(of.precision, ordinal as usize);
+                    // A bound counts the whole bucket that it is in.
+                    self.bounds.partition_point(|bound| *bound < low).max(self.negative)
+                }
+            };
             had.below[first..].iter_mut().for_each(|below| *below = below.wrapping_add(count));
         }
         had.sum = had.sum.wrapping_add(gain.sum);
@@ -166,8 +197,10 @@ impl Series for Shown {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let divisor = self.of.histogram.reading.key.definition.unit.divisor() as f64;
+        let of = &self.of.histogram.reading.key.definition;
+        let divisor = of.unit.divisor() as f64;
         let shown = |had: &Had| match self.part {
+            Part::Sum if of.kind == Kind::FloatHistogram => explicit::float(had.sum),
             Part::Sum => had.sum as f64 / divisor,
             Part::Count => had.below.last().map_or(0.0, |count| *count as f64),
             Part::Bucket(at) => had.below.get(at).map_or(0.0, |count| *count as f64),

@@ -8,7 +8,7 @@ use crate::store::series::Series;
 use crate::store::tier::Part;
 use crate::store::view::View;
 use std::ops::Range;
-use tachometer_engine::Kind;
+use tachometer_engine::columns::is_counter;
 use tachometer_query::Ends;
 
 impl Store {
@@ -29,14 +29,14 @@ impl Store {
         stretches(parts, found);
         let zero_before = |stretch: &Stretch<View<'a>>| {
             let zero = zeros?.zero_before(stretch)?;
-            (series.has_zeros() && stretch.first.value() > 0).then_some(zero)
+            (series.has_zeros() && series.key.needs_zero(stretch.first.value())).then_some(zero)
         };
         let start = |stretch: &Stretch<View<'a>>| match zero_before(stretch) {
             Some(zero) => (zero, 0.0),
             None => (stretch.first.time, exported(stretch.first)),
         };
         let (first, last) = (start(found.first()?), found.last()?.last);
-        let lost = (series.key.definition.kind == Kind::Counter).then(|| {
+        let lost = is_counter(series.key.definition.kind).then(|| {
             found.windows(2).fold(0.0, |lost, pair| {
                 let had = exported(pair[0].last);
                 if start(&pair[1]).1 < had { lost + had } else { lost }

@@ -3,8 +3,9 @@
 use crate::store::Store;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
+use tachometer_engine::Definition;
+use tachometer_engine::columns::is_histogram;
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Definition, Kind};
 use tachometer_query::{METRIC_NAME, Matcher};
 
 /// The selectors of a set of rules.
@@ -50,7 +51,7 @@ impl Interest {
         };
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
-            (!selector.is_part || definition.kind == Kind::Histogram)
+            (!selector.is_part || is_histogram(definition.kind))
                 && selector.matchers.iter().all(|one| one.matches_value(value(one.name())))
         });
         selecting.map(|selector| selector.reach).max().unwrap_or(0)

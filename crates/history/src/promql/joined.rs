@@ -44,6 +44,7 @@ impl Series for Joined {
         let mut all = Vec::new();
         self.0.iter().for_each(|one| one.histograms(from_ms, to_ms, &mut all));
         all.sort_by_key(|(time, _)| *time);
+        all.dedup_by_key(|(time, _)| *time);
         out.append(&mut all);
     }
 }

@@ -245,7 +245,7 @@ impl Texts {
     }
 
     fn entry(&mut self, series: &Series) -> Entry {
-        let Key { definition, labels } = &series.key;
+        let Key { definition, labels, .. } = &series.key;
         let own = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(own);
         let labels = all.map(|(name, value)| self.shared(name, value)).collect();

@@ -75,7 +75,7 @@ impl Recorded {
             buckets: Buckets::Auto,
         };
         let known = self.definitions.entry(name.to_owned()).or_insert_with(|| Arc::new(new()));
-        Some(Key { definition: known.clone(), labels })
+        Some(Key { definition: known.clone(), labels, is_summary_sum: false })
     }
 }
 

@@ -6,6 +6,7 @@
 
 use crate::column::ALLOCATION;
 use crate::column::chunk::Chunk;
+use crate::explicit;
 use crate::packing::plain::Cursor;
 use crate::reading::Reading;
 use crate::store::tier::Part;
@@ -13,6 +14,7 @@ use crate::total::distribution;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
+use tachometer_engine::Kind;
 use tachometer_engine::columns::Gain;
 use tachometer_query::Distribution;
 
@@ -69,7 +71,12 @@ impl Windows {
             Some(known)
         });
         let mut rows = of.counted(after, to);
-        let moved = known.and_then(|known| of.moved(known, &mut rows));
+        let mut moved = known.and_then(|known| of.moved(known, &mut rows));
+        if let Some(moved) =
+            moved.as_mut().filter(|_| of.key.definition.kind == Kind::FloatHistogram)
+        {
+            moved.sum = explicit::bits(of.float_sum(after, to));
+        }
         let gained = moved.unwrap_or_else(|| of.gained(after, to).to_gain());
         // Leaves out the empty buckets without a branch, which would often be mispredicted.
         let (mut filled, mut len) = (vec![(0, 0); gained.buckets.len()], 0);

@@ -1,4 +1,4 @@
-//! The zero from which a counter or histogram of this process started.
+//! The zero from which a counter, a histogram or the sum of a summary of this process started.
 //!
 //! The first row of a series already contains its first increments, so `increase` would not see them. For `rate`, `increase` and
 //! `irate`, the history therefore adds a sample of zero just after the last row that did not have the series. This corresponds to
@@ -6,13 +6,21 @@
 
 use crate::column::Origin;
 use crate::reading::{Reading, Rows, Stretch};
-use crate::store::series::Series;
-use tachometer_engine::Kind;
+use crate::store::series::{Key, Series};
+use tachometer_engine::columns::is_cumulative;
 
 impl Series {
     /// Whether the series has a zero before each of its starts.
     pub(crate) fn has_zeros(&self) -> bool {
-        self.starts_at_zero && matches!(self.key.definition.kind, Kind::Counter | Kind::Histogram)
+        self.starts_at_zero && (is_cumulative(self.key.definition.kind) || self.key.is_summary_sum)
+    }
+}
+
+impl Key {
+    /// Whether a number that starts with these bits has gained something since its zero.
+    pub(crate) fn needs_zero(&self, bits: u64) -> bool {
+        let first = self.number(bits);
+        first > 0.0 || self.is_summary_sum && first < 0.0
     }
 }
 
@@ -40,11 +48,11 @@ impl Reading {
         let stretches = self.stretches(self.rows.after, i64::MAX);
         let zeros = stretches.iter().filter_map(|stretch| {
             let zero = self.rows.zero_before(stretch)?;
-            let first = match self.key.is_histogram() {
-                true => self.count_at(stretch.first.time, 1),
-                false => stretch.first.value(),
+            let has_gained = match self.key.is_histogram() {
+                true => self.count_at(stretch.first.time, 1) > 0,
+                false => self.key.needs_zero(stretch.first.value()),
             };
-            (first > 0).then_some(zero)
+            has_gained.then_some(zero)
         });
         zeros.collect()
     }

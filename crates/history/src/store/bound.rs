@@ -222,7 +222,7 @@ impl Store {
             (*next, *dense) = (*next + 1, None);
             return Packing::VISIT;
         };
-        let (float, precision) = (series.class == Class::Float, series.key.definition.precision);
+        let (float, precision) = (series.class.is_float(), series.key.definition.precision);
         let track = &mut series.tracks[*tier];
         let mut grown = track.turn(*block + 1, &tiers[*tier]);
         let before = track.head.heap();

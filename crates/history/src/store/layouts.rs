@@ -7,8 +7,8 @@ use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout};
-use tachometer_engine::{Definition, Kind};
+use tachometer_engine::Definition;
+use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout, is_histogram};
 
 /// A series of a layout, with its shared definition.
 type Entry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
@@ -24,7 +24,8 @@ fn entry(layout: &Layout, family: usize, at: usize) -> Entry<'_> {
 }
 
 fn key((definition, series): Entry<'_>) -> Key {
-    Key { definition: definition.clone(), labels: series.labels.clone() }
+    let is_summary_sum = series.is_summary_sum();
+    Key { definition: definition.clone(), labels: series.labels.clone(), is_summary_sum }
 }
 
 /// The ID of each series of a layout, by its index in a snapshot. Refused series and unused indices have [`REFUSED`].
@@ -36,13 +37,13 @@ pub(super) struct Ids {
 
 impl Ids {
     fn of(&self, (definition, series): Entry<'_>) -> u32 {
-        let ids = if definition.kind == Kind::Histogram { &self.histograms } else { &self.scalars };
+        let ids = if is_histogram(definition.kind) { &self.histograms } else { &self.scalars };
         ids[series.value]
     }
 
     fn set(&mut self, (definition, series): Entry<'_>, id: u32) {
-        let is_histogram = definition.kind == Kind::Histogram;
-        let ids = if is_histogram { &mut self.histograms } else { &mut self.scalars };
+        let ids =
+            if is_histogram(definition.kind) { &mut self.histograms } else { &mut self.scalars };
         ids[series.value] = id;
     }
 
@@ -66,7 +67,7 @@ impl Relayout<'_> {
     /// The indices in a snapshot of the added series that are not histograms.
     pub(super) fn added_scalars(&self) -> impl Iterator<Item = u32> {
         let all = self.added.iter().map(|(entry, _)| entry);
-        let scalars = all.filter(|(definition, _)| definition.kind != Kind::Histogram);
+        let scalars = all.filter(|(definition, _)| !is_histogram(definition.kind));
         scalars.map(|(_, series)| series.value as u32)
     }
 }
@@ -165,7 +166,7 @@ impl Store {
                 None => {}
             }
         }
-        // A series can move to another key: a histogram's first duration and a counter's first fraction change its unit, and it
+        // A series can move to another key: a histogram's first duration changes its unit, and it
         // loses the engine's labels while another series has them. What it had before is under the old key.
         removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
         let had_values = self.had_values(&removed);
@@ -237,7 +238,7 @@ impl Store {
             // What a scraped counter counted while it was absent is unknown.
             // A histogram that is not read by its scrapes would count as reset when it resumes.
             let resumes = one.baseline_histogram().is_some() && one.scraped_page().is_none();
-            let is_unknown = resumes || !one.starts_at_zero() && definition.kind != Kind::Histogram;
+            let is_unknown = resumes || !one.starts_at_zero() && !is_histogram(definition.kind);
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
         if has_moved {
@@ -253,6 +254,7 @@ impl Store {
         if let Some(series) = &mut self.series[id as usize] {
             (series.live, series.in_layout) = (true, true);
             series.starts_at_zero = one.starts_at_zero();
+            series.key.is_summary_sum = one.is_summary_sum();
             self.include(id);
         }
     }

@@ -50,7 +50,7 @@ impl Store {
                 others.push(id);
             } else if let Some(log) = &mut self.log {
                 let key = || Some(&self.series[id as usize].as_ref()?.key);
-                let value = Value::Scalar(value, class == Class::Float);
+                let value = Value::Scalar(value, class.is_float());
                 log.encoders[tier].show(id, key, value, Some(Origin::Continues));
             }
         }
@@ -126,7 +126,7 @@ impl Store {
             None => {
                 let value = self.values[id as usize];
                 let grown = track.push_scalar(place, origin, value, series.class);
-                (grown, Value::Scalar(value, series.class == Class::Float))
+                (grown, Value::Scalar(value, series.class.is_float()))
             }
         };
         if let Some(log) = log {
@@ -145,7 +145,7 @@ impl Store {
             if self.tiers[tier].staged.state(id) != State::Stopped && !encoder.has(id) {
                 let value = match &series.histogram {
                     Some(now) => Value::Histogram(now, &self.gain),
-                    None => Value::Scalar(self.values[id as usize], series.class == Class::Float),
+                    None => Value::Scalar(self.values[id as usize], series.class.is_float()),
                 };
                 encoder.show(id, || Some(&series.key), value, Some(Origin::Continues));
             }

@@ -8,7 +8,7 @@ use crate::store::tier::Tier;
 use crate::store::track::{Class, Track, lacking_end};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
-use tachometer_engine::columns::{Gain, Identity};
+use tachometer_engine::columns::{Gain, Identity, is_histogram};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
@@ -17,6 +17,8 @@ use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 pub(crate) struct Key {
     pub(crate) definition: Arc<Definition>,
     pub(crate) labels: Labels,
+    /// Whether it is the gauge that holds the sum of a summary. This does not tell series apart.
+    pub(crate) is_summary_sum: bool,
 }
 
 impl PartialEq for Key {
@@ -25,7 +27,8 @@ impl PartialEq for Key {
         let same = Arc::ptr_eq(mine, theirs)
             || mine.name == theirs.name
                 && (mine.kind, mine.unit, mine.precision)
-                    == (theirs.kind, theirs.unit, theirs.precision);
+                    == (theirs.kind, theirs.unit, theirs.precision)
+                && (mine.kind != Kind::FloatHistogram || mine.buckets == theirs.buckets);
         same && self.labels == other.labels
     }
 }
@@ -41,7 +44,7 @@ impl Hash for Key {
 
 impl Key {
     pub(crate) fn is_histogram(&self) -> bool {
-        self.definition.kind == Kind::Histogram
+        is_histogram(self.definition.kind)
     }
 
     /// What the bits of a number say, in the recorded unit.
@@ -54,7 +57,6 @@ impl Key {
     }
 
     /// As [`Key::number`], in the exported unit.
-    #[cfg(feature = "promql")]
     pub(crate) fn exported(&self, bits: u64) -> f64 {
         self.number(bits) / self.definition.unit.divisor() as f64
     }

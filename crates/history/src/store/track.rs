@@ -3,6 +3,7 @@
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{Base, Origin, weight};
+use crate::explicit;
 use crate::limits::{HISTORY_SETTLING_ROWS, HISTORY_STAGED_ROWS};
 use crate::store::staged::State;
 use crate::store::tier::{RowPlace, Span, Tier};
@@ -35,6 +36,8 @@ pub(crate) enum Class {
     Integer,
     /// The bits of floats.
     Float,
+    /// The bits of floats, of which a lower one is a reset.
+    FloatCounter,
     Histogram,
 }
 
@@ -42,10 +45,15 @@ impl Class {
     pub(crate) fn of(kind: Kind) -> Class {
         match kind {
             Kind::Counter => Class::Counter,
-            Kind::Histogram => Class::Histogram,
+            Kind::FloatCounter => Class::FloatCounter,
+            Kind::Histogram | Kind::FloatHistogram => Class::Histogram,
             kind if is_gauge(kind) => Class::Float,
             _ => Class::Integer,
         }
+    }
+
+    pub(crate) fn is_float(self) -> bool {
+        matches!(self, Class::Float | Class::FloatCounter)
     }
 }
 
@@ -161,7 +169,7 @@ impl Track {
         (class, state): (Class, State),
         reads: bool,
     ) -> u64 {
-        let (start, floats) = ((span.block, span.index), class == Class::Float);
+        let (start, floats) = ((span.block, span.index), class.is_float());
         match (class, state) {
             (Class::Histogram, _) => {
                 head.repeat_histogram(start, span.len(), || Base::of(self.mark.clone()));
@@ -186,7 +194,7 @@ impl Track {
         class: Class,
     ) -> Grown {
         self.append(tier, row.block, row.number + 1, |track| {
-            track.head.push_scalar((row.block, row.index), value, origin, class == Class::Float);
+            track.head.push_scalar((row.block, row.index), value, origin, class.is_float());
             track.value = value;
         })
     }
@@ -238,12 +246,24 @@ impl Track {
             (Origin::Continues, Some(mark)) if Arc::ptr_eq(mark, now) => gain.clear(),
             (Origin::Continues, Some(mark)) => {
                 let is_told = told.is_some_and(|(told, at)| told.tell(at, mark, gain));
-                if !is_told && !gain.set(now, mark) {
-                    return Origin::New;
+                let has_risen = is_told || gain.set(now, mark);
+                match now.explicit().zip(mark.explicit()) {
+                    None if has_risen => {}
+                    None => return Origin::New,
+                    Some((all, before)) if !explicit::complete(gain, all, before) => {
+                        *gain = explicit::whole(now);
+                        return Origin::New;
+                    }
+                    Some(_) if has_risen => {}
+                    // Only the detail was lost. That is no reset, but a gain cannot express it.
+                    Some(_) => {
+                        gain.clear();
+                        return Origin::Unknown;
+                    }
                 }
             }
             (Origin::Unknown, _) => gain.clear(),
-            _ => *gain = Gain::whole(now),
+            _ => *gain = explicit::whole(now),
         }
         origin
     }

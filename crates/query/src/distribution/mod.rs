@@ -1,11 +1,13 @@
 //! A histogram as queries see it: count, sum and sparse buckets, all `f64`, so that histograms can be added,
 //! subtracted and scaled. Any layout will do: HDR, exponential, or explicit bounds.
 
+mod detail;
 mod layout;
 mod spread;
 mod sum;
 mod trim;
 
+pub use detail::explicit_distribution;
 pub(crate) use layout::Fit;
 pub use layout::Layout;
 pub(crate) use sum::HistogramSum;
@@ -13,6 +15,7 @@ pub(crate) use sum::HistogramSum;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
+use tachometer_engine::columns::HistogramExt as _;
 
 /// A histogram bucket. The layout determines whether a value exactly on a bound belongs to this
 /// bucket or to its neighbor.
@@ -53,6 +56,8 @@ pub struct Distribution {
     layout: Layout,
     /// It is no histogram that counts on and on.
     is_gauge: bool,
+    /// The other view of a float histogram; see [`detail`]. It has no hidden view of its own.
+    hidden: Option<Box<Distribution>>,
 }
 
 impl PartialEq for Distribution {
@@ -149,7 +154,7 @@ impl Distribution {
     }
 
     /// Converts a histogram from a snapshot, scaled to its exported unit (for example, nanoseconds
-    /// become seconds).
+    /// become seconds). A float histogram keeps its explicit buckets unless its HDR buckets have all values.
     pub fn of_snapshot(histogram: &HistogramSnapshot) -> Self {
         let divisor = histogram.unit().divisor() as f64;
         let scaled = |(low, high, count)| Bucket {
@@ -157,8 +162,15 @@ impl Distribution {
             upper: high as f64 / divisor,
             count: count as f64,
         };
-        let buckets = histogram.buckets().map(scaled).collect();
-        Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets)
+        let buckets = histogram.detail().buckets().map(scaled).collect();
+        let Some(explicit) = histogram.explicit() else {
+            return Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets);
+        };
+        let mut below = 0;
+        let cumulative = explicit.cumulative().iter().copied().chain([explicit.count()]);
+        let own = |upto: u64| upto.saturating_sub(std::mem::replace(&mut below, upto));
+        let counts: Vec<u64> = cumulative.map(own).collect();
+        explicit_distribution(explicit.bounds(), &counts, explicit.sum(), buckets)
     }
 
     /// Marks this as a gauge histogram, as opposed to a cumulative one.
@@ -179,7 +191,8 @@ impl Distribution {
 
     /// Estimates the memory that the histogram uses.
     pub fn bytes(&self) -> usize {
-        64 + self.buckets.capacity() * size_of::<Bucket>()
+        let hidden = self.hidden.as_deref().map_or(0, Distribution::bytes);
+        64 + self.buckets.capacity() * size_of::<Bucket>() + hidden
     }
 
     /// Returns the number of observations.
@@ -222,6 +235,7 @@ impl Distribution {
         self.count *= factor;
         self.sum *= factor;
         self.buckets.iter_mut().for_each(|bucket| bucket.count *= factor);
+        self.hidden.iter_mut().for_each(|hidden| hidden.scale(factor));
     }
 
     /// Divides all counts and the sum. As in Prometheus, division by zero leaves only the zero
@@ -230,6 +244,7 @@ impl Distribution {
         self.count /= by;
         self.sum /= by;
         self.buckets.iter_mut().for_each(|bucket| bucket.count /= by);
+        self.hidden.iter_mut().for_each(|hidden| hidden.divide(by));
         if by == 0.0 {
             let zeros = self.buckets.iter().find(|bucket| bucket.has_zero());
             let count = zeros.map_or(f64::NAN, |bucket| bucket.count);
@@ -243,10 +258,20 @@ impl Distribution {
     /// Drops buckets that have become empty.
     pub fn compact(&mut self) {
         self.buckets.retain(|bucket| bucket.count != 0.0);
+        self.hidden.iter_mut().for_each(|hidden| hidden.compact());
     }
 
     /// Adds the values of another `sign` times, unless their layouts do not fit.
     pub(crate) fn merge(&mut self, other: &Distribution, sign: f64) -> Fit {
+        if let Some(bounds) = self.shared_bounds(other) {
+            return self.merge_views(other, sign, &bounds);
+        }
+        self.hidden = None;
+        self.merge_shown(other, sign)
+    }
+
+    /// Like [`Distribution::merge`], but ignores hidden views.
+    fn merge_shown(&mut self, other: &Distribution, sign: f64) -> Fit {
         let (fit, others) = layout::fit(self, other);
         if fit == Fit::Impossible {
             return fit;
@@ -288,6 +313,14 @@ impl Distribution {
     /// Returns `true` if a cumulative histogram was reset between `earlier` and `self`, as
     /// indicated by a decreased count or finer buckets.
     pub fn is_reset_of(&self, earlier: &Distribution) -> bool {
+        match self.shared_bounds(earlier) {
+            Some(bounds) => self.at_bounds(&bounds).has_fallen(&earlier.at_bounds(&bounds)),
+            None => self.has_fallen(earlier),
+        }
+    }
+
+    /// Like [`Distribution::is_reset_of`], but ignores hidden views.
+    fn has_fallen(&self, earlier: &Distribution) -> bool {
         use Layout::{Custom, Exponential};
         if self.count < earlier.count {
             return true;

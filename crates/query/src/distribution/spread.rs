@@ -26,7 +26,12 @@ impl Distribution {
         // From the nearer end, so that what was rounded away is not counted. But NaNs, which no bucket has, count as the largest; and buckets
         // that do not touch, as those of an HDR histogram, have a median on one side of the middle: the lower.
         let is_free = self.layout == Layout::Free;
-        let from_below = is_free || self.sum.is_nan() || q < 0.5;
+        // A float histogram has the same quantiles as its `_bucket` series.
+        let is_classic = !is_free && self.hidden.is_some();
+        if is_classic && matches!(&self.layout, Layout::Custom(bounds) if bounds.is_empty()) {
+            return f64::NAN;
+        }
+        let from_below = is_free || is_classic || self.sum.is_nan() || q < 0.5;
         let wanted = self.count * if from_below { q } else { 1.0 - q };
         let mut passed = 0.0;
         let mut reached = |bucket: &&Bucket| {
@@ -43,7 +48,7 @@ impl Distribution {
             return if bucket.upper.is_infinite() { bucket.lower } else { bucket.upper };
         };
         passed = passed.min(self.count);
-        if passed < wanted && self.sum.is_nan() && !is_even {
+        if passed < wanted && self.sum.is_nan() && !is_even && !is_classic {
             return f64::NAN;
         }
         let rank = if from_below { wanted - (passed - bucket.count) } else { passed - wanted };
@@ -93,7 +98,7 @@ impl Distribution {
                 break;
             }
         }
-        rank.min(self.count)
+        self.exact_rank(value, rank).min(self.count)
     }
 
     /// How many values of a bucket lie below `value`.

@@ -16,6 +16,8 @@ pub(crate) struct HistogramSum {
     is_gauge: bool,
     /// Present if the result is the mean.
     mean: Option<Scaling>,
+    /// Replaces the other totals from the first float histogram on, because both of its views must be added.
+    with_views: Option<Box<Distribution>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +59,7 @@ impl HistogramSum {
             layout: first.layout.clone(),
             is_gauge: false,
             mean: is_mean.then_some(Scaling { histograms: 0.0, factor: 1.0, magnitude: 0.0 }),
+            with_views: None,
         };
         total.add(first);
         total
@@ -69,6 +72,18 @@ impl HistogramSum {
 
     /// Adds a histogram, unless its layout is incompatible.
     pub(crate) fn add(&mut self, other: &Distribution) -> Fit {
+        if self.with_views.is_none() && other.hidden.is_some() {
+            let factor = self.mean.as_ref().map_or(1.0, |mean| mean.factor);
+            self.with_views = Some(Box::new(self.divided(factor)));
+        }
+        if let Some(total) = &mut self.with_views {
+            let fit = total.merge(other, 1.0);
+            if fit != Fit::Impossible {
+                total.is_gauge |= other.is_gauge;
+                self.mean.iter_mut().for_each(|mean| mean.histograms += 1.0);
+            }
+            return fit;
+        }
         let all = self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
         let Some((fit, common)) = layout::common(&self.layout, &other.layout, all) else {
             return Fit::Impossible;
@@ -128,15 +143,26 @@ impl HistogramSum {
 
     /// Returns the sum or the mean, without empty buckets.
     pub(crate) fn finish(self) -> Distribution {
-        let divisor = self.mean.map_or(1.0, |mean| mean.histograms * mean.factor);
+        let Some(mut total) = self.with_views else {
+            let divisor = self.mean.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
+            return self.divided(divisor);
+        };
+        self.mean.iter().for_each(|mean| total.divide(mean.histograms));
+        total.compact();
+        *total
+    }
+
+    /// The compensated totals divided by `divisor`, without empty buckets.
+    fn divided(&self, divisor: f64) -> Distribution {
         let buckets = self.buckets.iter().map(BucketSum::bucket);
         let buckets = buckets.map(|bucket| Bucket { count: bucket.count / divisor, ..bucket });
         let mut total = Distribution {
             count: self.count.total() / divisor,
             sum: self.sum.total() / divisor,
             buckets: buckets.collect(),
-            layout: self.layout,
+            layout: self.layout.clone(),
             is_gauge: self.is_gauge,
+            hidden: None,
         };
         total.compact();
         total

@@ -23,7 +23,7 @@ impl Distribution {
             sum += bucket.count * value;
         }
         if has_changed {
-            (trimmed.count, trimmed.sum) = (count, sum);
+            (trimmed.count, trimmed.sum, trimmed.hidden) = (count, sum, None);
             trimmed.compact();
         }
         trimmed

@@ -157,8 +157,7 @@ impl Evaluation<'_> {
 
 /// Whether all can be added: none is exponential where others are not.
 fn fit(histograms: &Histograms) -> bool {
-    let kind = |one: &Distribution| std::mem::discriminant(one.layout());
-    histograms.windows(2).all(|pair| kind(&pair[0].1) == kind(&pair[1].1))
+    histograms.windows(2).all(|pair| pair[0].1.is_like(&pair[1].1))
 }
 
 /// The two samples around a moment.

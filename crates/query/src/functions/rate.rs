@@ -80,9 +80,7 @@ fn rise(window: &Window<'_>) -> Option<Distribution> {
     for at in 1..all.len() {
         if at > 1 && is_reset(&at) {
             window.joined(rose.merge(&all[at - 1].1, 1.0), "addition")?;
-        } else if std::mem::discriminant(all[at].1.layout())
-            != std::mem::discriminant(rose.layout())
-        {
+        } else if !all[at].1.is_like(&rose) {
             window.joined(Fit::Impossible, "")?;
         }
     }

@@ -5,7 +5,7 @@
 //! | series of | are statistics of |
 //! |---|---|
 //! | numbers | the samples in the window, both ends of it in, as `avg_over_time` and its like have them |
-//! | histograms | the values that were recorded within the window; minimum and maximum are bounds of buckets |
+//! | histograms | the values that were recorded within the window; minimum and maximum are bounds of HDR buckets, and absent if only explicit buckets are known |
 //! | counters (by their metadata, or a name that ends in `_total`) | how fast they rose, per second, from each sample to the next; `…_sum` is by how much in all |
 //!
 //! A counter that falls began anew at zero. With `by=label` the series that have the same value of that label become one: their
@@ -19,7 +19,9 @@ use std::fmt::Write as _;
 use tachometer_limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
 use tachometer_query::current::take;
 use tachometer_query::number::{quantile_of_sorted, sort};
-use tachometer_query::{Content, Distribution, Labels, QueryError, Series, Source, is_stale};
+use tachometer_query::{
+    Content, Distribution, Labels, Layout, QueryError, Series, Source, is_stale,
+};
 use tachometer_query::{Request, is_label_name};
 
 const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
@@ -141,15 +143,16 @@ impl Group {
     }
 
     /// In the order of [`STATISTICS`]; `None` without values. Histograms go before numbers.
-    fn statistics(&mut self) -> Option<[f64; 7]> {
+    fn statistics(&mut self) -> Option<[Option<f64>; 7]> {
         let histogram = &self.values_of_histograms;
         if histogram.count() > 0.0 {
-            let buckets = histogram.buckets();
-            let low = buckets.first().map_or(f64::NAN, |bucket| bucket.lower);
-            let high = buckets.last().map_or(f64::NAN, |bucket| bucket.upper);
-            let [p50, p95, p99] = QUANTILES.map(|q| histogram.quantile(q));
+            let is_explicit = matches!(histogram.layout(), Layout::Custom(_));
+            let buckets = if is_explicit { &[] } else { histogram.buckets() };
+            let low = buckets.first().map(|bucket| bucket.lower);
+            let high = buckets.last().map(|bucket| bucket.upper);
+            let [p50, p95, p99] = QUANTILES.map(|q| Some(histogram.quantile(q)));
             let average = histogram.sum() / histogram.count();
-            return Some([average, low, high, histogram.sum(), p50, p95, p99]);
+            return Some([Some(average), low, high, Some(histogram.sum()), p50, p95, p99]);
         }
         if self.values.is_empty() {
             return None;
@@ -161,13 +164,13 @@ impl Group {
         let low = self.values.iter().copied().fold(f64::NAN, f64::min);
         let high = self.values.iter().copied().fold(f64::NAN, f64::max);
         let average = total / self.values.len() as f64;
-        Some([average, low, high, self.sum.unwrap_or(total), p50, p95, p99])
+        Some([average, low, high, self.sum.unwrap_or(total), p50, p95, p99].map(Some))
     }
 }
 
 fn write(
     out: &mut String,
-    groups: &[(&(String, Labels), [f64; 7])],
+    groups: &[(&(String, Labels), [Option<f64>; 7])],
     window_ms: i64,
 ) -> Result<(), QueryError> {
     let Some(((name, _), _)) = groups.first() else { return Ok(()) };
@@ -175,12 +178,16 @@ fn write(
     let had = out.capacity();
     // Writing to a string does not fail.
     for (index, statistic) in STATISTICS.iter().enumerate() {
+        if groups.iter().all(|(_, values)| values[index].is_none()) {
+            continue;
+        }
         let seconds = window_ms as f64 / 1000.0;
         let _ = writeln!(out, "# HELP {name}_{statistic} {statistic} of {name} over {seconds} s.");
         let _ = writeln!(out, "# TYPE {name}_{statistic} gauge");
         for ((_, values), labels) in groups.iter().zip(&shown) {
+            let Some(value) = values[index] else { continue };
             out.extend([name, "_", statistic, labels, " "]);
-            number(out, values[index]);
+            number(out, value);
             out.push('\n');
             if out.len() > MAX_HTTP_ANSWER_BYTES {
                 return Err(too_long(MAX_HTTP_ANSWER_BYTES));

@@ -107,9 +107,9 @@ fn alert(alert: &Alert) -> Value {
 
 fn word(kind: Kind) -> &'static str {
     match kind {
-        Kind::Counter => "counter",
-        Kind::Gauge | Kind::UpDownCounter => "gauge",
-        Kind::Histogram => "histogram",
+        Kind::Counter | Kind::FloatCounter => "counter",
+        Kind::Gauge | Kind::UpDownCounter | Kind::Summary => "gauge",
+        Kind::Histogram | Kind::FloatHistogram => "histogram",
         Kind::StateSet => "stateset",
         _ => "info",
     }

@@ -5,8 +5,7 @@ use super::{Call, Form, Remote, RemoteAnswer, forward};
 use crate::backend::Backend;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use tachometer_engine::Kind;
-use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_limits::HTTP_LIVE_TIME_LIMIT;
 use tachometer_query::Settings;
@@ -47,7 +46,7 @@ impl Remote for Elsewhere {
         }
         let latest = engine.latest();
         let scalars = latest.columns().layout.families.iter().map(|family| &family.definition);
-        let scalars = scalars.filter(|metric| metric.kind != Kind::Histogram);
+        let scalars = scalars.filter(|metric| !is_histogram(metric.kind));
         let names: Vec<&str> = scalars.map(|metric| metric.name.as_str()).take(NAMES).collect();
         let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
         let found = &mut spacing().1;

@@ -6,8 +6,8 @@ use super::write::{number, written};
 use super::{Api, Data, Failure, Form, times};
 use crate::json::raw;
 use serde_json::{Value, json};
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::{Exemplar, Kind};
+use tachometer_engine::Exemplar;
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_export::escape::hex;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, METRIC_NAME, Matcher};
@@ -26,7 +26,7 @@ impl Api {
         });
         let latest = self.shown.engine.latest();
         let columns = latest.columns();
-        let series = columns.layout.series().filter(|(of, _)| of.kind == Kind::Histogram);
+        let series = columns.layout.series().filter(|(of, _)| is_histogram(of.kind));
         let found = series.filter_map(|(definition, series)| {
             let exemplars = columns.exemplars[series.value].as_deref()?;
             // Who asks for a classic histogram names its buckets.

@@ -144,14 +144,16 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
     let mut zero = 0.0;
     let mut rows: BTreeMap<i32, f64> = BTreeMap::new();
     for bucket in column.buckets().iter().filter(|bucket| bucket.count > 0.0) {
-        if bucket.upper <= 0.0 {
+        // The bucket above the last explicit bound is shown at that bound.
+        let upper = if bucket.upper.is_finite() { bucket.upper } else { bucket.lower };
+        if upper <= 0.0 {
             zero += bucket.count;
             continue;
         }
         // The first bucket of a classic histogram begins at zero, which has no logarithm.
-        let lower = if bucket.lower > 0.0 { bucket.lower } else { bucket.upper / 2.0 };
+        let lower = if bucket.lower > 0.0 { bucket.lower } else { upper / 2.0 };
         let at = |value: f64| value.log2() * RESOLUTION;
-        let (from, to) = (at(lower), at(bucket.upper));
+        let (from, to) = (at(lower), at(upper));
         let (first, last) = (from.floor() as i32, to.floor() as i32);
         if to - from < 1.0 {
             // As a bucket of an HDR histogram: a part of a row, or on the border of two.
@@ -227,6 +229,12 @@ mod tests {
         assert_eq!((zero, first, &counts[..8]), (0.0, -8, &[1.0; 8][..]));
         assert_eq!(counts.iter().sum::<f64>(), 8.0);
         assert_eq!(rows(&Distribution::default()), (0.0, 0, Vec::new()));
+    }
+
+    #[test]
+    fn unbounded_buckets_are_shown_at_their_finite_end() {
+        let column = Distribution::custom(6.0, 0.0, [-1.0, 4.0], [1.0, 0.0, 5.0]);
+        assert_eq!(rows(&column), (1.0, 8, vec![5.0]));
     }
 
     #[test]

@@ -54,13 +54,13 @@ fn a_later_version_is_refused_and_left_as_it_is() {
     flush(&history);
     drop(history);
     let (path, mut bytes) = segments(&folder.log()).remove(0);
-    bytes[8] = 2;
+    bytes[8] = 3;
     let mut crc = flate2::Crc::new();
     crc.update(&bytes[..12]);
     bytes[12..16].copy_from_slice(&crc.sum().to_le_bytes());
     std::fs::write(&path, &bytes).unwrap();
     let error = refusal(&folder.log());
-    assert!(error.contains("version 2") && error.contains("upgrade the program"), "{error}");
+    assert!(error.contains("version 3") && error.contains("upgrade the program"), "{error}");
     assert_eq!(std::fs::read(&path).unwrap(), bytes);
 }
 

@@ -1,0 +1,110 @@
+//! Stores a float histogram in the columns of an HDR histogram.
+//!
+//! The first ordinals of its [`Gain`]s are the explicit buckets, including `+Inf`. The HDR buckets of its detail follow. The sum is
+//! the change in the *bits* of the `f64`, so all gains up to a row add up to exactly the sum in that row. The sum of a range of
+//! rows is the difference of two such floats; see [`Reading::float_sum`](crate::reading::Reading::float_sum).
+
+use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, most_ordinals};
+use tachometer_engine::limits::MAX_BUCKETS;
+use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Precision};
+
+/// The number of ordinals that precede the HDR buckets, or `None` if this is not a float histogram.
+pub(crate) fn buckets(of: &Definition) -> Option<usize> {
+    (of.kind == Kind::FloatHistogram).then(|| of.buckets.bounds(of.unit).len() + 1)
+}
+
+/// The largest number of ordinals that a histogram of any kind has.
+pub(crate) fn ordinal_limit(precision: Precision) -> usize {
+    MAX_BUCKETS + 1 + most_ordinals(precision)
+}
+
+/// The number of values in a gain of the histogram `of`.
+#[cfg(feature = "promql")]
+pub(crate) fn count(gain: &Gain, of: &Definition) -> u64 {
+    let end = buckets(of).unwrap_or(usize::MAX);
+    let counted = gain.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
+    counted.fold(0, |count, (_, more)| count.wrapping_add(*more))
+}
+
+/// The float whose bits the gains have added up to.
+pub(crate) fn float(sum: u128) -> f64 {
+    f64::from_bits(sum as u64)
+}
+
+/// The inverse of [`float`].
+pub(crate) fn bits(sum: f64) -> u128 {
+    sum.to_bits().into()
+}
+
+/// All values of a histogram of either kind.
+pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
+    let mut gain = Gain::whole(histogram);
+    if let Some(now) = histogram.explicit() {
+        prepend(&mut gain, now, per_bucket(now));
+        gain.sum = bits(now.sum());
+    }
+    gain
+}
+
+/// Turns the `gain` of the detail into that of the whole histogram. Returns `false` and has no effect if a bucket's count fell.
+pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &ExplicitBuckets) -> bool {
+    let pairs = || per_bucket(now).zip(per_bucket(before));
+    if pairs().any(|(now, before)| now < before) {
+        return false;
+    }
+    prepend(gain, now, pairs().map(|(now, before)| now - before));
+    gain.sum = bits(now.sum()).wrapping_sub(bits(before.sum()));
+    true
+}
+
+fn per_bucket(of: &ExplicitBuckets) -> impl Iterator<Item = u64> {
+    let mut below = 0;
+    of.cumulative().iter().copied().chain([of.count()]).map(move |upto| {
+        let count = upto.saturating_sub(below);
+        below += count;
+        count
+    })
+}
+
+/// Puts the `counts` of the explicit buckets before the HDR buckets of `gain`.
+fn prepend(gain: &mut Gain, of: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
+    let (detail, offset) = (gain.buckets.len(), of.bounds().len() as u32 + 1);
+    gain.buckets.iter_mut().for_each(|bucket| bucket.0 += offset);
+    gain.buckets.extend((0..).zip(counts).filter(|(_, count)| *count > 0));
+    gain.buckets.rotate_left(detail);
+}
+
+/// The values of a float histogram, taken apart.
+#[derive(Debug)]
+pub(crate) struct Split {
+    /// The count of each explicit bucket.
+    pub(crate) counts: Vec<u64>,
+    /// The HDR buckets that are not empty, by ordinal.
+    pub(crate) detail: Vec<(usize, u64)>,
+}
+
+impl Split {
+    /// Splits the stored ordinals of a histogram that has so many explicit `buckets`.
+    pub(crate) fn new(counted: impl Iterator<Item = (usize, u64)>, buckets: usize) -> Split {
+        let mut split = Split { counts: vec![0; buckets], detail: Vec::new() };
+        counted.for_each(|(ordinal, count)| match ordinal.checked_sub(buckets) {
+            Some(ordinal) => split.detail.push((ordinal, count)),
+            None => split.counts[ordinal] = count,
+        });
+        split
+    }
+
+    /// Returns the histogram of `of` with these counts and this `sum`.
+    pub(crate) fn histogram(&self, of: &Definition, sum: f64) -> HistogramSnapshot {
+        let mut count = 0_u64;
+        let running = self.counts.iter().map(|more| {
+            count = count.saturating_add(*more);
+            count
+        });
+        let mut cumulative: Vec<u64> = running.collect();
+        cumulative.pop();
+        let (precision, unit, buckets) = (of.precision, of.unit, &self.detail);
+        let detail = Parts { precision, unit, buckets, sums: Sums::Middles, extremes: None };
+        detail.assemble().with_explicit(of, cumulative.into(), count, sum)
+    }
+}

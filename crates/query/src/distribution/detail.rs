@@ -1,0 +1,153 @@
+//! Distributions that have two views of their values: exact counts at explicit bounds, and finer buckets that can lack values.
+//!
+//! Arithmetic applies to both views. The result shows the fine one if it has all values, and otherwise the explicit one. A range
+//! can therefore be precise even if the histograms at its ends are not, and a sum with a coarse histogram is exactly the sum of the
+//! explicit buckets.
+
+use super::{Bucket, Distribution, Fit, Layout};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// Returns the distribution of a float histogram. `counts` has the count of each bucket, including that above the last of the
+/// `bounds`. `detail` has fine buckets for some or all of the same values.
+pub fn explicit_distribution(
+    bounds: &[f64],
+    counts: &[u64],
+    sum: f64,
+    detail: Vec<Bucket>,
+) -> Distribution {
+    let counts = counts.iter().map(|count| *count as f64);
+    let explicit = Distribution::custom(counts.clone().sum(), sum, bounds, counts);
+    let detailed = detail.iter().map(|bucket| bucket.count).sum();
+    Distribution::of_views(explicit, Distribution::new(detailed, sum, detail))
+}
+
+impl Distribution {
+    fn of_views(explicit: Distribution, detail: Distribution) -> Distribution {
+        let (count, sum, is_gauge) = (explicit.count, explicit.sum, explicit.is_gauge);
+        let is_complete = count == detail.count && !detail.buckets.is_empty();
+        let (shown, hidden) = if is_complete { (detail, explicit) } else { (explicit, detail) };
+        Distribution {
+            sum,
+            is_gauge,
+            hidden: Some(Box::new(Distribution { sum, ..hidden })),
+            ..shown
+        }
+    }
+
+    /// The explicit view, if there are two.
+    pub(super) fn explicit(&self) -> Option<&Distribution> {
+        let hidden = self.hidden.as_deref()?;
+        Some(if self.layout == Layout::Free { hidden } else { self })
+    }
+
+    fn detail(&self) -> Option<&Distribution> {
+        if self.layout == Layout::Free { Some(self) } else { self.hidden.as_deref() }
+    }
+
+    /// The explicit bounds with which both can be viewed, if one has two views and the other is not exponential.
+    pub(super) fn shared_bounds(&self, other: &Distribution) -> Option<Arc<[f64]>> {
+        let is_exponential = |one: &Self| matches!(one.layout, Layout::Exponential { .. });
+        match &self.explicit().or(other.explicit())?.layout {
+            Layout::Custom(bounds) if !is_exponential(self) && !is_exponential(other) => {
+                Some(bounds.clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether PromQL treats both as the same type of histogram.
+    pub(crate) fn is_like(&self, other: &Distribution) -> bool {
+        std::mem::discriminant(&self.layout) == std::mem::discriminant(&other.layout)
+            || self.shared_bounds(other).is_some()
+    }
+
+    /// The explicit view. An HDR histogram is counted at `bounds` as in a scrape, where a bound includes the bucket that it is in.
+    pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
+        if self.layout != Layout::Free || self.hidden.is_some() {
+            return Cow::Borrowed(self.explicit().unwrap_or(self));
+        }
+        let mut counts = vec![0.0; bounds.len() + 1];
+        for bucket in &self.buckets {
+            counts[bounds.partition_point(|bound| *bound < bucket.lower)] += bucket.count;
+        }
+        Cow::Owned(Distribution::custom(self.count, self.sum, bounds.clone(), counts))
+    }
+
+    /// [`Distribution::merge`] for distributions with [shared bounds](Distribution::shared_bounds).
+    pub(super) fn merge_views(&mut self, other: &Self, sign: f64, bounds: &Arc<[f64]>) -> Fit {
+        let mut shown = std::mem::take(self);
+        let (hidden, is_gauge) = (shown.hidden.take().map(|hidden| *hidden), shown.is_gauge);
+        let (mut explicit, mut detail) = match shown.layout {
+            Layout::Free => (hidden.unwrap_or_else(|| shown.at_bounds(bounds).into_owned()), shown),
+            _ => (shown, hidden.unwrap_or_default()),
+        };
+        let fit = explicit.merge_shown(&other.at_bounds(bounds), sign);
+        if let Some(more) = other.detail() {
+            detail.merge_shown(more, sign);
+        }
+        *self = Distribution::of_views(Distribution { is_gauge, ..explicit }, detail);
+        if self.layout == Layout::Free { Fit::Good } else { fit }
+    }
+
+    /// Limits the number of values below `value`, which the fine buckets estimate as `rank`, to what the explicit buckets allow.
+    pub(super) fn exact_rank(&self, value: f64, rank: f64) -> f64 {
+        let Some(explicit) = self.hidden.as_deref().filter(|_| self.layout == Layout::Free) else {
+            return rank;
+        };
+        let total = |is_counted: &dyn Fn(&Bucket) -> bool| -> f64 {
+            explicit.buckets.iter().filter(|one| is_counted(one)).map(|one| one.count).sum()
+        };
+        rank.max(total(&|one| one.upper <= value)).min(total(&|one| one.lower < value))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::HistogramSum;
+    use super::*;
+
+    const BOUNDS: [f64; 2] = [1.0, 2.0];
+
+    fn fine(value: f64, count: f64) -> Bucket {
+        Bucket { lower: value - 0.001, upper: value + 0.001, count }
+    }
+
+    #[test]
+    fn a_difference_has_detail_if_the_new_values_do() {
+        let before = explicit_distribution(&BOUNDS, &[5, 0, 0], -5.0, Vec::new());
+        let mut after = explicit_distribution(&BOUNDS, &[5, 2, 0], -2.5, vec![fine(1.25, 2.0)]);
+        assert_eq!((after.quantile(6.0 / 7.0), after.is_reset_of(&before)), (1.5, false));
+        after.sub(&before);
+        assert_eq!((after.count(), after.sum(), after.quantile(0.5)), (2.0, 2.5, 1.25));
+    }
+
+    #[test]
+    fn a_sum_with_a_coarse_histogram_is_that_of_the_explicit_buckets() {
+        let precise = explicit_distribution(&BOUNDS, &[2, 0, 0], 2.0, vec![fine(1.0, 2.0)]);
+        let coarse = explicit_distribution(&BOUNDS, &[0, 4, 0], 6.0, Vec::new());
+        let hdr = Distribution::new(2.0, 6.0, vec![fine(3.0, 2.0)]);
+        let expected = Distribution::custom(8.0, 14.0, BOUNDS, [2.0, 4.0, 2.0]);
+        let mut terms = [precise, coarse, hdr];
+        for _ in 0..terms.len() {
+            terms.rotate_left(1);
+            let mut added = Distribution::default();
+            terms.iter().for_each(|term| added.add(term));
+            assert_eq!(added, expected);
+            for is_mean in [false, true] {
+                let mut sum = HistogramSum::new(&terms[0], is_mean);
+                assert!(terms[1..].iter().all(|term| sum.add(term) == Fit::Good));
+                let mut expected = expected.clone();
+                expected.divide(if is_mean { 3.0 } else { 1.0 });
+                assert_eq!(sum.finish(), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn a_fraction_is_exact_at_an_explicit_bound() {
+        let detail = vec![fine(1.0, 3.0), fine(1.5, 1.0)];
+        let values = explicit_distribution(&BOUNDS, &[3, 1, 0], 4.5, detail);
+        assert_eq!([1.0, 1.25, 1.75].map(|upper| values.fraction(0.0, upper)), [0.75, 0.75, 1.0]);
+    }
+}
