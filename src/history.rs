@@ -8,6 +8,17 @@
 //! the previous snapshot. Windows of any length therefore have exact counts and sums, and quantiles
 //! within the histogram's precision. Nothing is computed as an average of averages.
 //!
+//! # Float metrics
+//!
+//! A float counter keeps its exact `f64` values, and a value below the previous one is a reset.
+//! [`Window::float_increase`] returns its increase.
+//!
+//! A float histogram keeps its exact counts at its explicit bounds, its exact `f64` sum, and its HDR
+//! buckets. Quantiles over a time range come from the HDR buckets if these have every value in the
+//! range. They lack values that are negative or NaN, or that arrived only as bucket counts, such as
+//! those of a custom collector. Quantiles then come from the explicit buckets, and PromQL
+//! interpolates them as it does `x_bucket`. The same applies to a sum of several series.
+//!
 //! # Tiers
 //!
 //! By default, the history keeps a resolution of one second for 15 minutes, and of 15 seconds for
@@ -37,7 +48,7 @@
 //!
 //! If an upgrade changes a metric's type, unit or precision, queries still see a single series, as
 //! in Prometheus. A window uses the metric's current definition, and converts histograms to the new
-//! precision and unit.
+//! precision and unit. If the bounds of a float histogram changed, it has those that did not.
 //!
 //! # Performance and visibility
 //!
@@ -71,6 +82,9 @@
 //! stores them. Its `refresh` therefore waits for the log thread, also for up to `HISTORY_PATIENCE`,
 //! instead of dropping rows.
 //!
+//! The log is written in format 2. A directory of format 1 is read and continued, after which
+//! programs that know only format 1 refuse it.
+//!
 //! A restart appears as a gap. All series of the new process start from zero, so the increases
 //! before and after the restart add up. If a process starts a history again on the same registry,
 //! nothing is counted twice, and updates made in between are not part of any window.
@@ -93,9 +107,9 @@
 //! classic histograms work unchanged. As in Prometheus, one query sees a histogram in only one of
 //! the two forms: the native form if the query selects it.
 //!
-//! `rate`, `increase` and `irate` also see the zero from which a counter or histogram of this
-//! process started, so its first increments count. Scraped series, and series that were counting
-//! before the history stored them, have no such zero.
+//! `rate`, `increase` and `irate` also see the zero from which a counter, a histogram or a summary's
+//! `_sum` of this process started, so its first increments count. Scraped series, and series that
+//! were counting before the history stored them, have no such zero.
 //!
 //! Float series recorded by a `RuleManager`, including `ALERTS`, are stored like the engine's own
 //! series, starting with the next snapshot.

@@ -5,8 +5,8 @@ use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
-use tachometer::query::{Matcher, Series, Source};
-use tachometer::{Counter, Engine, Family, History, ManualClock, Registry};
+use tachometer::query::{MatchOp, Matcher, Series, Source};
+use tachometer::{Counter, Engine, Family, History, ManualClock, Registry, SummarySettings};
 use tachometer_history::formats;
 
 const START: u64 = 1_700_000_000;
@@ -77,7 +77,16 @@ fn sound() -> &'static (Vec<Vec<u8>>, Truth) {
             let keys =
                 registry.metric("keys_total", "By key.").expire_after(Duration::from_secs(2));
             let keys: Family<Counter, 1> = keys.family(["key"]).expect("a family");
+            let spent = registry.metric("spent_total", "Money.").float_counter();
+            let spent = spent.expect("a float counter");
+            let score = registry.metric("score", "Scores.").float_histogram(&[-1.0, 0.5]);
+            let score = score.expect("a float histogram");
+            let median = SummarySettings::new().quantiles(&[0.5]);
+            let pause = registry.summary("pause_seconds", "Pauses.", median).expect("a summary");
             for generation in 1..=12 {
+                spent.add(0.25);
+                score.record(generation as f64 / 2.0 - 2.0);
+                pause.record(0.5);
                 work.add(generation);
                 level.set(generation as f64 / 4.0);
                 size.record_n(generation * 100, generation);
@@ -106,8 +115,13 @@ fn read(segments: &[Vec<u8>]) -> (History, usize) {
 
 /// All series with all that they have.
 fn all(history: &History) -> Vec<String> {
-    let any: [Matcher; 0] = [];
-    let series = history.select(&any, i64::MIN / 4, i64::MAX / 4).expect("it is in memory");
+    let select = |matchers: &[Matcher]| {
+        history.select(matchers, i64::MIN / 4, i64::MAX / 4).expect("it is in memory")
+    };
+    let mut series = select(&[]);
+    for part in ["score_bucket", "score_sum"] {
+        series.extend(select(&[Matcher::new("__name__", MatchOp::Equal, part).expect("a name")]));
+    }
     let show = |series: &std::sync::Arc<dyn Series>| {
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         series.floats(i64::MIN / 4, i64::MAX / 4, &mut floats);
@@ -164,7 +178,7 @@ fn harmed(at: u8, harm: &Harm) {
     if let Some(told) = told {
         assert_eq!(damaged > 0, told, "{harm:?} of segment {at}");
     }
-    for (name, value) in [("work_total", 0), ("level", 1)] {
+    for (name, value) in [("work_total", 0), ("level", 1), ("spent_total", 1)] {
         let from_to = (Duration::ZERO, Duration::from_secs(2 * START));
         let Ok(window) = history.between(name, &[], from_to.0, from_to.1) else { continue };
         let points = window.series().next().expect("it has one").points();
@@ -181,6 +195,14 @@ fn harmed(at: u8, harm: &Harm) {
         let histogram = window.histogram().expect("a histogram");
         assert!(histogram.count() <= 2 * 78, "{histogram:?}");
         assert!(histogram.max().is_none_or(|max| max <= 1_207), "{histogram:?}");
+    }
+    if let Ok(window) = history.window("score", &[], Duration::from_secs(3_000)) {
+        let histogram = window.histogram().expect("a histogram");
+        let explicit = histogram.explicit().expect("a float histogram");
+        assert_eq!(explicit.bounds(), [-1.0, 0.5]);
+        let [low, high] = explicit.cumulative() else { panic!("{explicit:?}") };
+        assert!(*low <= 2 * 2 && *high <= 2 * 5 && explicit.count() <= 2 * 12, "{explicit:?}");
+        assert!((2.0 * -3.0..=2.0 * 18.0).contains(&explicit.sum()), "{explicit:?}");
     }
 }
 

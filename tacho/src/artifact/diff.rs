@@ -9,9 +9,8 @@ use std::fmt::{self, Write as _};
 use tachometer::testing::artifact::Run;
 use tachometer::{HistogramSnapshot, Unit};
 
-use super::flat::{Row, rows};
-use super::show::{levels, told, verdict};
-use crate::report::shown;
+use super::flat::{Row, quantile, rows};
+use super::show::{levels, signed, told, verdict};
 use crate::terminal::escape;
 use crate::text::{grouped, mebibytes, short};
 
@@ -115,14 +114,16 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
     let (rows_before, rows_after) = (rows(before, all), rows(after, all));
     let names: BTreeSet<&String> = rows_before.keys().chain(rows_after.keys()).collect();
     let (mut rates, mut stands, mut distributions) = (String::new(), String::new(), String::new());
+    let seconds = |run: &Run| run.duration.as_secs_f64().max(1e-9);
     for name in names {
         let found = [rows_before.get(name), rows_after.get(name)];
         let unit = found.into_iter().flatten().next().map_or(Unit::None, |(unit, _)| *unit);
         let counter = [(found[0], before), (found[1], after)].map(|(found, run)| match found {
-            Some((_, Row::Counter(count))) => {
-                let seconds = run.duration.as_secs_f64().max(1e-9);
-                Some(*count as f64 / unit.divisor() as f64 / seconds)
+            // Each run has its own unit: an earlier version stored float counters in billionths.
+            Some((unit, Row::Counter(count))) => {
+                Some(*count as f64 / unit.divisor() as f64 / seconds(run))
             }
+            Some((_, Row::FloatCounter(total))) => Some(total / seconds(run)),
             _ => None,
         });
         let level = found.map(|found| match found {
@@ -165,13 +166,13 @@ fn write_distribution(
     // The runs may have different units, for example if only one of them recorded durations.
     let units = found.into_iter().flatten().map(HistogramSnapshot::unit);
     let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
-    let figure = |of: &dyn Fn(&HistogramSnapshot) -> Option<u64>| {
+    let figure = |of: &dyn Fn(&HistogramSnapshot) -> Option<f64>| {
         let factor = |one: &HistogramSnapshot| (unit.divisor() / one.unit().divisor()) as f64;
-        found.map(|histogram| histogram.and_then(|one| Some(of(one)? as f64 * factor(one))))
+        found.map(|histogram| histogram.and_then(|one| Some(of(one)? * factor(one))))
     };
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
-        row(out, &title, figure(&|one| one.quantile(q)), |value| shown(value as u64, unit))?;
+        row(out, &title, figure(&|one| quantile(one, q)), |value| signed(value, unit))?;
     }
     Ok(())
 }

@@ -13,6 +13,7 @@ use crate::terminal::escape;
 pub enum Row<'a> {
     /// A count that rises, in the recorded unit.
     Counter(u64),
+    FloatCounter(f64),
     /// A value that stands: the least and the greatest of all series.
     Level(f64, f64),
     Histogram(Cow<'a, HistogramSnapshot>),
@@ -37,6 +38,7 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
             let name = escape(&name).into_owned();
             let row = match &series.value {
                 JsonValue::Counter(count) => Row::Counter(*count),
+                JsonValue::FloatCounter(total) => Row::FloatCounter(*total),
                 JsonValue::UpDownCounter(count) => Row::Level(*count as f64, *count as f64),
                 JsonValue::Gauge(value) => Row::Level(*value, *value),
                 JsonValue::Histogram(histogram) => Row::Histogram(Cow::Borrowed(histogram)),
@@ -52,9 +54,19 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     rows
 }
 
+/// A quantile in the recorded unit. If only explicit buckets are known, it is interpolated as in PromQL and there is no maximum.
+pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
+    match histogram.explicit().filter(|_| histogram.max().is_none()) {
+        Some(_) if q >= 1.0 => None,
+        Some(explicit) => Some(explicit.quantile(q)? * histogram.unit().divisor() as f64),
+        None => Some(histogram.quantile(q)? as f64),
+    }
+}
+
 fn add(there: &mut Row<'_>, row: Row<'_>) {
     match (there, row) {
         (Row::Counter(all), Row::Counter(one)) => *all = all.saturating_add(one),
+        (Row::FloatCounter(all), Row::FloatCounter(one)) => *all += one,
         (Row::Level(least, most), Row::Level(low, high)) => {
             (*least, *most) = (least.min(low), most.max(high));
         }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use tachometer::Unit;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
-use super::flat::{Row, rows};
+use super::flat::{Row, quantile, rows};
 use crate::report::shown;
 use crate::terminal::escape;
 use crate::text::{grouped, mebibytes, short};
@@ -94,6 +94,10 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
                     *count as f64 / unit.divisor() as f64 / run.duration.as_secs_f64().max(1e-9);
                 writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", counted(*count, *unit))?;
             }
+            Row::FloatCounter(total) => {
+                let rate = total / run.duration.as_secs_f64().max(1e-9);
+                writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", figure(*total))?;
+            }
             Row::Level(least, most) => writeln!(out, "  {name:<46}{:>16}", levels(*least, *most))?,
             Row::Histogram(_) => {}
         }
@@ -110,12 +114,17 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
         }
         write!(out, "  {name:<46}{:>11}", grouped(histogram.count()))?;
         for q in [0.5, 0.9, 0.99, 0.999, 1.0] {
-            let value = histogram.quantile(q).map_or("-".to_owned(), |value| shown(value, *unit));
+            let value = quantile(histogram, q).map_or("-".to_owned(), |value| signed(value, *unit));
             write!(out, "{value:>11}")?;
         }
         writeln!(out)?;
     }
     Ok(())
+}
+
+/// A value of `unit` that may be negative.
+pub fn signed(value: f64, unit: Unit) -> String {
+    format!("{}{}", if value < 0.0 { "-" } else { "" }, shown(value.abs().round() as u64, unit))
 }
 
 /// What a fact says.
@@ -179,6 +188,18 @@ fn write_events(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn explicit_buckets_have_interpolated_quantiles_and_no_maximum() {
+        let registry = tachometer::Registry::new();
+        let scores = registry.metric("score", "Scores.").float_histogram(&[-2.0, 0.0]).unwrap();
+        scores.record(-0.5);
+        let clock = tachometer::ManualClock::at(std::time::Duration::ZERO);
+        let engine = tachometer::Engine::builder().registry(&registry).manual(&clock).start();
+        let scores = engine.unwrap().refresh().histogram("score").unwrap();
+        let text = |q| quantile(&scores, q).map(|value| signed(value, scores.unit()));
+        assert_eq!((text(0.25).as_deref(), text(1.0)), (Some("-1.5"), None));
+    }
 
     #[test]
     fn figures_have_the_digits_that_one_reads() {

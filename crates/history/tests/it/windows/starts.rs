@@ -189,12 +189,16 @@ fn a_window_has_the_increment_that_brings_the_first_fraction() {
         }
         host.run(seconds);
         let window = history.window("work_total", &[], Duration::from_secs(7_200)).unwrap();
-        assert_eq!(window.increase().unwrap(), 6_750_000_000, "after {seconds} s");
+        assert_eq!(
+            (window.increase(), window.float_increase()),
+            (Ok(6), Ok(6.75)),
+            "after {seconds} s"
+        );
     }
 }
 
 #[test]
-fn a_window_adds_whole_units_and_billionths_in_one_unit() {
+fn a_window_adds_whole_and_fractional_float_counters() {
     let host = Host::new();
     let history = host.history();
     let work = |part: &str| {
@@ -208,22 +212,50 @@ fn a_window_adds_whole_units_and_billionths_in_one_unit() {
     work("b").add(0.5);
     host.run(5);
     let window = history.window("work_total", &[], Duration::from_secs(60)).unwrap();
-    assert_eq!(window.increase().unwrap(), 2_500_000_000);
-    assert_eq!(window.rate().unwrap(), 250_000_000.0);
+    assert_eq!(window.float_increase().unwrap(), 2.5);
+    assert_eq!(window.rate().unwrap(), 0.25);
 }
 
 #[test]
-fn a_histogram_that_is_split_into_its_samples_is_not_counted_again() {
+fn a_negative_value_does_not_restart_a_histogram() {
     let host = Host::new();
     let history = host.history();
     let size = host.registry.metric("size", "Sizes.").float_histogram(&[1.0, 5.0]).unwrap();
     (0..100).for_each(|_| size.record(2.0));
     host.run(100);
-    // An engine histogram cannot hold a negative value.
     size.record(-1.0);
     host.run(30);
     assert_eq!(host.ask(&history, "size_count"), Some(101.0));
-    assert_eq!(host.ask(&history, "increase(size_count[1m])"), Some(0.0));
+    assert_eq!(host.ask(&history, "round(increase(size_count[1m]))"), Some(1.0));
+    assert_eq!(host.ask(&history, "histogram_avg(rate(size[1m]))"), Some(-1.0));
+}
+
+#[test]
+fn collected_values_that_fall_are_resets_and_stay_in_their_buckets() {
+    let host = Host::new();
+    let history = host.history();
+    let mut collected = Collected::new(&host.registry);
+    let family = |name: &str, value| {
+        let (name, series) = (name.to_owned(), vec![(Vec::new(), value)]);
+        CollectedFamily { name, help: "Help.".to_owned(), series }
+    };
+    for (work, count) in [(0.0, 0), (2.5, 4), (0.25, 2), (0.75, 4)] {
+        let (buckets, sum) = (vec![(0.25, 0), (0.5, count)], 0.49 * count as f64);
+        let sizes = family("size", CollectedValue::Histogram { buckets, sum, count });
+        let work = family("work_total", CollectedValue::Counter(work));
+        assert!(collected.update(&[sizes, work]).is_empty());
+        host.run(20);
+    }
+    let ask = |query| host.ask(&history, query);
+    assert_eq!(ask("resets(work_total[10m])"), Some(1.0));
+    assert_eq!(ask("increase(work_total[10m])"), Some(3.25));
+    assert_eq!(ask("histogram_count(increase(size[10m]))"), Some(8.0));
+    assert_eq!(ask("histogram_quantile(0.99, rate(size[10m]))"), Some(0.4975));
+    assert_eq!(ask("histogram_quantile(0.99, rate(size_bucket[10m]))"), Some(0.4975));
+    let window = |name| history.window(name, &[], Duration::from_secs(600)).unwrap();
+    assert_eq!(window("work_total").float_increase(), Ok(3.25));
+    let sizes = window("size").histogram().unwrap();
+    assert_eq!((sizes.count(), sizes.sum_exported(), sizes.max()), (8, 3.92, None));
 }
 
 #[test]

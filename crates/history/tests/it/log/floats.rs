@@ -1,0 +1,250 @@
+//! Float counters and float histograms against a plain model, through resets, restarts and all tiers.
+
+use crate::log::stand::{Folder, START, seconds};
+use std::collections::BTreeMap;
+use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _, is_stale};
+use tachometer::{History, ManualClock, Registry};
+use tachometer_engine::naming::canonical_bound;
+use test_support::by_hand_with;
+use test_support::random::Random;
+
+const BOUNDS: [&[f64]; 3] = [&[0.01, 0.25, 0.5, 2.0], &[-2.0, -0.5, 0.0, 1.0], &[]];
+/// Steps and spans in seconds. A single tier uses the range coder.
+const TIERS: [&[(u64, u64)]; 3] =
+    [&[(1, 2_000), (5, 4_000)], &[(1, 2_000)], &[(1, 60), (2, 4_000)]];
+
+/// The state of the series in one snapshot.
+#[derive(Clone, Debug, Default)]
+struct Row {
+    /// All values of the histogram since it started. The counter has their magnitudes, apart from NaN.
+    values: Vec<f64>,
+    /// How many of them are new.
+    added: usize,
+    sum: f64,
+    counter: f64,
+}
+
+/// The rows by second. The series do not exist in the seconds that are missing.
+type Model = BTreeMap<u64, Row>;
+
+fn random_value(random: &mut Random, is_unusual: bool) -> f64 {
+    match random.below(if is_unusual { 150 } else { 100 }) {
+        0..10 => [0.25, 0.5, 1.0][random.below(3) as usize],
+        10..100 => 1e-3 * 1.01_f64.powi(random.below(900) as i32),
+        100 => f64::NAN,
+        _ => random.below(3_000) as f64 / -997.0 - 0.001,
+    }
+}
+
+/// Runs a process that writes to `folder`, and returns its history.
+fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
+    let mut random = Random::new(seed * 1_000 + first + 1);
+    let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + first)));
+    let engine = by_hand_with(&registry, &clock);
+    let history = builder(seed, folder).start(&engine).unwrap();
+    let bounds = BOUNDS[seed as usize % 3];
+    let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["a"], bounds).unwrap();
+    let work = registry.metric("work_total", "Work.").float_counter_family(&["a"]).unwrap();
+    let (mut row, mut is_unusual) = (None::<Row>, false);
+    for second in first + 1..=first + 520 {
+        is_unusual ^= random.below(if is_unusual { 5 } else { 80 }) == 0;
+        if random.below(150) == 0 && row.take().is_some() {
+            assert!(sizes.remove(&["x"]) && work.remove(&["x"]));
+        }
+        row.iter_mut().for_each(|row| row.added = 0);
+        // A window's first row is only its start, so it gets no values.
+        for _ in 0..random.below(4) * u64::from(second > first + 2) {
+            let (value, row) = (random_value(&mut random, is_unusual), row.get_or_insert_default());
+            let amount = if value.is_nan() { 0.0 } else { value.abs() };
+            sizes.at(&["x"]).record(value);
+            work.at(&["x"]).add(amount);
+            row.values.push(value);
+            row.added += 1;
+        }
+        clock.advance(seconds(1));
+        let snapshot = engine.refresh();
+        if let Some(row) = &mut row {
+            // The rounding of a total depends on the order of its additions, which is up to the engine.
+            row.sum = snapshot.histogram("size").unwrap().sum_exported();
+            row.counter = snapshot.float_counter("work_total").unwrap();
+            model.insert(second, row.clone());
+        }
+    }
+    history
+}
+
+fn builder(seed: u64, folder: &Folder) -> tachometer::history::HistoryBuilder {
+    let all = TIERS[seed as usize / 3 % 3].iter();
+    let builder = History::builder().directory(folder.log());
+    all.fold(builder, |builder, (step, span)| builder.tier(seconds(*step), seconds(*span)))
+}
+
+fn up_to(values: &[f64], bound: f64) -> u64 {
+    values.iter().filter(|value| **value <= bound || bound == f64::INFINITY).count() as u64
+}
+
+/// The values that were recorded after `from` up to `to`, in ascending order.
+fn recorded(model: &Model, from: u64, to: u64) -> Vec<f64> {
+    let rows = model.range(from + 1..to + 1).map(|(_, row)| row);
+    let added = rows.flat_map(|row| &row.values[row.values.len() - row.added..]);
+    let mut values: Vec<f64> = added.copied().collect();
+    values.sort_by(f64::total_cmp);
+    values
+}
+
+/// Whether the sums are meaningful from `from` to `to`. Once a sum is NaN, so are its differences.
+fn has_sums(model: &Model, from: u64, to: u64) -> bool {
+    model.range(from..to + 1).all(|(_, row)| !row.sum.is_nan())
+}
+
+fn assert_near(found: f64, expected: f64, what: &str) {
+    let is_near = (found - expected).abs() <= 1e-9 * expected.abs().max(1.0);
+    assert!(is_near || found.is_nan() && expected.is_nan(), "{what}: {found}, not {expected}");
+}
+
+/// Every stored sample is exactly that of its snapshot.
+fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
+    let check = |name: &str, le: Option<f64>, expected: &dyn Fn(&Row) -> f64| {
+        let le = le.map(canonical_bound).unwrap_or_default();
+        let matchers = [("__name__", name), ("le", &le)];
+        let matchers =
+            matchers.map(|(key, value)| Matcher::new(key, MatchOp::Equal, value).unwrap());
+        let (from, to) = ((START + from) as i64 * 1_000, i64::MAX / 2);
+        let (found, mut samples) = (history.select(&matchers, from, to).unwrap(), Vec::new());
+        assert_eq!(found.len(), 1, "{name} {le}");
+        found[0].floats(from, to, &mut samples);
+        samples.retain(|(_, value)| !is_stale(*value));
+        assert!(samples.len() > 20, "{name} {le}");
+        for (time, value) in samples {
+            let expected = expected(&model[&(time as u64 / 1_000 - START)]);
+            assert_eq!(value.to_bits(), expected.to_bits(), "{name} {le} at {time}: {value}");
+        }
+    };
+    check("work_total", None, &|row| row.counter);
+    check("size_sum", None, &|row| row.sum);
+    check("size_count", None, &|row| row.values.len() as f64);
+    for &bound in bounds.iter().chain([&f64::INFINITY]) {
+        check("size_bucket", Some(bound), &|row| up_to(&row.values, bound) as f64);
+    }
+}
+
+/// Returns whether the window has values, all of which have detail.
+fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to: u64) -> bool {
+    let window = |name| history.between(name, &[], seconds(START + from), seconds(START + to));
+    let (Ok(sizes), Ok(work)) = (window("size"), window("work_total")) else {
+        assert!(recorded(model, from, to.saturating_sub(2).max(from)).is_empty());
+        return false;
+    };
+    let (from, to) = (sizes.bounds().0.as_secs() - START, sizes.bounds().1.as_secs() - START);
+    let (values, what) = (recorded(model, from, to), format!("from {from} to {to}"));
+    let increase: f64 = values.iter().filter(|value| !value.is_nan()).map(|one| one.abs()).sum();
+    assert_near(work.float_increase().unwrap(), increase, &what);
+    assert_near(work.rate().unwrap() * (to - from) as f64, increase, &what);
+    assert_eq!(work.increase().unwrap(), work.float_increase().unwrap() as u64);
+
+    let histogram = sizes.histogram().unwrap();
+    let explicit = histogram.explicit().unwrap();
+    let cumulative: Vec<u64> = bounds.iter().map(|bound| up_to(&values, *bound)).collect();
+    assert_eq!((explicit.bounds(), explicit.cumulative()), (bounds, &*cumulative), "{what}");
+    assert_eq!(sizes.count().unwrap(), values.len() as u64, "{what}");
+    if has_sums(model, from, to) {
+        assert_near(explicit.sum(), values.iter().sum(), &what);
+    }
+    let has_detail = !values.is_empty() && values.iter().all(|value| *value >= 0.0);
+    assert_eq!(histogram.max().is_some(), has_detail, "{what}");
+    for q in [0.0, 0.5, 0.99, 1.0].into_iter().filter(|_| has_detail) {
+        let found = histogram.quantile(q).unwrap() as f64 / 1e9;
+        let expected = values[((q * values.len() as f64).ceil() as usize).max(1) - 1];
+        assert!((found / expected - 1.0).abs() < 0.01, "{what}: {q} is {found}, not {expected}");
+    }
+    has_detail
+}
+
+/// The quantile that Prometheus interpolates from classic buckets.
+fn interpolated(values: &[f64], bounds: &[f64], q: f64) -> f64 {
+    let (rank, count) = (q * values.len() as f64, |bound| up_to(values, bound) as f64);
+    match bounds.iter().position(|bound| count(*bound) >= rank) {
+        None => bounds.last().copied().unwrap_or(f64::NAN),
+        Some(0) if bounds[0] <= 0.0 => bounds[0],
+        Some(0) => bounds[0] * rank / count(bounds[0]),
+        Some(at) => {
+            let (low, high) = (bounds[at - 1], bounds[at]);
+            low + (high - low) * (rank - count(low)) / (count(high) - count(low))
+        }
+    }
+}
+
+/// Checks `rate` over the 20 rows up to `to`, if the series has the first of them.
+fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
+    let values = recorded(model, to - 19, to);
+    if !model.contains_key(&(to - 20)) || !model.contains_key(&(to - 19)) || values.is_empty() {
+        return;
+    }
+    if model[&(to - 19)].added == model[&(to - 19)].values.len() {
+        // The series starts in this row, so its zero is in the range.
+        return;
+    }
+    let ask = |text: &str| {
+        let time = (START + to) as i64 * 1_000;
+        let answer = Query::parse(text).unwrap().instant(history, time, &Settings::default());
+        let Ok(Answer::Vector(found)) = answer else { panic!("{text}: {answer:?}") };
+        assert_eq!(found.len(), 1, "{text} at {to}");
+        found[0].value.as_float().unwrap()
+    };
+    let what = format!("at {to}");
+    if has_sums(model, to - 19, to) {
+        let mean = values.iter().sum::<f64>() / values.len() as f64;
+        assert_near(ask("histogram_avg(rate(size[20s]))"), mean, &what);
+    }
+    // No rank is a whole number, where the result could be on either side of empty buckets.
+    for q in [0.101, 0.503, 0.997] {
+        let found = ask(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
+        if values.iter().all(|value| *value >= 0.0) {
+            let expected = values[(q * values.len() as f64) as usize];
+            assert!((found / expected - 1.0).abs() < 0.01, "{what}: {found}, not {expected}");
+        } else {
+            assert_near(found, interpolated(&values, bounds, q), &what);
+        }
+    }
+    for &bound in bounds {
+        let expected = up_to(&values, bound) as f64 / values.len() as f64;
+        assert_near(
+            ask(&format!("histogram_fraction(-Inf, {bound}, rate(size[20s]))")),
+            expected,
+            &what,
+        );
+    }
+    if (to - 19..=to).all(|second| model.get(&second).is_some_and(|row| row.counter > 20.0)) {
+        let rise = model[&to].counter - model[&(to - 19)].counter;
+        assert_near(ask("rate(work_total[20s])"), rise / 19.0, &what);
+    }
+}
+
+#[test]
+fn samples_windows_and_rates_are_those_of_the_model() {
+    let mut windows = [0, 0];
+    for seed in 0..9 {
+        let (folder, mut model, mut random) = (Folder::new(), Model::new(), Random::new(seed + 1));
+        let (bounds, fine) = (BOUNDS[seed as usize % 3], TIERS[seed as usize / 3][0].1);
+        let mut check = |history: &History, model: &Model, end: u64| {
+            check_samples(history, model, bounds, 0);
+            check_samples(history, model, bounds, end - 58);
+            for _ in 0..60 {
+                let from = random.below(end - 2);
+                let to = end.min(from + 2 + random.magnitude(10));
+                windows[usize::from(check_window(history, model, bounds, from, to))] += 1;
+            }
+            // Consecutive times use the cache of windows.
+            let first = end.saturating_sub(fine.min(330)) + 22;
+            (first..=end).for_each(|to| check_rates(history, model, bounds, to));
+        };
+        drop(run(seed, 0, &folder, &mut model));
+        let history = run(seed, 530, &folder, &mut model);
+        check(&history, &model, 1_050);
+        drop(history);
+        let reopened = builder(seed, &folder).open().unwrap();
+        assert!(reopened.damage().is_empty(), "{:?}", reopened.damage());
+        check(&reopened, &model, 1_050);
+    }
+    assert!(windows.iter().all(|count| *count > 100), "without and with detail: {windows:?}");
+}
