@@ -1,12 +1,13 @@
 //! The encodings of columns and of the log, for tests and fuzz targets.
 
+use crate::explicit::ordinal_limit;
 use crate::packing::dense::{self, Dense};
 use crate::packing::{numbers, plain};
 use crate::{History, Store, log};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use tachometer_engine::Precision;
-use tachometer_engine::columns::{Gain, most_ordinals};
+use tachometer_engine::columns::Gain;
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
@@ -17,9 +18,9 @@ fn precision(figures: u8) -> Precision {
     [Precision::One, Precision::Two, Precision::Three][usize::from(figures) % 3]
 }
 
-/// How many buckets there are.
+/// How many buckets there can be, including the explicit ones of a float histogram.
 pub fn buckets(figures: u8) -> u32 {
-    most_ordinals(precision(figures)) as u32
+    ordinal_limit(precision(figures)) as u32
 }
 
 /// Packs what a histogram had, and what rows gained; `None` if that is more than the dense way tells. The other way packs

@@ -16,7 +16,7 @@ use crate::store::Store;
 use crate::store::admission::Eviction;
 use crate::store::series::Key;
 use crate::store::tier::Tier;
-use crate::store::track::{Class, Grown};
+use crate::store::track::Grown;
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Gains};
