@@ -6,6 +6,7 @@
 
 pub(crate) mod attached;
 mod bind;
+mod borrowed;
 pub(crate) mod bounds;
 pub(crate) mod collectors;
 pub(crate) mod definition;
@@ -19,7 +20,6 @@ pub(crate) mod members;
 pub(crate) mod outside;
 mod scan;
 mod scope;
-pub(crate) mod scraped;
 pub(crate) mod settings;
 mod sorted_map;
 mod state;

@@ -1,6 +1,6 @@
 //! The tables of a registry.
 
-use super::collectors::Hook;
+use super::collectors::{Deferred, Hook};
 use super::durations::DurationScale;
 use super::held::{Flag, HeldSlot, Life};
 use super::interner::{Interner, Key};
@@ -16,7 +16,6 @@ use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::{Held, lock};
@@ -27,8 +26,6 @@ pub(crate) struct Inner {
     /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a waiting one.
     turnstile: Mutex<()>,
     pub(super) created: Created,
-    /// See [`Registry::fractions_version`](super::Registry::fractions_version).
-    pub(super) fractions_version: AtomicU64,
     /// A copy of the settings that can be read without the lock, once a histogram has made them final.
     pub(super) final_settings: OnceBox<settings::RegistrySettings>,
 }
@@ -72,6 +69,8 @@ pub(crate) struct Tables {
     pub(crate) settings: settings::Settings,
     /// What is called before each cut.
     pub(super) collectors: List<Hook>,
+    /// What is done when an engine starts.
+    pub(super) deferred: Vec<Deferred>,
     /// What lets idle series of a facade go after each cut.
     pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
     /// The fork generation in which an engine runs on this registry.

@@ -116,7 +116,10 @@ fn check_samples(history: &History, model: &Model, bounds: &[f64], from: u64) {
         samples.retain(|(_, value)| !is_stale(*value));
         assert!(samples.len() > 20, "{name} {le}");
         for (time, value) in samples {
-            let expected = expected(&model[&(time as u64 / 1_000 - START)]);
+            // A coarser row also has the last value of a series that ended during its step.
+            let second = time as u64 / 1_000 - START;
+            let (_, row) = model.range(second - 1..=second).next_back().unwrap();
+            let expected = expected(row);
             assert_eq!(value.to_bits(), expected.to_bits(), "{name} {le} at {time}: {value}");
         }
     };
