@@ -6,12 +6,12 @@ use super::eval::Evaluation;
 use super::functions::number::{Mean, Sum, number_text, quantile};
 use super::labels::Labels;
 use super::plan::{Aggregate, AggregateOp, Grouping, Node};
-use super::value::{Line, Members, Point, Points, Sample, assemble, grouped};
+use super::value::{Members, Point, Points, Sample, StepSeries, grouped, merge_duplicates};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<Vec<Line>> {
+pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<Vec<StepSeries>> {
     let param = expr.param.as_ref().map(Node::bare);
     if let (AggregateOp::CountValues, Some(Node::Text(label))) = (expr.op, param) {
         return count_values(evaluation, expr, label);
@@ -25,83 +25,88 @@ pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Aggregate) -> Result<
     {
         evaluation.warn(Some(expr.at), || bad_quantile(*q));
     }
-    let (lines, has_left_out) = evaluation.needed(&expr.inner, expr.op.needs())?;
-    if has_left_out {
-        remarked(evaluation, expr, Remark::LeftOut, &Labels::empty());
+    let (vector, skipped_histograms) = evaluation.vector_with(&expr.inner, expr.op.needs())?;
+    if skipped_histograms {
+        annotate(evaluation, expr, Annotation::IgnoredHistogram, &Labels::empty());
     }
-    let groups = grouped(&evaluation.request, &lines, |_| true, |name| expr.grouping.keeps(name))?;
+    let groups = grouped(&evaluation.request, &vector, |_| true, |name| expr.grouping.keeps(name))?;
     if expr.op == AggregateOp::LimitRatio {
-        return sampled(evaluation, expr, lines, &param);
+        return limit_ratio(evaluation, expr, vector, &param);
     }
     if matches!(expr.op, AggregateOp::Topk | AggregateOp::Bottomk | AggregateOp::Limitk) {
-        let wanted = param.iter().map(|param| kept(*param)).collect::<Result<Vec<_>>>()?;
-        let wanted = |step: usize| wanted.get(step).copied().unwrap_or(0);
+        let limits = param.iter().map(|param| series_limit(*param)).collect::<Result<Vec<_>>>()?;
+        let k_at = |step: usize| limits.get(step).copied().unwrap_or(0);
         let groups = groups.into_iter().map(|(_, members)| members);
         return match expr.op {
-            AggregateOp::Limitk => limited(evaluation, lines, groups, wanted),
-            _ => ranked(evaluation, expr, &lines, groups, wanted),
+            AggregateOp::Limitk => limit_k(evaluation, vector, groups, k_at),
+            _ => top_k(evaluation, expr, &vector, groups, k_at),
         };
     }
     let mut out = Vec::with_capacity(groups.len());
-    let mut totals: Vec<Option<Total>> = Vec::new();
+    let mut accumulators: Vec<Option<Accumulator>> = Vec::new();
     for (labels, members) in groups {
         let (before, steps) = (evaluation.request.bytes(), evaluation.steps.count);
-        evaluation.request.take(steps * size_of::<Option<Total>>())?;
-        totals.resize_with(steps, || None);
+        evaluation.request.take(steps * size_of::<Option<Accumulator>>())?;
+        accumulators.resize_with(steps, || None);
         for member in members {
-            let points = &lines[member].points;
-            evaluation.worked(points.len())?;
+            let points = &vector[member].points;
+            evaluation.count_work(points.len())?;
             for point in points {
-                let total = &mut totals[point.step as usize];
-                if total.is_none() {
+                let accumulator = &mut accumulators[point.step as usize];
+                if accumulator.is_none() {
                     evaluation.request.take(point.value.bytes())?;
                 }
-                let total = total.get_or_insert_with(|| Total::new(expr.op));
-                let (bytes, remark) = total.add(&point.value);
+                let accumulator = accumulator.get_or_insert_with(|| Accumulator::new(expr.op));
+                let (bytes, annotation) = accumulator.add(&point.value);
                 evaluation.request.take(bytes)?;
-                remarked(evaluation, expr, remark, &lines[member].labels);
+                annotate(evaluation, expr, annotation, &vector[member].labels);
             }
         }
-        let points = totals.drain(..).enumerate().filter_map(|(step, total)| {
-            let total = total?;
-            if total.is_mixed() {
+        let points = accumulators.drain(..).enumerate().filter_map(|(step, accumulator)| {
+            let accumulator = accumulator?;
+            if accumulator.is_mixed() {
                 evaluation.warn(expr.inner.at(), || {
                     "encountered a mix of histograms and floats for aggregation".to_owned()
                 });
             }
-            let value = total.finish(expr.op, param.get(step).copied())?;
+            let value = accumulator.finish(expr.op, param.get(step).copied())?;
             Some(Point { step: step as u32, value })
         });
-        let line = Line { labels, points: points.collect() };
+        let series = StepSeries { labels, points: points.collect() };
         evaluation.request.settle(before, 0)?;
-        evaluation.keep(&mut out, line)?;
+        evaluation.keep(&mut out, series)?;
     }
     Ok(out)
 }
 
-/// The warning about a quantile that is none.
+/// Returns the warning for a quantile outside the range 0 to 1.
 pub(crate) fn bad_quantile(q: f64) -> String {
     format!("quantile value should be between 0 and 1, got {}", number_text(q))
 }
 
-/// What adding a sample to a total leads to.
-enum Remark {
+/// The event to annotate, if any, after a sample has been added to an accumulator.
+enum Annotation {
     None,
-    /// A histogram, where numbers are aggregated.
-    LeftOut,
-    Joined(Fit),
+    /// A histogram was ignored because the aggregation only takes floats.
+    IgnoredHistogram,
+    Merged(Fit),
 }
 
-fn remarked(evaluation: &Evaluation<'_>, expr: &Aggregate, remark: Remark, labels: &Labels) {
-    match remark {
-        Remark::None | Remark::Joined(Fit::Good) => {}
-        Remark::LeftOut => evaluation.inform(expr.inner.at(), || {
+fn annotate(
+    evaluation: &Evaluation<'_>,
+    expr: &Aggregate,
+    annotation: Annotation,
+    labels: &Labels,
+) {
+    match annotation {
+        Annotation::None | Annotation::Merged(Fit::Compatible) => {}
+        Annotation::IgnoredHistogram => evaluation.inform(expr.inner.at(), || {
             format!("ignored histogram in {} aggregation", expr.op.name())
         }),
-        Remark::Joined(Fit::Reconciled) => evaluation.inform(expr.inner.at(), || {
+        Annotation::Merged(Fit::Reconciled) => evaluation.inform(expr.inner.at(), || {
             "mismatched custom buckets were reconciled during aggregation".to_owned()
         }),
-        Remark::Joined(Fit::Impossible) => evaluation.warn(expr.inner.at(), || {
+        Annotation::Merged(Fit::Incompatible) => evaluation.warn(expr.inner.at(), || {
             let metric = labels.metric().unwrap_or_default();
             let what =
                 "vector contains a mix of histograms with exponential and custom buckets schemas";
@@ -110,10 +115,10 @@ fn remarked(evaluation: &Evaluation<'_>, expr: &Aggregate, remark: Remark, label
     }
 }
 
-/// The running total of a group at one step.
-enum Total {
-    /// Histograms do not fit together.
-    Impossible,
+/// The running aggregate of one group at one step.
+enum Accumulator {
+    /// The group contains histograms with incompatible layouts.
+    Incompatible,
     Sum {
         floats: Option<Sum>,
         histograms: Option<HistogramSum>,
@@ -122,14 +127,14 @@ enum Total {
         mean: Mean,
         histograms: Option<HistogramSum>,
     },
-    /// Of `min` and `max`.
+    /// Used by `min` and `max`.
     Extreme {
         value: Option<f64>,
         smallest: bool,
     },
     Count(f64),
-    /// Of `stddev` and `stdvar`.
-    Spread {
+    /// Used by `stddev` and `stdvar`.
+    Variance {
         count: f64,
         mean: f64,
         squares: f64,
@@ -137,60 +142,60 @@ enum Total {
     Quantile(Vec<f64>),
 }
 
-impl Total {
-    fn new(op: AggregateOp) -> Total {
+impl Accumulator {
+    fn new(op: AggregateOp) -> Accumulator {
         match op {
-            AggregateOp::Sum => Total::Sum { floats: None, histograms: None },
-            AggregateOp::Avg => Total::Avg { mean: Mean::default(), histograms: None },
-            AggregateOp::Min => Total::Extreme { value: None, smallest: true },
-            AggregateOp::Max => Total::Extreme { value: None, smallest: false },
+            AggregateOp::Sum => Accumulator::Sum { floats: None, histograms: None },
+            AggregateOp::Avg => Accumulator::Avg { mean: Mean::default(), histograms: None },
+            AggregateOp::Min => Accumulator::Extreme { value: None, smallest: true },
+            AggregateOp::Max => Accumulator::Extreme { value: None, smallest: false },
             AggregateOp::Stddev | AggregateOp::Stdvar => {
-                Total::Spread { count: 0.0, mean: 0.0, squares: 0.0 }
+                Accumulator::Variance { count: 0.0, mean: 0.0, squares: 0.0 }
             }
-            AggregateOp::Quantile => Total::Quantile(Vec::new()),
-            _ => Total::Count(0.0),
+            AggregateOp::Quantile => Accumulator::Quantile(Vec::new()),
+            _ => Accumulator::Count(0.0),
         }
     }
 
-    /// Whether it has numbers and histograms, of which a sum is neither.
+    /// Returns `true` if both floats and histograms were added, in which case there is no result.
     fn is_mixed(&self) -> bool {
         match self {
-            Total::Sum { floats, histograms, .. } => floats.is_some() && histograms.is_some(),
-            Total::Avg { mean, histograms, .. } => mean.count() > 0.0 && histograms.is_some(),
+            Accumulator::Sum { floats, histograms, .. } => floats.is_some() && histograms.is_some(),
+            Accumulator::Avg { mean, histograms, .. } => mean.count() > 0.0 && histograms.is_some(),
             _ => false,
         }
     }
 
-    /// How many more bytes it has then, if it keeps each number; and what is to be said.
-    fn add(&mut self, sample: &Sample) -> (usize, Remark) {
-        let is_mean = matches!(self, Total::Avg { .. });
+    /// Adds a sample. Returns the number of bytes that this allocated, and the event to annotate.
+    fn add(&mut self, sample: &Sample) -> (usize, Annotation) {
+        let is_mean = matches!(self, Accumulator::Avg { .. });
         match (&mut *self, sample) {
-            (Total::Quantile(values), Sample::Float(value)) => {
-                let had = values.capacity();
+            (Accumulator::Quantile(values), Sample::Float(value)) => {
+                let previous = values.capacity();
                 values.push(*value);
-                return ((values.capacity() - had) * size_of::<f64>(), Remark::None);
+                return ((values.capacity() - previous) * size_of::<f64>(), Annotation::None);
             }
-            (Total::Impossible, _) => {}
-            (Total::Count(count), _) => *count += 1.0,
-            (Total::Sum { floats, .. }, Sample::Float(value)) => {
+            (Accumulator::Incompatible, _) => {}
+            (Accumulator::Count(count), _) => *count += 1.0,
+            (Accumulator::Sum { floats, .. }, Sample::Float(value)) => {
                 floats.get_or_insert_default().add(*value);
             }
-            (Total::Avg { mean, .. }, Sample::Float(value)) => mean.add(*value),
+            (Accumulator::Avg { mean, .. }, Sample::Float(value)) => mean.add(*value),
             (
-                Total::Sum { histograms, .. } | Total::Avg { histograms, .. },
+                Accumulator::Sum { histograms, .. } | Accumulator::Avg { histograms, .. },
                 Sample::Histogram(histogram),
             ) => {
                 let Some(sum) = histograms else {
                     *histograms = Some(HistogramSum::new(histogram, is_mean));
-                    return (HistogramSum::extra_bytes(histogram), Remark::None);
+                    return (HistogramSum::extra_bytes(histogram), Annotation::None);
                 };
                 let fit = sum.add(histogram);
-                if fit == Fit::Impossible {
-                    *self = Total::Impossible;
+                if fit == Fit::Incompatible {
+                    *self = Accumulator::Incompatible;
                 }
-                return (0, Remark::Joined(fit));
+                return (0, Annotation::Merged(fit));
             }
-            (Total::Extreme { value, smallest }, Sample::Float(next)) => {
+            (Accumulator::Extreme { value, smallest }, Sample::Float(next)) => {
                 let replaces = |value: f64| {
                     value.is_nan() || if *smallest { value > *next } else { value < *next }
                 };
@@ -198,16 +203,16 @@ impl Total {
                     *value = Some(*next);
                 }
             }
-            (Total::Spread { count, mean, squares }, Sample::Float(value)) => {
+            (Accumulator::Variance { count, mean, squares }, Sample::Float(value)) => {
                 *count += 1.0;
                 let delta = value - *mean;
                 *mean += delta / *count;
                 *squares += delta * (value - *mean);
             }
-            // These aggregate numbers only.
-            (_, Sample::Histogram(_)) => return (0, Remark::LeftOut),
+            // The remaining aggregations only take floats.
+            (_, Sample::Histogram(_)) => return (0, Annotation::IgnoredHistogram),
         }
-        (0, Remark::None)
+        (0, Annotation::None)
     }
 
     fn finish(self, op: AggregateOp, param: Option<f64>) -> Option<Sample> {
@@ -215,104 +220,118 @@ impl Total {
             return None;
         }
         let float = match self {
-            Total::Impossible => return None,
-            Total::Sum { histograms: Some(sum), .. } | Total::Avg { histograms: Some(sum), .. } => {
+            Accumulator::Incompatible => return None,
+            Accumulator::Sum { histograms: Some(sum), .. }
+            | Accumulator::Avg { histograms: Some(sum), .. } => {
                 return Some(Sample::Histogram(Arc::new(sum.finish())));
             }
-            Total::Sum { floats, .. } => floats?.total(),
-            Total::Avg { mean, .. } => mean.mean(),
-            Total::Extreme { value, .. } => value?,
-            Total::Count(_) if op == AggregateOp::Group => 1.0,
-            Total::Count(count) => count,
-            Total::Spread { count: 0.0, .. } => return None,
-            Total::Spread { count, squares, .. } if op == AggregateOp::Stdvar => squares / count,
-            Total::Spread { count, squares, .. } => (squares / count).sqrt(),
-            Total::Quantile(values) if values.is_empty() => return None,
-            Total::Quantile(mut values) => quantile(param.unwrap_or(f64::NAN), &mut values),
+            Accumulator::Sum { floats, .. } => floats?.total(),
+            Accumulator::Avg { mean, .. } => mean.mean(),
+            Accumulator::Extreme { value, .. } => value?,
+            Accumulator::Count(_) if op == AggregateOp::Group => 1.0,
+            Accumulator::Count(count) => count,
+            Accumulator::Variance { count: 0.0, .. } => return None,
+            Accumulator::Variance { count, squares, .. } if op == AggregateOp::Stdvar => {
+                squares / count
+            }
+            Accumulator::Variance { count, squares, .. } => (squares / count).sqrt(),
+            Accumulator::Quantile(values) if values.is_empty() => return None,
+            Accumulator::Quantile(mut values) => quantile(param.unwrap_or(f64::NAN), &mut values),
         };
         Some(Sample::Float(float))
     }
 }
 
-/// `topk` and `bottomk`: each step ranks the series by itself.
-fn ranked(
+/// Evaluates `topk` and `bottomk`. The series are ranked independently at each step.
+fn top_k(
     evaluation: &mut Evaluation<'_>,
     expr: &Aggregate,
-    lines: &[Line],
+    vector: &[StepSeries],
     groups: impl Iterator<Item = Members>,
-    wanted: impl Fn(usize) -> usize,
-) -> Result<Vec<Line>> {
+    k_at: impl Fn(usize) -> usize,
+) -> Result<Vec<StepSeries>> {
     let largest = expr.op == AggregateOp::Topk;
-    let mut out: Vec<Line> = Vec::new();
-    // Index in `out`, by line; and how many lines there are of the groups before.
+    let mut out: Vec<StepSeries> = Vec::new();
+    // `placed` maps an input index to its index in `out`. `known` is the number of output series
+    // whose memory has already been counted.
     let (mut placed, mut known): (HashMap<usize, usize>, _) = (HashMap::new(), 0);
     for members in groups {
         let before = evaluation.request.bytes();
         let mut by_step: Vec<Vec<(f64, usize)>> = evaluation.by_step()?;
         for member in members {
-            evaluation.worked(lines[member].points.len())?;
-            evaluation.request.take(2 * lines[member].points.len() * size_of::<(f64, usize)>())?;
-            for point in &lines[member].points {
+            evaluation.count_work(vector[member].points.len())?;
+            evaluation.request.take(2 * vector[member].points.len() * size_of::<(f64, usize)>())?;
+            for point in &vector[member].points {
                 match point.value {
                     Sample::Float(value) => by_step[point.step as usize].push((value, member)),
                     Sample::Histogram(_) => {
-                        remarked(evaluation, expr, Remark::LeftOut, &lines[member].labels);
+                        annotate(
+                            evaluation,
+                            expr,
+                            Annotation::IgnoredHistogram,
+                            &vector[member].labels,
+                        );
                     }
                 }
             }
         }
         for (step, mut values) in by_step.into_iter().enumerate() {
-            // NaN comes last in either direction; of equals, the one that came first stays.
+            // NaN sorts last in both directions. The sort is stable, so the earlier series wins a
+            // tie.
             values.sort_by(|(a, _), (b, _)| match (a.is_nan(), b.is_nan()) {
                 (false, false) if a == b => Ordering::Equal,
                 (false, false) if largest => b.total_cmp(a),
                 (false, false) => a.total_cmp(b),
                 (a, b) => a.cmp(&b),
             });
-            for (value, member) in values.into_iter().take(wanted(step)) {
-                let place = *placed.entry(member).or_insert_with(|| {
-                    out.push(Line { labels: lines[member].labels.clone(), points: Points::new() });
+            for (value, member) in values.into_iter().take(k_at(step)) {
+                let position = *placed.entry(member).or_insert_with(|| {
+                    out.push(StepSeries {
+                        labels: vector[member].labels.clone(),
+                        points: Points::new(),
+                    });
                     out.len() - 1
                 });
-                out[place].points.push(Point::float(step, value));
+                out[position].points.push(Point::float(step, value));
             }
         }
-        let kept: usize = out[known..].iter().map(Line::bytes).sum();
+        let kept: usize = out[known..].iter().map(StepSeries::bytes).sum();
         known = out.len();
         evaluation.request.settle(before, kept)?;
     }
     Ok(out)
 }
 
-/// `limitk`: of each group, at each step, the first series that have a sample.
-fn limited(
+/// Evaluates `limitk`: at each step, keeps the first `k` series of each group that have a sample.
+fn limit_k(
     evaluation: &mut Evaluation<'_>,
-    mut lines: Vec<Line>,
+    mut vector: Vec<StepSeries>,
     groups: impl Iterator<Item = Members>,
-    wanted: impl Fn(usize) -> usize,
-) -> Result<Vec<Line>> {
+    k_at: impl Fn(usize) -> usize,
+) -> Result<Vec<StepSeries>> {
     for members in groups {
         let mut taken = vec![0; evaluation.steps.count];
         for member in members {
-            evaluation.worked(lines[member].points.len())?;
-            lines[member].points.retain(|point| {
+            evaluation.count_work(vector[member].points.len())?;
+            vector[member].points.retain(|point| {
                 let step = point.step as usize;
                 taken[step] += 1;
-                taken[step] <= wanted(step)
+                taken[step] <= k_at(step)
             });
         }
     }
-    lines.retain(|line| !line.points.is_empty());
-    Ok(lines)
+    vector.retain(|series| !series.points.is_empty());
+    Ok(vector)
 }
 
-/// `limit_ratio`: those series whose labels' hash lies in this part of all hashes; of a negative ratio, those that its complement leaves.
-fn sampled(
+/// Evaluates `limit_ratio`: keeps the series whose label hash lies in the lowest `ratio` of the
+/// hash range. A negative ratio selects from the top of the range instead.
+fn limit_ratio(
     evaluation: &Evaluation<'_>,
     expr: &Aggregate,
-    mut lines: Vec<Line>,
+    mut vector: Vec<StepSeries>,
     ratios: &[f64],
-) -> Result<Vec<Line>> {
+) -> Result<Vec<StepSeries>> {
     let bad = ratios.iter().find(|ratio| !(-1.0..=1.0).contains(*ratio));
     if let Some(bad) = bad {
         if bad.is_nan() {
@@ -323,20 +342,20 @@ fn sampled(
             format!("{what}, got {}, capping to {}", number_text(*bad), bad.signum())
         });
     }
-    for line in &mut lines {
-        let at = part_of_hashes(&line.labels);
-        line.points.retain(|point| match ratios[point.step as usize].clamp(-1.0, 1.0) {
+    for series in &mut vector {
+        let at = hash_fraction(&series.labels);
+        series.points.retain(|point| match ratios[point.step as usize].clamp(-1.0, 1.0) {
             ratio if ratio >= 0.0 => at < ratio,
             ratio => at >= 1.0 + ratio,
         });
     }
-    lines.retain(|line| !line.points.is_empty());
-    Ok(lines)
+    vector.retain(|series| !series.points.is_empty());
+    Ok(vector)
 }
 
-/// A number from 0 to 1 that is the same for the same labels, in any process.
-fn part_of_hashes(labels: &Labels) -> f64 {
-    // FNV-1a, and the last steps of SplitMix64, without which similar labels lie side by side.
+/// Hashes labels to a number from 0 to 1. The result is the same in every process.
+fn hash_fraction(labels: &Labels) -> f64 {
+    // FNV-1a alone maps similar labels to nearby values, so the SplitMix64 finalizer follows it.
     let texts = labels.iter().flat_map(|(name, value)| [name, value]);
     let bytes = texts.flat_map(|text| text.bytes().chain([0xff]));
     let mut hash = bytes.fold(0xcbf2_9ce4_8422_2325u64, |hash, byte| {
@@ -347,11 +366,11 @@ fn part_of_hashes(labels: &Labels) -> f64 {
     ((hash ^ (hash >> 31)) >> 11) as f64 / (1u64 << 53) as f64
 }
 
-/// How many series `topk`, `bottomk` and `limitk` keep.
-fn kept(param: f64) -> Result<usize> {
-    // The first number beyond a signed 64-bit integer.
-    const BEYOND: f64 = 9_223_372_036_854_775_808.0;
-    if !(-BEYOND..BEYOND).contains(&param) {
+/// Converts the parameter of `topk`, `bottomk` or `limitk` to a number of series.
+fn series_limit(param: f64) -> Result<usize> {
+    // 2^63, the smallest value that overflows an `i64`.
+    const I64_OVERFLOW: f64 = 9_223_372_036_854_775_808.0;
+    if !(-I64_OVERFLOW..I64_OVERFLOW).contains(&param) {
         return Err(QueryError::execution(format!("Scalar value {param} overflows int64")));
     }
     Ok(param.max(0.0) as usize)
@@ -361,49 +380,50 @@ fn count_values(
     evaluation: &mut Evaluation<'_>,
     expr: &Aggregate,
     label: &str,
-) -> Result<Vec<Line>> {
+) -> Result<Vec<StepSeries>> {
     if label.is_empty() {
         return Err(QueryError::execution(format!("invalid label name {label:?}")));
     }
-    let lines = evaluation.vector(&expr.inner)?;
-    // The value's label is set before labels are taken away: `without` may name it.
-    let hidden = matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.takes(label);
-    // Counts by step, of each group in the order in which they come.
+    let vector = evaluation.vector(&expr.inner)?;
+    // The value label is added before grouping, so `without` can remove it again.
+    let drops_label =
+        matches!(expr.grouping, Grouping::Without(_)) && !expr.grouping.includes(label);
+    // The count at each step for each group, in order of first appearance.
     let mut counts: Vec<(Labels, BTreeMap<u32, f64>)> = Vec::new();
-    let mut places: HashMap<Labels, usize> = HashMap::new();
-    for line in &lines {
-        let group = expr.grouping.of(&line.labels);
-        evaluation.worked(line.points.len())?;
+    let mut indices: HashMap<Labels, usize> = HashMap::new();
+    for series in &vector {
+        let group = expr.grouping.key(&series.labels);
+        evaluation.count_work(series.points.len())?;
         let mut last: Option<(&Sample, Labels)> = None;
-        for point in &line.points {
+        for point in &series.points {
             let labels = match &last {
                 Some((value, labels)) if **value == point.value => labels.clone(),
-                _ if hidden => group.clone(),
+                _ if drops_label => group.clone(),
                 _ => match &point.value {
                     Sample::Float(value) => group.with(label, &number_text(*value)),
                     Sample::Histogram(value) => group.with(label, &value.to_string()),
                 },
             };
             last = Some((&point.value, labels.clone()));
-            let place = match places.get(&labels) {
-                Some(place) => *place,
+            let index = match indices.get(&labels) {
+                Some(index) => *index,
                 None => {
-                    // With its places in the tables, and the first node of its steps.
+                    // The constant covers the entries in both tables and the first B-tree node.
                     evaluation.request.take(labels.bytes() + 384)?;
                     counts.push((labels.clone(), BTreeMap::new()));
-                    places.insert(labels, counts.len() - 1);
+                    indices.insert(labels, counts.len() - 1);
                     counts.len() - 1
                 }
             };
-            let by_step = &mut counts[place].1;
-            let had = by_step.len();
+            let by_step = &mut counts[index].1;
+            let previous = by_step.len();
             *by_step.entry(point.step).or_default() += 1.0;
-            evaluation.request.take((by_step.len() - had) * size_of::<Point>())?;
+            evaluation.request.take((by_step.len() - previous) * size_of::<Point>())?;
         }
     }
-    let lines = counts.into_iter().map(|(labels, by_step)| {
+    let vector = counts.into_iter().map(|(labels, by_step)| {
         let points = by_step.into_iter().map(|(step, count)| Point::float(step as usize, count));
-        Line { labels, points: points.collect() }
+        StepSeries { labels, points: points.collect() }
     });
-    assemble(lines.collect())
+    merge_duplicates(vector.collect())
 }

@@ -1,10 +1,11 @@
-//! [`Query`]: parsed once, evaluated any number of times; and its [`Answer`].
+//! [`Query`], which is parsed once and can be evaluated many times, and its [`Answer`].
 
 use super::context::Context;
 use super::current::{self, Scope};
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
+use super::explain;
 use super::labels::Labels;
 use super::language::Language;
 use super::matcher::Matcher;
@@ -12,8 +13,7 @@ use super::parse;
 use super::plan::{Node, Type};
 use super::settings::Settings;
 use super::source::{Content, Source, Times, is_stale};
-use super::value::{Line, Sample, Steps, Value};
-use super::why;
+use super::value::{Sample, StepSeries, Steps, Value};
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
@@ -39,8 +39,9 @@ use tachometer_limits::MAX_QUERY_STEPS;
 pub struct Query {
     text: String,
     pub(crate) root: Node,
-    /// A duration in it is made of the step or the range of the evaluation.
-    is_timed: bool,
+    /// Whether a duration uses `step()` or `range()`, so that each evaluation must parse the text
+    /// again.
+    uses_step_or_range: bool,
     language: Language,
     /// The metric names in its selectors.
     names: Arc<[Box<str>]>,
@@ -111,22 +112,22 @@ impl Query {
     }
 
     fn parse_as(text: &str, language: Language) -> Result<Query, QueryError> {
-        let (root, is_timed) = parse::parse(text, language, None)?;
+        let (root, uses_step_or_range) = parse::parse(text, language, None)?;
         let mut names = Vec::new();
         root.any_selector(0, &mut |matchers, _| {
             names.extend(matchers.iter().filter_map(Matcher::metric).map(Box::from));
             false
         });
-        Ok(Query { text: text.to_owned(), root, is_timed, language, names: names.into() })
+        Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names: names.into() })
     }
 
     fn enter(&self, context: &Context) -> current::Entered {
         Scope { names: Some(self.names.clone()), ..Scope::of(context) }.enter()
     }
 
-    /// The expression for an evaluation with this step and range.
-    fn at(&self, step_ms: i64, range_ms: i64) -> Result<Cow<'_, Node>> {
-        if !self.is_timed {
+    /// Returns the expression with `step()` and `range()` resolved in its durations.
+    fn resolve(&self, step_ms: i64, range_ms: i64) -> Result<Cow<'_, Node>> {
+        if !self.uses_step_or_range {
             return Ok(Cow::Borrowed(&self.root));
         }
         let seconds = |ms| ms as f64 / 1000.0;
@@ -169,25 +170,25 @@ impl Query {
         if let Node::Text(value) = self.root.bare() {
             return Ok(Answer::Text { time_ms, value: value.clone() });
         }
-        let root = self.at(0, 0)?;
+        let root = self.resolve(0, 0)?;
         let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
         let mut evaluation = Evaluation::new(source, context, &self.text, steps, None);
         if root.returns() == Type::Matrix {
-            return Ok(Answer::Matrix(samples(&mut evaluation, &root)?));
+            return Ok(Answer::Matrix(raw_samples(&mut evaluation, &root)?));
         }
         Ok(match evaluation.eval(&root)? {
             Value::Scalar(values) => {
                 Answer::Scalar { time_ms, value: values.first().copied().unwrap_or(f64::NAN) }
             }
-            Value::Vector(lines) => {
-                if lines.is_empty() {
-                    why::is_empty(&mut evaluation, &root);
+            Value::Vector(vector) => {
+                if vector.is_empty() {
+                    explain::empty_result(&mut evaluation, &root);
                 }
-                let sample = |mut line: Line| {
-                    let value = line.points.pop()?.value;
-                    Some(InstantSample { labels: line.labels, time_ms, value })
+                let sample = |mut series: StepSeries| {
+                    let value = series.points.pop()?.value;
+                    Some(InstantSample { labels: series.labels, time_ms, value })
                 };
-                Answer::Vector(lines.into_iter().filter_map(sample).collect())
+                Answer::Vector(vector.into_iter().filter_map(sample).collect())
             }
         })
     }
@@ -243,7 +244,7 @@ impl Query {
         if let Some(answer) = source.evaluate(self, times, &context.settings) {
             return answer;
         }
-        let root = self.at(step_ms, span)?;
+        let root = self.resolve(step_ms, span)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
         let mut evaluation = Evaluation::new(source, context, &self.text, steps, Some(end_ms));
         let mut ranges = match evaluation.eval(&root)? {
@@ -251,11 +252,11 @@ impl Query {
                 let floats = steps.times().zip(values).collect();
                 vec![SampleRange { labels: Labels::empty(), floats, histograms: Vec::new() }]
             }
-            Value::Vector(lines) => {
-                if lines.is_empty() {
-                    why::is_empty(&mut evaluation, &root);
+            Value::Vector(vector) => {
+                if vector.is_empty() {
+                    explain::empty_result(&mut evaluation, &root);
                 }
-                lines.into_iter().map(|line| line.samples(&steps)).collect()
+                vector.into_iter().map(|series| series.into_range(&steps)).collect()
             }
         };
         ranges.sort_by(|a, b| a.labels.cmp(&b.labels));
@@ -263,10 +264,10 @@ impl Query {
     }
 }
 
-/// The samples of a range selector or subquery, as they are.
-fn samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRange>> {
+/// Returns the raw samples of a range selector or subquery.
+fn raw_samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRange>> {
     let windows = evaluation.windows(node)?;
-    if windows.beyond != (0, 0) {
+    if windows.margin != (0, 0) {
         return Err(QueryError::invalid(
             "a range selector with anchored or smoothed must be the argument of a function such as rate()",
         ));
@@ -280,7 +281,7 @@ fn samples(evaluation: &mut Evaluation<'_>, node: &Node) -> Result<Vec<SampleRan
         if series.content() != Content::Floats {
             series.histograms(from, to, &mut histograms);
         }
-        evaluation.loaded(before, &floats, &histograms)?;
+        evaluation.count_loaded(before, &floats, &histograms)?;
         floats.retain(|(_, value)| !is_stale(*value));
         Ok(SampleRange { labels: series.labels().clone(), floats, histograms })
     })?;

@@ -1,5 +1,7 @@
-//! Binary operators between scalars and vectors. Vectors are matched at each step, as in Prometheus; what depends on
-//! labels alone is computed once.
+//! Binary operators on scalars and vectors.
+//!
+//! As in Prometheus, vectors are matched separately at each step. Work that depends only on labels
+//! is done once.
 
 use super::distribution::{Distribution, Fit};
 use super::error::{QueryError, Result};
@@ -7,44 +9,48 @@ use super::eval::Evaluation;
 use super::labels::Labels;
 use super::plan::{Binary, Grouping, ManySide, Matching, Op};
 use super::request::Request;
-use super::value::{Line, Numbers, Point, Points, Sample, Value, assemble};
+use super::value::{LabelSetIds, Point, Points, Sample, StepSeries, Value, merge_duplicates};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Value> {
     let lhs = evaluation.eval(&expr.lhs)?;
-    // Nothing is left, whatever the right side is; but it may fail, and whoever reads notes is told of it, too.
+    // The result is empty regardless of the right side. Skip that side unless it could fail or
+    // produce annotations that the caller collects.
     if matches!(expr.op, Op::And | Op::Unless)
-        && matches!(&lhs, Value::Vector(lines) if lines.is_empty())
+        && matches!(&lhs, Value::Vector(vector) if vector.is_empty())
         && !evaluation.notes.is_open()
-        && expr.rhs.is_sure()
+        && expr.rhs.is_infallible()
     {
         return Ok(lhs);
     }
     let rhs = evaluation.eval(&expr.rhs)?;
-    let lines = match (lhs, rhs) {
+    let vector = match (lhs, rhs) {
         (Value::Scalar(lhs), Value::Scalar(rhs)) => {
             let pairs = lhs.into_iter().zip(rhs);
-            let values = pairs.map(|(lhs, rhs)| match expr.op.is_comparison() {
-                true => f64::from(u8::from(compare(expr.op, lhs, rhs))),
-                false => arithmetic(expr.op, lhs, rhs),
+            let values = pairs.map(|(lhs, rhs)| {
+                if expr.op.is_comparison() {
+                    f64::from(u8::from(compare(expr.op, lhs, rhs)))
+                } else {
+                    arithmetic(expr.op, lhs, rhs)
+                }
             });
             return Ok(Value::Scalar(values.collect()));
         }
-        (Value::Vector(lines), Value::Scalar(scalar)) => {
-            with_scalar(evaluation, expr, lines, &scalar, false)?
+        (Value::Vector(vector), Value::Scalar(scalar)) => {
+            with_scalar(evaluation, expr, vector, &scalar, false)?
         }
-        (Value::Scalar(scalar), Value::Vector(lines)) => {
-            with_scalar(evaluation, expr, lines, &scalar, true)?
+        (Value::Scalar(scalar), Value::Vector(vector)) => {
+            with_scalar(evaluation, expr, vector, &scalar, true)?
         }
         (Value::Vector(lhs), Value::Vector(rhs)) if expr.op.is_set() => match expr.op {
             Op::Or if lhs.is_empty() => rhs,
             Op::Or | Op::Unless if rhs.is_empty() => lhs,
-            _ => sets(evaluation, expr, lhs, rhs)?,
+            _ => set_operation(evaluation, expr, lhs, rhs)?,
         },
-        (Value::Vector(lhs), Value::Vector(rhs)) => vectors(evaluation, expr, lhs, rhs)?,
+        (Value::Vector(lhs), Value::Vector(rhs)) => match_vectors(evaluation, expr, lhs, rhs)?,
     };
-    Ok(Value::Vector(assemble(lines)?))
+    Ok(Value::Vector(merge_duplicates(vector)?))
 }
 
 fn compare(op: Op, lhs: f64, rhs: f64) -> bool {
@@ -59,7 +65,7 @@ fn compare(op: Op, lhs: f64, rhs: f64) -> bool {
     }
 }
 
-fn kind(value: &Sample) -> &'static str {
+fn type_name(value: &Sample) -> &'static str {
     if value.as_float().is_some() { "float" } else { "histogram" }
 }
 
@@ -76,39 +82,45 @@ fn arithmetic(op: Op, lhs: f64, rhs: f64) -> f64 {
     }
 }
 
-/// The value of an operation; an error where histograms do not have it.
-type Made = std::result::Result<Option<Sample>, ()>;
+/// The result of an operation on two samples. `Err` means that it is undefined for their types or
+/// bucket layouts.
+type OpResult = std::result::Result<Option<Sample>, ()>;
 
-/// The value of an operation; none where a comparison filters it out.
-fn between(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> Made {
+/// Applies the operator to two samples. Returns `Ok(None)` if a comparison filters them out.
+fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample) -> OpResult {
     let (op, at) = (expr.op, Some(expr.at));
-    let is_kept = |kept: bool, value: &Sample| match expr.return_bool {
-        true => Some(Sample::Float(f64::from(u8::from(kept)))),
-        false => kept.then(|| value.clone()),
+    let comparison_result = |kept: bool, value: &Sample| {
+        if expr.return_bool {
+            Some(Sample::Float(f64::from(u8::from(kept))))
+        } else {
+            kept.then(|| value.clone())
+        }
     };
-    let made = |mut made: Distribution| {
-        made.compact();
-        Ok(Some(Sample::Histogram(Arc::new(made))))
+    let histogram_result = |mut result: Distribution| {
+        result.compact();
+        Ok(Some(Sample::Histogram(Arc::new(result))))
     };
     match (lhs, rhs) {
         (Sample::Float(a), Sample::Float(b)) if op.is_comparison() => {
-            return Ok(is_kept(compare(op, *a, *b), lhs));
+            return Ok(comparison_result(compare(op, *a, *b), lhs));
         }
         (Sample::Float(a), Sample::Float(b)) if !matches!(op, Op::TrimAbove | Op::TrimBelow) => {
             return Ok(Some(Sample::Float(arithmetic(op, *a, *b))));
         }
         (Sample::Histogram(a), Sample::Histogram(b)) => match op {
-            Op::Equal | Op::NotEqual => return Ok(is_kept((a == b) == (op == Op::Equal), lhs)),
+            Op::Equal | Op::NotEqual => {
+                return Ok(comparison_result((a == b) == (op == Op::Equal), lhs));
+            }
             Op::Add | Op::Sub => {
-                let (sign, how) =
+                let (sign, operation) =
                     if op == Op::Add { (1.0, "addition") } else { (-1.0, "subtraction") };
                 let mut result = Distribution::clone(a);
                 match result.merge(b, sign) {
-                    Fit::Good => {}
+                    Fit::Compatible => {}
                     Fit::Reconciled => evaluation.inform(at, || {
-                        format!("mismatched custom buckets were reconciled during {how}")
+                        format!("mismatched custom buckets were reconciled during {operation}")
                     }),
-                    Fit::Impossible => {
+                    Fit::Incompatible => {
                         evaluation.warn(at, || {
                             let what = "incompatible bucket layout encountered for binary operator";
                             format!("{what} {}", op.name())
@@ -116,33 +128,33 @@ fn between(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sampl
                         return Err(());
                     }
                 }
-                return made(if op == Op::Sub { result.gauge() } else { result });
+                return histogram_result(if op == Op::Sub { result.gauge() } else { result });
             }
             _ => {}
         },
-        (Sample::Histogram(one), Sample::Float(factor))
-        | (Sample::Float(factor), Sample::Histogram(one))
+        (Sample::Histogram(histogram), Sample::Float(factor))
+        | (Sample::Float(factor), Sample::Histogram(histogram))
             if op == Op::Mul =>
         {
-            let mut result = Distribution::clone(one);
+            let mut result = Distribution::clone(histogram);
             result.scale(*factor);
-            return made(if *factor < 0.0 { result.gauge() } else { result });
+            return histogram_result(if *factor < 0.0 { result.gauge() } else { result });
         }
-        (Sample::Histogram(one), Sample::Float(number)) => match op {
+        (Sample::Histogram(histogram), Sample::Float(number)) => match op {
             Op::Div => {
-                let mut result = Distribution::clone(one);
+                let mut result = Distribution::clone(histogram);
                 result.divide(*number);
-                return made(if *number < 0.0 { result.gauge() } else { result });
+                return histogram_result(if *number < 0.0 { result.gauge() } else { result });
             }
             Op::TrimAbove | Op::TrimBelow => {
-                return made(one.trimmed(*number, op == Op::TrimAbove));
+                return histogram_result(histogram.trimmed(*number, op == Op::TrimAbove));
             }
             _ => {}
         },
         _ => {}
     }
     evaluation.inform(at, || {
-        let (op, lhs, rhs) = (op.name(), kind(lhs), kind(rhs));
+        let (op, lhs, rhs) = (op.name(), type_name(lhs), type_name(rhs));
         let what = "incompatible sample types encountered for binary operator";
         format!("{what} {op:?}: {lhs} {op} {rhs}")
     });
@@ -152,21 +164,21 @@ fn between(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sampl
 fn with_scalar(
     evaluation: &Evaluation<'_>,
     expr: &Binary,
-    mut lines: Vec<Line>,
+    mut vector: Vec<StepSeries>,
     scalar: &[f64],
     swapped: bool,
-) -> Result<Vec<Line>> {
-    // A comparison keeps the vector's element, on whichever side it is.
+) -> Result<Vec<StepSeries>> {
+    // A comparison keeps the vector's sample, whichever side the vector is on.
     let keeps = expr.op.is_comparison() && !expr.return_bool;
     let is_trimmed = matches!(expr.op, Op::TrimAbove | Op::TrimBelow);
     let result = |point: &Point| {
         let scalar = Sample::Float(scalar[point.step as usize]);
         let (lhs, rhs) = if swapped { (&scalar, &point.value) } else { (&point.value, &scalar) };
-        between(evaluation, expr, lhs, rhs).unwrap_or(None)
+        apply(evaluation, expr, lhs, rhs).unwrap_or(None)
     };
-    for Line { labels, points } in &mut lines {
+    for StepSeries { labels, points } in &mut vector {
         let mut kept = 0;
-        // In place: a line does not grow.
+        // The points can be updated in place because their number never grows.
         for at in 0..points.len() {
             let Some(value) = result(&points[at]) else { continue };
             if !keeps {
@@ -181,37 +193,40 @@ fn with_scalar(
             labels.drop_name();
         }
     }
-    Ok(lines)
+    Ok(vector)
 }
 
-/// Numbers the label sets by which series match: the number for each line of both sides, and how many there are.
+/// Assigns a signature to each distinct set of matching labels. Returns the signature of each
+/// series on both sides, and the number of signatures.
 fn signatures(
     request: &Request,
-    sides: [&[Line]; 2],
+    sides: [&[StepSeries]; 2],
     grouping: &Grouping,
 ) -> Result<([Vec<usize>; 2], usize)> {
     let sets = sides[0].len() + sides[1].len();
-    let mut numbers = Numbers::new(request, sets, |name| grouping.keeps(name))?;
-    let sides = sides.map(|lines| lines.iter().map(|line| numbers.of(&line.labels)).collect());
-    Ok((sides, numbers.len()))
+    let mut ids = LabelSetIds::new(request, sets, |name| grouping.keeps(name))?;
+    let sides = sides.map(|vector| vector.iter().map(|series| ids.id(&series.labels)).collect());
+    Ok((sides, ids.len()))
 }
 
-/// The points of many lines, step by step.
-pub(crate) struct Walk<'a> {
-    lines: &'a [Line],
+/// Iterates over the points of several series, one step at a time.
+pub(crate) struct StepCursor<'a> {
+    vector: &'a [StepSeries],
     next: Vec<usize>,
 }
 
-impl<'a> Walk<'a> {
-    pub(crate) fn new(lines: &'a [Line]) -> Self {
-        Walk { lines, next: vec![0; lines.len()] }
+impl<'a> StepCursor<'a> {
+    pub(crate) fn new(vector: &'a [StepSeries]) -> Self {
+        StepCursor { vector, next: vec![0; vector.len()] }
     }
 
-    /// Puts the lines that have a point at `step` into `out`, with their points. Steps come in ascending order.
-    pub(crate) fn at(&mut self, step: usize, out: &mut Vec<(usize, &'a Sample)>) {
+    /// Fills `out` with the index and value of each series that has a point at `step`. Steps must
+    /// be visited in ascending order.
+    pub(crate) fn points_at(&mut self, step: usize, out: &mut Vec<(usize, &'a Sample)>) {
         out.clear();
-        for (index, (line, next)) in self.lines.iter().zip(&mut self.next).enumerate() {
-            if let Some(point) = line.points.get(*next).filter(|point| point.step as usize == step)
+        for (index, (series, next)) in self.vector.iter().zip(&mut self.next).enumerate() {
+            if let Some(point) =
+                series.points.get(*next).filter(|point| point.step as usize == step)
             {
                 *next += 1;
                 out.push((index, &point.value));
@@ -220,39 +235,45 @@ impl<'a> Walk<'a> {
     }
 }
 
-fn sets(
+fn set_operation(
     evaluation: &mut Evaluation<'_>,
     expr: &Binary,
-    lhs: Vec<Line>,
-    rhs: Vec<Line>,
-) -> Result<Vec<Line>> {
+    lhs: Vec<StepSeries>,
+    rhs: Vec<StepSeries>,
+) -> Result<Vec<StepSeries>> {
     let labels = &expr.matching.labels;
     let ([left, right], count) = signatures(&evaluation.request, [&lhs, &rhs], labels)?;
-    let empty = |lines: &[Line]| -> Vec<Line> {
-        lines.iter().map(|l| Line { labels: l.labels.clone(), points: Points::new() }).collect()
+    let empty = |vector: &[StepSeries]| -> Vec<StepSeries> {
+        vector
+            .iter()
+            .map(|l| StepSeries { labels: l.labels.clone(), points: Points::new() })
+            .collect()
     };
     let (mut kept, mut added) = (empty(&lhs), empty(if expr.op == Op::Or { &rhs } else { &[] }));
-    let (mut walk_left, mut walk_right) = (Walk::new(&lhs), Walk::new(&rhs));
-    let (mut here, mut there) = (Vec::new(), Vec::new());
+    let (mut left_cursor, mut right_cursor) = (StepCursor::new(&lhs), StepCursor::new(&rhs));
+    let (mut left_points, mut right_points) = (Vec::new(), Vec::new());
     // The last step at which a signature was seen, plus one.
     let mut seen = vec![0usize; count];
     for step in 0..evaluation.steps.count {
-        walk_left.at(step, &mut here);
-        walk_right.at(step, &mut there);
-        evaluation.worked(lhs.len() + rhs.len())?;
+        left_cursor.points_at(step, &mut left_points);
+        right_cursor.points_at(step, &mut right_points);
+        evaluation.count_work(lhs.len() + rhs.len())?;
         if expr.op == Op::Or {
-            for &(index, value) in &here {
+            for &(index, value) in &left_points {
                 seen[left[index]] = step + 1;
                 evaluation.push(&mut kept[index].points, step, value.clone())?;
             }
-            for &(index, value) in there.iter().filter(|(index, _)| seen[right[*index]] != step + 1)
+            for &(index, value) in
+                right_points.iter().filter(|(index, _)| seen[right[*index]] != step + 1)
             {
                 evaluation.push(&mut added[index].points, step, value.clone())?;
             }
             continue;
         }
-        there.iter().for_each(|(index, _)| seen[right[*index]] = step + 1);
-        for &(index, value) in &here {
+        for (index, _) in right_points.iter() {
+            seen[right[*index]] = step + 1;
+        }
+        for &(index, value) in &left_points {
             if (seen[left[index]] == step + 1) == (expr.op == Op::And) {
                 evaluation.push(&mut kept[index].points, step, value.clone())?;
             }
@@ -270,82 +291,92 @@ fn result_labels(many: &Labels, one: &Labels, expr: &Binary) -> Labels {
         result.drop_name();
     }
     if *side == ManySide::None && !matches!(labels, Grouping::Without(names) if names.is_empty()) {
-        // Unlike the labels by which series are matched, these may have the metric's name.
-        result = result.filtered(|name| labels.takes(name));
+        // Unlike the matching labels, the result labels can include the metric name.
+        result = result.filtered(|name| labels.includes(name));
     }
     for name in include {
         result = result.with(name, one.get(name).unwrap_or_default());
     }
-    // `group_left(__name__)` brings a name back, which `bool` takes away for good.
+    // `group_left(__name__)` can restore the name, but `bool` always drops it.
     if expr.return_bool {
         result.drop_name();
     }
     result
 }
 
-fn vectors(
+fn match_vectors(
     evaluation: &mut Evaluation<'_>,
     expr: &Binary,
-    lhs: Vec<Line>,
-    rhs: Vec<Line>,
-) -> Result<Vec<Line>> {
+    lhs: Vec<StepSeries>,
+    rhs: Vec<StepSeries>,
+) -> Result<Vec<StepSeries>> {
     let swapped = expr.matching.side == ManySide::Right;
     let (many, one) = if swapped { (rhs, lhs) } else { (lhs, rhs) };
     let request = evaluation.request.clone();
-    let ([of_many, of_one], count) = signatures(&request, [&many, &one], &expr.matching.labels)?;
-    // Of Prometheus's fills the left one is for the "many" side, on whichever it is.
-    let [for_many, for_one] = expr.matching.fill.map(|value| value.map(Sample::Float));
-    let mut results = Results {
+    let ([many_signatures, one_signatures], count) =
+        signatures(&request, [&many, &one], &expr.matching.labels)?;
+    // As in Prometheus, the left fill value applies to the "many" side, even if that is on the
+    // right.
+    let [many_fill, one_fill] = expr.matching.fill.map(|value| value.map(Sample::Float));
+    let mut results = Matches {
         expr,
         many: &many,
         one: &one,
-        at: HashMap::default(),
-        lines: Vec::new(),
+        by_pair: HashMap::default(),
+        vector: Vec::new(),
         matched: vec![0; count],
         inserted: HashSet::new(),
     };
-    let (mut walk_many, mut walk_one) = (Walk::new(&many), Walk::new(&one));
-    let (mut here, mut there) = (Vec::new(), Vec::new());
-    // By signature: the last step (plus one) with a series on the "one" side, and that series.
+    let (mut many_cursor, mut one_cursor) = (StepCursor::new(&many), StepCursor::new(&one));
+    let (mut many_points, mut one_points) = (Vec::new(), Vec::new());
+    // For each signature: the last step (plus one) at which the "one" side had a series, and that
+    // series' index and value.
     let mut seen: Vec<(usize, usize, &Sample)> = vec![(0, 0, &Sample::Float(0.0)); count];
     for step in 0..evaluation.steps.count {
-        walk_many.at(step, &mut here);
-        walk_one.at(step, &mut there);
-        evaluation.worked(many.len() + one.len())?;
-        if (here.is_empty() || there.is_empty()) && !expr.matching.fills() {
+        many_cursor.points_at(step, &mut many_points);
+        one_cursor.points_at(step, &mut one_points);
+        evaluation.count_work(many.len() + one.len())?;
+        if (many_points.is_empty() || one_points.is_empty()) && !expr.matching.fills() {
             continue;
         }
-        for &(index, value) in &there {
-            let number = of_one[index];
-            if seen[number].0 == step + 1 {
-                let pair = [&one[seen[number].1].labels, &one[index].labels];
-                return Err(duplicate(expr, pair, swapped));
+        for &(index, value) in &one_points {
+            let signature = one_signatures[index];
+            if seen[signature].0 == step + 1 {
+                let pair = [&one[seen[signature].1].labels, &one[index].labels];
+                return Err(duplicate_series_error(expr, pair, swapped));
             }
-            seen[number] = (step + 1, index, value);
+            seen[signature] = (step + 1, index, value);
         }
         results.inserted.clear();
-        for &(index, value) in &here {
-            let number = of_many[index];
-            let other = match (seen[number], &for_one) {
-                ((at, other, value), _) if at == step + 1 => (Some(other), value),
-                (_, Some(fill)) => (None, fill),
+        for &(index, value) in &many_points {
+            let signature = many_signatures[index];
+            let other = match (seen[signature], &one_fill) {
+                ((at, other, value), _) if at == step + 1 => Operand { index: Some(other), value },
+                (_, Some(fill)) => Operand { index: None, value: fill },
                 _ => continue,
             };
-            results.pair(evaluation, (step, number), (Some(index), value), other)?;
+            results.add_match(
+                evaluation,
+                step,
+                signature,
+                Operand { index: Some(index), value },
+                other,
+            )?;
         }
-        let Some(fill) = &for_many else { continue };
-        for &(index, value) in &there {
-            if results.matched[of_one[index]] != step + 1 {
-                let at = (step, of_one[index]);
-                results.pair(evaluation, at, (None, fill), (Some(index), value))?;
+        let Some(fill) = &many_fill else { continue };
+        for &(index, value) in &one_points {
+            if results.matched[one_signatures[index]] != step + 1 {
+                let filled = Operand { index: None, value: fill };
+                let unmatched = Operand { index: Some(index), value };
+                results.add_match(evaluation, step, one_signatures[index], filled, unmatched)?;
             }
         }
     }
-    Ok(results.lines)
+    Ok(results.vector)
 }
 
-fn duplicate(expr: &Binary, [a, b]: [&Labels; 2], swapped: bool) -> QueryError {
-    let group = expr.matching.labels.of(a);
+fn duplicate_series_error(expr: &Binary, [a, b]: [&Labels; 2], swapped: bool) -> QueryError {
+    let group = expr.matching.labels.key(a);
     let side = if swapped { "left" } else { "right" };
     QueryError::execution(format!(
         "found duplicate series for the match group {group} on the {side} hand-side of the operation: [{b}, {a}];\
@@ -353,56 +384,64 @@ fn duplicate(expr: &Binary, [a, b]: [&Labels; 2], swapped: bool) -> QueryError {
     ))
 }
 
-/// Result lines, one for each pair of series that matched at any step.
-struct Results<'a> {
+/// The output of a vector match: one series for each pair that matched at any step.
+struct Matches<'a> {
     expr: &'a Binary,
-    many: &'a [Line],
-    one: &'a [Line],
-    at: HashMap<(Option<usize>, Option<usize>), usize, foldhash::fast::RandomState>,
-    lines: Vec<Line>,
-    /// By signature, the last step (plus one) with a match.
+    many: &'a [StepSeries],
+    one: &'a [StepSeries],
+    by_pair: HashMap<(Option<usize>, Option<usize>), usize, foldhash::fast::RandomState>,
+    vector: Vec<StepSeries>,
+    /// For each signature, the last step (plus one) at which it matched.
     matched: Vec<usize>,
-    /// Signatures and labels of this step's results, where several may match one.
+    /// The signatures and labels of this step's results, to detect duplicates in a many-to-one
+    /// match.
     inserted: HashSet<(usize, Labels)>,
 }
 
-/// A series, unless a fill stands for it, and its value.
-type Element<'a> = (Option<usize>, &'a Sample);
+/// One side of a matched pair.
+struct Operand<'a> {
+    /// The index of the series, or `None` for a fill value.
+    index: Option<usize>,
+    value: &'a Sample,
+}
 
-impl Results<'_> {
-    fn pair(
+impl Matches<'_> {
+    fn add_match(
         &mut self,
         evaluation: &Evaluation<'_>,
-        (step, number): (usize, usize),
-        (many, value): Element<'_>,
-        (one, other): Element<'_>,
+        step: usize,
+        signature: usize,
+        many: Operand<'_>,
+        one: Operand<'_>,
     ) -> Result<()> {
         let side = self.expr.matching.side;
-        let (lhs, rhs) = if side == ManySide::Right { (other, value) } else { (value, other) };
-        // What cannot be computed is no match. What a comparison leaves out is one, but in Prometheus 2.
-        let Ok(result) = between(evaluation, self.expr, lhs, rhs) else { return Ok(()) };
+        let (lhs, rhs) =
+            if side == ManySide::Right { (one.value, many.value) } else { (many.value, one.value) };
+        // A pair whose operation is undefined does not count as a match. A pair that a comparison
+        // filters out does count, except in Prometheus 2.
+        let Ok(result) = apply(evaluation, self.expr, lhs, rhs) else { return Ok(()) };
         if result.is_none() && !evaluation.settings.left_open {
             return Ok(());
         }
-        let line = self.line(evaluation, many, one)?;
+        let output = self.output_index(evaluation, many.index, one.index)?;
         if side == ManySide::None {
-            if self.matched[number] == step + 1 {
+            if self.matched[signature] == step + 1 {
                 return Err(QueryError::execution(
                     "multiple matches for labels: many-to-one matching must be explicit (group_left/group_right)",
                 ));
             }
-        } else if !self.inserted.insert((number, self.lines[line].labels.clone())) {
+        } else if !self.inserted.insert((signature, self.vector[output].labels.clone())) {
             return Err(QueryError::execution(
                 "multiple matches for labels: grouping labels must ensure unique matches",
             ));
         }
-        self.matched[number] = step + 1;
+        self.matched[signature] = step + 1;
         let Some(value) = result else { return Ok(()) };
         evaluation.request.take(value.bytes())?;
-        evaluation.push(&mut self.lines[line].points, step, value)
+        evaluation.push(&mut self.vector[output].points, step, value)
     }
 
-    fn line(
+    fn output_index(
         &mut self,
         evaluation: &Evaluation<'_>,
         many: Option<usize>,
@@ -410,24 +449,29 @@ impl Results<'_> {
     ) -> Result<usize> {
         // A pair is matched at most once per step.
         let has_steps = evaluation.steps.count > 1;
-        if has_steps && let Some(line) = self.at.get(&(many, one)) {
-            return Ok(*line);
+        if has_steps && let Some(index) = self.by_pair.get(&(many, one)) {
+            return Ok(*index);
         }
-        let [of_many, of_one] = [many.map(|at| &self.many[at]), one.map(|at| &self.one[at])]
-            .map(|line| line.map(|line| &line.labels));
-        let labels = if let Some((many, one)) = of_many.zip(of_one) {
+        let [many_labels, one_labels] =
+            [many.map(|at| &self.many[at]), one.map(|at| &self.one[at])]
+                .map(|series| series.map(|series| &series.labels));
+        let labels = if let Some((many, one)) = many_labels.zip(one_labels) {
             result_labels(many, one, self.expr)
         } else {
-            // A fill has the labels by which it matches.
-            let fill = self.expr.matching.labels.of(of_many.or(of_one).unwrap_or(&Labels::empty()));
-            result_labels(of_many.unwrap_or(&fill), of_one.unwrap_or(&fill), self.expr)
+            // A fill value takes the matching labels of the other side.
+            let fill = self
+                .expr
+                .matching
+                .labels
+                .key(many_labels.or(one_labels).unwrap_or(&Labels::empty()));
+            result_labels(many_labels.unwrap_or(&fill), one_labels.unwrap_or(&fill), self.expr)
         };
-        let line = Line { labels, points: Points::new() };
-        evaluation.request.take(line.bytes())?;
-        self.lines.push(line);
+        let series = StepSeries { labels, points: Points::new() };
+        evaluation.request.take(series.bytes())?;
+        self.vector.push(series);
         if has_steps {
-            self.at.insert((many, one), self.lines.len() - 1);
+            self.by_pair.insert((many, one), self.vector.len() - 1);
         }
-        Ok(self.lines.len() - 1)
+        Ok(self.vector.len() - 1)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::current::Scope;
 use super::language::Language;
-use super::notes::{Notebook, Notes};
+use super::notes::{Annotations, Notes};
 use super::request::Request;
 use super::settings::{Bounds, Settings};
 use std::rc::Rc;
@@ -38,7 +38,7 @@ pub struct Context {
     pub(crate) settings: Settings,
     pub(crate) language: Language,
     pub(crate) request: Rc<Request>,
-    pub(crate) notes: Notebook,
+    pub(crate) notes: Annotations,
 }
 
 impl Context {
@@ -76,7 +76,7 @@ impl Context {
     /// an empty result reads the source again.
     #[must_use]
     pub fn collect_notes(self) -> Context {
-        Context { notes: Notebook::open(), ..self }
+        Context { notes: Annotations::open(), ..self }
     }
 
     /// Returns a context for the same request whose queries use `settings`. They still count

@@ -1,12 +1,13 @@
 //! Gives a source access to the query that is reading it.
 //!
-//! The methods of [`Source`](crate::Source) and [`Series`](crate::Series) have no context argument, and applications wrap
-//! sources in their own types. While a query runs, its [`Context`] is therefore also available through these functions. Outside a
-//! query they do nothing, or return `false`.
+//! The methods of [`Source`](crate::Source) and [`Series`](crate::Series) have no context argument,
+//! and applications wrap sources in their own types. While a query runs, its [`Context`] is
+//! therefore also available through these functions. Outside a query they do nothing, or return
+//! `false`.
 
 use super::context::Context;
 use super::error::QueryError;
-use super::notes::Notebook;
+use super::notes::Annotations;
 use super::request::Request;
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -19,7 +20,7 @@ thread_local! {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scope {
     pub(crate) request: Option<Rc<Request>>,
-    pub(crate) notes: Notebook,
+    pub(crate) notes: Annotations,
     /// See [`selects`].
     pub(crate) names: Option<Arc<[Box<str>]>>,
     /// See [`counts_from_zero`].
@@ -85,21 +86,21 @@ pub fn inform(text: impl FnOnce() -> String) {
 
 /// Returns `true` if the query has a selector for the metric `name`.
 ///
-/// Prometheus stores a histogram in either its native or its classic form, so a portable query selects both:
-/// `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the classic series only if the query does not
-/// select the histogram itself.
+/// Prometheus stores a histogram in either its native or its classic form, so a portable query
+/// selects both: `rate(x[1m]) or rate(x_bucket[1m])`. A source that has both forms returns the
+/// classic series only if the query does not select the histogram itself.
 pub fn selects(name: &str) -> bool {
     read(|scope| scope.names.iter().flat_map(|names| &**names).any(|one| **one == *name))
 }
 
-/// Returns `true` if the selector is read by `rate`, `increase` or `irate`. A source that knows when a counter started can then
-/// add a sample of zero before its first one.
+/// Returns `true` if the selector is read by `rate`, `increase` or `irate`. A source that knows
+/// when a counter started can then add a sample of zero before its first one.
 pub fn counts_from_zero() -> bool {
     read(|scope| scope.from_zero)
 }
 
-/// Returns `true` if a source that is still loading should return what it has instead of waiting. The result is then marked as
-/// incomplete; see [`Request::without_waiting`].
+/// Returns `true` if a source that is still loading should return what it has instead of waiting.
+/// The result is then marked as incomplete; see [`Request::without_waiting`].
 pub fn skips_waiting() -> bool {
     request().is_some_and(|request| request.skips_waiting())
 }

@@ -1,9 +1,9 @@
-//! Durations as Prometheus writes them: `5m`, `1h30m`, `1d12h`.
+//! Durations in Prometheus syntax: `5m`, `1h30m`, `1d12h`.
 
 use std::num::IntErrorKind;
 use std::time::Duration;
 
-/// Units from the longest to the shortest, each at most once and in this order, with their milliseconds.
+/// The units and their lengths in milliseconds. A duration uses each at most once, in this order.
 const UNITS: [(&str, u64); 7] = [
     ("y", 365 * 86_400_000),
     ("w", 7 * 86_400_000),
@@ -14,15 +14,15 @@ const UNITS: [(&str, u64); 7] = [
     ("ms", 1),
 ];
 /// The longest duration in Go, in milliseconds.
-const LONGEST: u64 = i64::MAX as u64 / 1_000_000;
+const MAX_MS: u64 = i64::MAX as u64 / 1_000_000;
 
-/// Reads a duration.
+/// Parses a duration.
 pub fn parse(text: &str) -> Result<Duration, String> {
     match text {
         "" => Err("the duration is empty: use a value such as 30s, 5m or 1h30m".to_owned()),
         "0" => Ok(Duration::ZERO),
         _ => match milliseconds(text) {
-            Some(millis) if millis > LONGEST => {
+            Some(millis) if millis > MAX_MS => {
                 Err(format!("{text:?} is too long: the maximum is 292 years"))
             }
             Some(millis) => Ok(Duration::from_millis(millis)),
@@ -31,7 +31,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Numbers with units, in milliseconds. `None` if it is something else.
+/// Parses a sequence of numbers with units into milliseconds. Returns `None` for any other text.
 pub(crate) fn milliseconds(text: &str) -> Option<u64> {
     let (mut rest, mut units, mut total) = (text, &UNITS[..], 0u64);
     while !rest.is_empty() {
@@ -39,7 +39,7 @@ pub(crate) fn milliseconds(text: &str) -> Option<u64> {
         let after = &rest[digits..];
         let letters = after.bytes().take_while(u8::is_ascii_lowercase).count();
         let unit = units.iter().position(|(unit, _)| *unit == &after[..letters])?;
-        // Only too many digits are no number: those are too long.
+        // Saturate on overflow, so that the error is "too long" rather than a syntax error.
         let number = rest[..digits].parse::<u64>().or_else(|error| match error.kind() {
             IntErrorKind::PosOverflow => Ok(u64::MAX),
             _ => Err(()),
@@ -51,7 +51,8 @@ pub(crate) fn milliseconds(text: &str) -> Option<u64> {
     Some(total)
 }
 
-/// As Prometheus writes a duration in an expression: in years or weeks only if nothing is left.
+/// Formats a duration as Prometheus does in an expression: in years or weeks only if they divide it
+/// exactly.
 pub(crate) fn canonical(millis: u64) -> String {
     let exact = UNITS[..2].iter().find(|(_, length)| millis > 0 && millis.is_multiple_of(*length));
     match exact {
@@ -60,7 +61,7 @@ pub(crate) fn canonical(millis: u64) -> String {
     }
 }
 
-/// In days and shorter units. (Years and weeks are units too, but nobody reads `4w2d` more easily than `30d`.)
+/// Formats a duration in days and shorter units, because `30d` is easier to read than `4w2d`.
 fn in_units(mut millis: u64) -> String {
     let mut text = String::new();
     for (unit, length) in &UNITS[2..] {
@@ -75,7 +76,7 @@ fn in_units(mut millis: u64) -> String {
 /// Formats a duration in the syntax of [`parse`] and PromQL, using units from days down to
 /// milliseconds.
 pub fn format(duration: Duration) -> Result<String, String> {
-    let total = u64::try_from(duration.as_millis()).ok().filter(|total| *total <= LONGEST);
+    let total = u64::try_from(duration.as_millis()).ok().filter(|total| *total <= MAX_MS);
     let Some(total) = total else {
         return Err(format!("{duration:?} is too long: the maximum is 292 years"));
     };

@@ -1,4 +1,4 @@
-//! [`QueryError`]: why a query has no answer.
+//! [`QueryError`]: the ways in which a query can fail.
 
 use std::fmt;
 

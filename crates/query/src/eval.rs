@@ -1,4 +1,4 @@
-//! Walks a query: each expression is evaluated once, for all steps.
+//! The evaluator. Each expression is evaluated once, for all steps together.
 
 use super::aggregate;
 use super::binary;
@@ -6,48 +6,51 @@ use super::context::Context;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::functions;
-use super::notes::Notebook;
+use super::notes::Annotations;
 use super::parse::position;
 use super::plan::{At, Needs, Node, Shift, Subquery};
 use super::request::Request;
 use super::settings::Settings;
 use super::source::Source;
-use super::value::{Line, Point, Points, Sample, Steps, Value, assemble};
+use super::value::{Point, Points, Sample, StepSeries, Steps, Value, merge_duplicates};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_limits::MAX_QUERY_SUBSTEPS;
 
-/// Units of work between two looks at the clock.
-const WORK_PER_LOOK: u64 = 1 << 14;
+/// The units of work between two checks of the timeout.
+const WORK_PER_TIMEOUT_CHECK: u64 = 1 << 14;
 
 pub(crate) struct Evaluation<'a> {
     pub(crate) source: &'a dyn Source,
     pub(crate) settings: &'a Settings,
-    pub(crate) notes: &'a Notebook,
-    /// The query.
+    pub(crate) notes: &'a Annotations,
+    /// The query text, for the positions in annotations.
     text: &'a str,
-    /// The moments for which expressions are evaluated now; within a subquery its own.
+    /// The current evaluation times. A subquery temporarily replaces them with its own.
     pub(crate) steps: Steps,
-    /// What `@ start()` and `@ end()` are.
+    /// The times of `@ start()` and `@ end()`.
     pub(crate) start_ms: i64,
     pub(crate) end_ms: i64,
-    /// The step of the query; 0 if it is for one moment.
+    /// The step of the query, or 0 for an instant query.
     pub(crate) step_ms: i64,
     pub(crate) is_range: bool,
-    /// Of the selector that is evaluated; and whether a histogram was left out.
+    /// How much of its histograms the current selector must load.
     pub(crate) needs: Needs,
-    pub(crate) has_left_out: bool,
-    /// For each step, the only quantile that is needed of the histograms that the next range function returns.
+    /// Whether the current selector skipped a histogram series.
+    pub(crate) skipped_histograms: bool,
+    /// The quantile that `histogram_quantile` needs at each step. The next range function uses it
+    /// to shrink the histograms that it returns.
     pub(crate) quantiles: Option<Vec<f64>>,
-    /// What it takes is counted there.
+    /// Accounts for the memory and samples that the evaluation uses.
     pub(crate) request: Rc<Request>,
     deadline: Duration,
     work: u64,
 }
 
 impl<'a> Evaluation<'a> {
-    /// Starts the time limit. For a range, with the query's end, which need not be a step.
+    /// Starts an evaluation and its timeout. `end_ms` is the end of a range query, which need not
+    /// fall on a step.
     pub(crate) fn new(
         source: &'a dyn Source,
         context: &'a Context,
@@ -67,7 +70,7 @@ impl<'a> Evaluation<'a> {
             step_ms: end_ms.map_or(0, |_| steps.step_ms),
             is_range: end_ms.is_some(),
             needs: Needs::All,
-            has_left_out: false,
+            skipped_histograms: false,
             quantiles: None,
             request: request.clone(),
             deadline: settings.deadline(),
@@ -75,8 +78,9 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Where something stands in the query, for those who read notes.
-    pub(crate) fn place(&self, at: Option<u32>) -> String {
+    /// Formats a byte offset as ` (line:column)`. The result is empty if annotations are not
+    /// collected.
+    pub(crate) fn position(&self, at: Option<u32>) -> String {
         match at.filter(|_| self.notes.is_open()) {
             Some(at) => {
                 let (line, column) = position(self.text, at as usize);
@@ -86,51 +90,52 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Warns of the answer.
-    pub(crate) fn warn(&self, at: Option<u32>, what: impl FnOnce() -> String) {
-        self.notes.warn(|| format!("PromQL warning: {}{}", what(), self.place(at)));
+    /// Adds a warning annotation.
+    pub(crate) fn warn(&self, at: Option<u32>, message: impl FnOnce() -> String) {
+        self.notes.warn(|| format!("PromQL warning: {}{}", message(), self.position(at)));
     }
 
-    /// Explains the answer.
-    pub(crate) fn inform(&self, at: Option<u32>, what: impl FnOnce() -> String) {
-        self.notes.inform(|| format!("PromQL info: {}{}", what(), self.place(at)));
+    /// Adds an info annotation.
+    pub(crate) fn inform(&self, at: Option<u32>, message: impl FnOnce() -> String) {
+        self.notes.inform(|| format!("PromQL info: {}{}", message(), self.position(at)));
     }
 
     pub(crate) fn read(&mut self, samples: usize) -> Result<()> {
         self.request.read(samples)?;
-        self.worked(samples)
+        self.count_work(samples)
     }
 
-    /// Adds a line to those that an expression results in, unless it is empty.
-    pub(crate) fn keep(&self, lines: &mut Vec<Line>, line: Line) -> Result<()> {
-        if !line.points.is_empty() {
-            self.request.take(line.bytes())?;
-            lines.push(line);
+    /// Appends a series to a result and counts its memory, unless it has no points.
+    pub(crate) fn keep(&self, vector: &mut Vec<StepSeries>, series: StepSeries) -> Result<()> {
+        if !series.points.is_empty() {
+            self.request.take(series.bytes())?;
+            vector.push(series);
         }
         Ok(())
     }
 
-    /// Adds a point to a line. What its value takes must have been counted, if it is new.
+    /// Appends a point to a series. The caller must already have counted the memory of a new
+    /// histogram.
     pub(crate) fn push(&self, points: &mut Points, step: usize, value: Sample) -> Result<()> {
-        let had = points.capacity();
+        let old_capacity = points.capacity();
         points.push(Point { step: step as u32, value });
-        match points.capacity() - had {
+        match points.capacity() - old_capacity {
             0 => Ok(()),
             more => self.request.take(more * size_of::<Point>()),
         }
     }
 
-    /// A list for each step.
+    /// Allocates an empty list for each step.
     pub(crate) fn by_step<T: Clone>(&self) -> Result<Vec<Vec<T>>> {
         self.request.take(self.steps.count * size_of::<Vec<T>>())?;
         Ok(vec![Vec::new(); self.steps.count])
     }
 
-    /// Counts work, and checks the time limit every [`WORK_PER_LOOK`] units.
-    pub(crate) fn worked(&mut self, units: usize) -> Result<()> {
+    /// Counts work, and checks the timeout every [`WORK_PER_TIMEOUT_CHECK`] units.
+    pub(crate) fn count_work(&mut self, units: usize) -> Result<()> {
         let before = self.work;
         self.work += units as u64 + 1;
-        if before / WORK_PER_LOOK == self.work / WORK_PER_LOOK {
+        if before / WORK_PER_TIMEOUT_CHECK == self.work / WORK_PER_TIMEOUT_CHECK {
             return Ok(());
         }
         self.check_time()
@@ -140,16 +145,17 @@ impl<'a> Evaluation<'a> {
         self.request.check_until(self.deadline, self.settings.time_limit)
     }
 
-    /// Refuses results that are too large. Of what was taken since there were `before` bytes only the result is left.
-    fn bounded(&mut self, before: usize, value: Value) -> Result<Value> {
+    /// Fails if `value` has too many points. Releases the memory counted since the total was
+    /// `before`, except for that of `value`.
+    fn account_for(&mut self, before: usize, value: Value) -> Result<Value> {
         let (points, bytes) = match &value {
             Value::Scalar(values) => (values.len(), values.capacity() * size_of::<f64>()),
-            Value::Vector(lines) => lines.iter().fold((0, 0), |(points, bytes), line| {
-                (points + line.points.len(), bytes + line.bytes())
+            Value::Vector(vector) => vector.iter().fold((0, 0), |(points, bytes), series| {
+                (points + series.points.len(), bytes + series.bytes())
             }),
         };
         self.request.settle(before, bytes)?;
-        self.worked(points)?;
+        self.count_work(points)?;
         if points as u64 > self.settings.max_points {
             return Err(too_many_points(self.settings.max_points));
         }
@@ -171,27 +177,32 @@ impl<'a> Evaluation<'a> {
                 return Err(QueryError::invalid(format!("a {found} cannot be evaluated here")));
             }
         };
-        self.bounded(before, value)
+        self.account_for(before, value)
     }
 
-    /// The value of an expression that is an instant vector.
-    pub(crate) fn vector(&mut self, node: &Node) -> Result<Vec<Line>> {
+    /// Evaluates an instant vector expression.
+    pub(crate) fn vector(&mut self, node: &Node) -> Result<Vec<StepSeries>> {
         match self.eval(node)? {
-            Value::Vector(lines) => Ok(lines),
+            Value::Vector(vector) => Ok(vector),
             Value::Scalar(_) => Err(QueryError::invalid("expected an instant vector, got scalar")),
         }
     }
 
-    /// The value of an instant vector of whose histograms so much is needed, and whether some were left out.
-    pub(crate) fn needed(&mut self, node: &Node, needs: Needs) -> Result<(Vec<Line>, bool)> {
+    /// Evaluates an instant vector, loading only as much of its histograms as `needs` requires.
+    /// Also returns whether any histogram was skipped.
+    pub(crate) fn vector_with(
+        &mut self,
+        node: &Node,
+        needs: Needs,
+    ) -> Result<(Vec<StepSeries>, bool)> {
         let is_selector = matches!(node.bare(), Node::Selector(_));
         self.needs = if is_selector { needs } else { Needs::All };
-        let lines = self.vector(node);
+        let vector = self.vector(node);
         self.needs = Needs::All;
-        Ok((lines?, std::mem::take(&mut self.has_left_out)))
+        Ok((vector?, std::mem::take(&mut self.skipped_histograms)))
     }
 
-    /// The value of an expression that is a scalar.
+    /// Evaluates a scalar expression.
     pub(crate) fn scalar(&mut self, node: &Node) -> Result<Vec<f64>> {
         match self.eval(node)? {
             Value::Scalar(values) => Ok(values),
@@ -202,13 +213,15 @@ impl<'a> Evaluation<'a> {
     fn negate(&mut self, inner: &Node) -> Result<Value> {
         Ok(match self.eval(inner)? {
             Value::Scalar(mut values) => {
-                values.iter_mut().for_each(|value| *value = -*value);
+                for value in values.iter_mut() {
+                    *value = -*value;
+                }
                 Value::Scalar(values)
             }
-            Value::Vector(mut lines) => {
-                for line in &mut lines {
-                    line.labels.drop_name();
-                    for point in &mut line.points {
+            Value::Vector(mut vector) => {
+                for series in &mut vector {
+                    series.labels.drop_name();
+                    for point in &mut series.points {
                         match &mut point.value {
                             Sample::Float(value) => *value = -*value,
                             Sample::Histogram(histogram) => {
@@ -220,13 +233,13 @@ impl<'a> Evaluation<'a> {
                         }
                     }
                 }
-                Value::Vector(assemble(lines)?)
+                Value::Vector(merge_duplicates(vector)?)
             }
         })
     }
 
-    /// The time that `@` says, if the expression has one.
-    pub(crate) fn fixed(&self, shift: &Shift) -> Option<i64> {
+    /// Returns the time of the `@` modifier, if there is one.
+    pub(crate) fn fixed_time(&self, shift: &Shift) -> Option<i64> {
         shift.at.map(|at| match at {
             At::Start => self.start_ms,
             At::End => self.end_ms,
@@ -234,16 +247,18 @@ impl<'a> Evaluation<'a> {
         })
     }
 
-    /// Evaluates a subquery's inner expression at the steps that windows ending from `first_ms` to `last_ms` need.
+    /// Evaluates the inner expression of a subquery, for windows that end between `first_ms` and
+    /// `last_ms`.
     pub(crate) fn subquery(
         &mut self,
         subquery: &Subquery,
         first_ms: i64,
         last_ms: i64,
-    ) -> Result<(Steps, Vec<Line>)> {
+    ) -> Result<(Steps, Vec<StepSeries>)> {
         let step_ms = subquery.step_ms.unwrap_or(self.settings.default_step_ms()).max(1);
         let from = first_ms.saturating_sub(subquery.range_ms);
-        // The first multiple of the step that is in the first window.
+        // Steps are aligned to multiples of the step length. Start at the first one inside the
+        // window.
         let start_ms = from.div_euclid(step_ms).saturating_mul(step_ms);
         let start_ms = if start_ms < from { start_ms.saturating_add(step_ms) } else { start_ms };
         let count = match last_ms.checked_sub(start_ms) {
@@ -263,13 +278,13 @@ impl<'a> Evaluation<'a> {
             return Ok((steps, Vec::new()));
         }
         let outer = std::mem::replace(&mut self.steps, steps);
-        let Value::Vector(lines) = self.eval(&subquery.inner)? else {
+        let Value::Vector(vector) = self.eval(&subquery.inner)? else {
             let reason = "a subquery requires an instant vector; convert the scalar with vector()";
             return Err(QueryError::invalid(reason));
         };
         self.steps = outer;
         self.check_time()?;
-        Ok((steps, lines))
+        Ok((steps, vector))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Expressions as Prometheus's API shows them: on one line, modifiers before operands.
+//! Formats expressions as the Prometheus API does.
 
 use super::matcher::Matcher;
 use super::plan::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, Shift};
@@ -11,19 +11,19 @@ impl Display for Node {
             Node::Number(number) => f.write_str(&number_text(*number)),
             Node::Text(text) => f.write_str(&quoted(text)),
             Node::Selector(selector) => {
-                write!(f, "{selector}{}{}", selector.shift, ends(selector))
+                write!(f, "{selector}{}{}", selector.shift, ends_modifier(selector))
             }
             Node::Matrix(selector, range_ms) => {
-                let range = written(*range_ms);
-                write!(f, "{selector}[{range}]{}{}", selector.shift, ends(selector))
+                let range = format_duration(*range_ms);
+                write!(f, "{selector}[{range}]{}{}", selector.shift, ends_modifier(selector))
             }
             Node::Subquery(subquery) => {
-                let step = subquery.step_ms.map(written).unwrap_or_default();
+                let step = subquery.step_ms.map(format_duration).unwrap_or_default();
                 write!(
                     f,
                     "{}[{}:{step}]{}",
                     subquery.inner,
-                    written(subquery.range_ms),
+                    format_duration(subquery.range_ms),
                     subquery.shift
                 )
             }
@@ -59,7 +59,7 @@ impl Display for Selector {
     }
 }
 
-fn ends(selector: &Selector) -> String {
+fn ends_modifier(selector: &Selector) -> String {
     match selector.ends.name() {
         "" => String::new(),
         name => format!(" {name}"),
@@ -76,8 +76,8 @@ impl Display for Shift {
         }
         match self.offset_ms {
             0 => Ok(()),
-            offset if offset < 0 => write!(f, " offset -{}", written(-offset)),
-            offset => write!(f, " offset {}", written(offset)),
+            offset if offset < 0 => write!(f, " offset -{}", format_duration(-offset)),
+            offset => write!(f, " offset {}", format_duration(offset)),
         }
     }
 }
@@ -89,7 +89,7 @@ impl Display for Binary {
 }
 
 impl Binary {
-    /// The operator, with its modifiers.
+    /// Formats the operator with its modifiers.
     fn operator(&self) -> String {
         let mut text = self.op.name().to_owned();
         text += if self.return_bool { " bool" } else { "" };
@@ -124,7 +124,7 @@ impl Display for Aggregate {
 }
 
 impl Aggregate {
-    /// What stands before the parentheses.
+    /// Formats the operator and its grouping clause, which precede the arguments.
     fn head(&self) -> String {
         let name = self.op.name();
         match &self.grouping {
@@ -135,8 +135,8 @@ impl Aggregate {
     }
 }
 
-/// Longer expressions are written on several lines.
-const LINE: usize = 100;
+/// Expressions longer than this many characters are split over several lines.
+const MAX_LINE_WIDTH: usize = 100;
 
 impl Node {
     /// Formats the expression as the Prometheus API does, splitting long expressions over several
@@ -147,32 +147,34 @@ impl Node {
 
     fn pretty_at(&self, level: usize) -> String {
         let (text, indent) = (self.to_string(), "  ".repeat(level));
-        if text.chars().count() <= LINE {
+        if text.chars().count() <= MAX_LINE_WIDTH {
             return indent + &text;
         }
-        let within = |head: &str, parts: &mut dyn Iterator<Item = &Node>| {
+        let indented_call = |head: &str, parts: &mut dyn Iterator<Item = &Node>| {
             let parts: Vec<_> = parts.map(|part| part.pretty_at(level + 1)).collect();
             format!("{indent}{head}(\n{}\n{indent})", parts.join(",\n"))
         };
         match self {
-            Node::Paren(inner) => within("", &mut std::iter::once(&**inner)),
+            Node::Paren(inner) => indented_call("", &mut std::iter::once(&**inner)),
             Node::Negate(inner) => format!("{indent}-{}", inner.pretty_at(level).trim_start()),
-            Node::Call(name, _, parts) => within(name, &mut parts.iter()),
-            Node::Aggregate(one) => within(&one.head(), &mut one.param.iter().chain([&one.inner])),
-            Node::Binary(one) => {
-                let [lhs, rhs] = [&one.lhs, &one.rhs].map(|side| side.pretty_at(level + 1));
-                format!("{lhs}\n{indent}{}\n{rhs}", one.operator())
+            Node::Call(name, _, parts) => indented_call(name, &mut parts.iter()),
+            Node::Aggregate(expr) => {
+                indented_call(&expr.head(), &mut expr.param.iter().chain([&expr.inner]))
             }
-            Node::Subquery(one) => {
-                let inner = one.inner.to_string().len();
-                one.inner.pretty_at(level) + text.get(inner..).unwrap_or_default()
+            Node::Binary(expr) => {
+                let [lhs, rhs] = [&expr.lhs, &expr.rhs].map(|side| side.pretty_at(level + 1));
+                format!("{lhs}\n{indent}{}\n{rhs}", expr.operator())
+            }
+            Node::Subquery(expr) => {
+                let inner = expr.inner.to_string().len();
+                expr.inner.pretty_at(level) + text.get(inner..).unwrap_or_default()
             }
             _ => indent + &text,
         }
     }
 }
 
-fn written(millis: i64) -> String {
+fn format_duration(millis: i64) -> String {
     duration::canonical(millis.unsigned_abs())
 }
 

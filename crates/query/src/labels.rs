@@ -1,7 +1,8 @@
 //! The labels of a series.
 //!
-//! Queries group and match thousands of label sets at every evaluation. To make that cheap, label sets share their labels, and each
-//! label stores its hash. The hash of a set is the sum of those hashes, so the hash of a subset needs neither the strings nor a copy.
+//! Queries group and match thousands of label sets at every evaluation. To make that cheap, label
+//! sets share their labels, and each label stores its hash. The hash of a set is the sum of those
+//! hashes, so the hash of a subset needs neither the strings nor a copy.
 
 use foldhash::quality::RandomState;
 use std::cmp::Ordering;
@@ -11,16 +12,17 @@ use std::sync::{Arc, LazyLock};
 
 /// The name of the label that holds the metric name.
 pub const METRIC_NAME: &str = "__name__";
-/// The label that has the upper bound of a classic histogram's bucket.
+/// The label that holds the upper bound of a classic histogram's bucket.
 pub(crate) const BUCKET_BOUND: &str = "le";
 
-/// Whether a label is about the metric rather than one of its series: its name, type or unit. Most operations take these away.
-pub(crate) fn is_of_metric(name: &str) -> bool {
+/// Returns `true` for the labels that hold a metric's name, type and unit. Most operations drop
+/// them.
+pub(crate) fn is_metadata(name: &str) -> bool {
     matches!(name, METRIC_NAME | "__type__" | "__unit__")
 }
 
 /// The size of an `Arc` allocation, apart from its content.
-const SHARED: usize = 32;
+const ARC_OVERHEAD: usize = 32;
 
 /// A label name and value.
 pub type Label = (Arc<str>, Arc<str>);
@@ -34,8 +36,8 @@ struct Pair {
     name: Arc<str>,
     value: Arc<str>,
     hash: u64,
-    /// See [`is_of_metric`].
-    is_of_metric: bool,
+    /// See [`is_metadata`].
+    is_metadata: bool,
 }
 
 impl SharedLabel {
@@ -43,8 +45,8 @@ impl SharedLabel {
     pub fn new(name: Arc<str>, value: Arc<str>) -> SharedLabel {
         static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::default);
         let hash = HASHER.hash_one((&name, &value));
-        let is_of_metric = is_of_metric(&name);
-        SharedLabel(Arc::new(Pair { name, value, hash, is_of_metric }))
+        let is_metadata = is_metadata(&name);
+        SharedLabel(Arc::new(Pair { name, value, hash, is_metadata }))
     }
 
     /// Returns the label's name.
@@ -62,7 +64,8 @@ impl SharedLabel {
         Arc::strong_count(&self.0) > 1
     }
 
-    /// Collects labels into a set. If a name is repeated, the last label wins. Labels with an empty value are omitted.
+    /// Collects labels into a set. If a name is repeated, the last label wins. Labels with an empty
+    /// value are omitted.
     pub fn into_set(mut labels: Vec<SharedLabel>) -> Labels {
         labels.sort_by(|a, b| a.name().cmp(b.name()));
         // The sort is stable, so the last label of a name comes last.
@@ -82,25 +85,23 @@ impl SharedLabel {
         SharedLabel::into_set([labels.pairs(), added].concat())
     }
 
-    fn is(&self, other: &SharedLabel) -> bool {
+    fn ptr_eq(&self, other: &SharedLabel) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
     fn equals(&self, other: &SharedLabel) -> bool {
-        self.is(other) || self.0.hash == other.0.hash && self.compare(other).is_eq()
+        self.ptr_eq(other) || self.0.hash == other.0.hash && self.compare(other).is_eq()
     }
 
     fn compare(&self, other: &SharedLabel) -> Ordering {
-        let text = |a: &Arc<str>, b: &Arc<str>| match Arc::ptr_eq(a, b) {
-            true => Ordering::Equal,
-            false => a.cmp(b),
-        };
+        let text =
+            |a: &Arc<str>, b: &Arc<str>| if Arc::ptr_eq(a, b) { Ordering::Equal } else { a.cmp(b) };
         text(&self.0.name, &other.0.name).then_with(|| text(&self.0.value, &other.0.value))
     }
 }
 
-/// The hash of `labels` and the length of their strings.
-fn summary<'a>(labels: impl IntoIterator<Item = &'a SharedLabel>) -> (u64, u32) {
+/// Returns the combined hash of `labels` and the total length of their strings.
+fn hash_and_length<'a>(labels: impl IntoIterator<Item = &'a SharedLabel>) -> (u64, u32) {
     let (hash, bytes) = labels.into_iter().fold((0u64, 0), |(hash, bytes), label| {
         (hash.wrapping_add(label.0.hash), bytes + label.name().len() + label.value().len())
     });
@@ -121,28 +122,29 @@ fn summary<'a>(labels: impl IntoIterator<Item = &'a SharedLabel>) -> (u64, u32) 
 #[derive(Clone)]
 pub struct Labels {
     pairs: Arc<[SharedLabel]>,
-    /// The number of labels at the start of `pairs` that are not part of the set. The metric name usually comes first, so
-    /// dropping it needs no copy.
+    /// The number of labels at the start of `pairs` that are not part of the set. The metric name
+    /// usually comes first, so dropping it needs no copy.
     skipped: u16,
-    naming: Naming,
+    metadata: MetadataPosition,
     text_bytes: u32,
     hash: u64,
 }
 
-/// Which labels of a set [describe the metric](is_of_metric). Most operations drop them, and this spares them the search.
+/// Where the [metadata labels](is_metadata) are in a set. Most operations drop them, and this saves
+/// a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Naming {
+enum MetadataPosition {
     None,
     OnlyFirst,
     Other,
 }
 
-impl Naming {
-    fn of(pairs: &[SharedLabel]) -> Naming {
-        match pairs.iter().rposition(|label| label.0.is_of_metric) {
-            None => Naming::None,
-            Some(0) => Naming::OnlyFirst,
-            Some(_) => Naming::Other,
+impl MetadataPosition {
+    fn of(pairs: &[SharedLabel]) -> MetadataPosition {
+        match pairs.iter().rposition(|label| label.0.is_metadata) {
+            None => MetadataPosition::None,
+            Some(0) => MetadataPosition::OnlyFirst,
+            Some(_) => MetadataPosition::Other,
         }
     }
 }
@@ -172,7 +174,7 @@ impl Ord for Labels {
         if std::ptr::eq(self.pairs(), other.pairs()) {
             return Ordering::Equal;
         }
-        let pairs = self.pairs().iter().zip(other.pairs()).filter(|(a, b)| !a.is(b));
+        let pairs = self.pairs().iter().zip(other.pairs()).filter(|(a, b)| !a.ptr_eq(b));
         let first = pairs.map(|(a, b)| a.compare(b)).find(|order| order.is_ne());
         first.unwrap_or_else(|| self.len().cmp(&other.len()))
     }
@@ -204,8 +206,8 @@ impl Labels {
     }
 
     fn of_sorted(pairs: Arc<[SharedLabel]>) -> Self {
-        let (hash, text_bytes) = summary(&*pairs);
-        Labels { naming: Naming::of(&pairs), pairs, skipped: 0, text_bytes, hash }
+        let (hash, text_bytes) = hash_and_length(&*pairs);
+        Labels { metadata: MetadataPosition::of(&pairs), pairs, skipped: 0, text_bytes, hash }
     }
 
     fn pairs(&self) -> &[SharedLabel] {
@@ -241,23 +243,25 @@ impl Labels {
 
     /// Estimates the memory that the labels would use if they shared nothing with other sets.
     pub fn bytes(&self) -> usize {
-        SHARED + self.len() * (size_of::<Label>() + 2 * SHARED) + self.text_bytes as usize
+        ARC_OVERHEAD
+            + self.len() * (size_of::<Label>() + 2 * ARC_OVERHEAD)
+            + self.text_bytes as usize
     }
 
-    /// The labels whose names `keep` accepts.
+    /// Returns the labels whose names `keep` accepts.
     pub(crate) fn filtered(&self, keep: impl Fn(&str) -> bool) -> Self {
         let pairs = self.pairs();
         let first = pairs.iter().take_while(|label| !keep(label.name())).count();
-        let (gone, rest) = pairs.split_at(first);
+        let (dropped, rest) = pairs.split_at(first);
         let kept = rest.iter().filter(|label| keep(label.name()));
         let count = kept.clone().count();
         match u16::try_from(self.skipped as usize + first) {
             Ok(skipped) if count == rest.len() => {
-                let (hash, bytes) = summary(gone);
+                let (hash, bytes) = hash_and_length(dropped);
                 Labels {
                     pairs: self.pairs.clone(),
                     skipped,
-                    naming: Naming::of(rest),
+                    metadata: MetadataPosition::of(rest),
                     text_bytes: self.text_bytes.saturating_sub(bytes),
                     hash: self.hash.wrapping_sub(hash),
                 }
@@ -269,12 +273,12 @@ impl Labels {
         }
     }
 
-    /// The hash that [`Labels::filtered`] would have.
+    /// Returns the hash that the result of [`Labels::filtered`] would have.
     pub(crate) fn filtered_hash(&self, keep: impl Fn(&str) -> bool) -> u64 {
-        summary(self.pairs().iter().filter(|label| keep(label.name()))).0
+        hash_and_length(self.pairs().iter().filter(|label| keep(label.name()))).0
     }
 
-    /// Whether both sets have the same labels among those whose names `keep` accepts.
+    /// Returns `true` if both sets have the same labels among those whose names `keep` accepts.
     pub(crate) fn agrees_with(&self, other: &Labels, keep: impl Fn(&str) -> bool) -> bool {
         let (mut mine, mut others) = (self.pairs(), other.pairs());
         loop {
@@ -296,23 +300,26 @@ impl Labels {
 
     /// Like [`Labels::without_name`], but in place.
     pub(crate) fn drop_name(&mut self) {
-        match (self.naming, self.skipped.checked_add(1)) {
-            (Naming::None, _) => {}
-            (Naming::OnlyFirst, Some(skipped)) => {
-                let (hash, bytes) = summary(&self.pairs()[..1]);
+        match (self.metadata, self.skipped.checked_add(1)) {
+            (MetadataPosition::None, _) => {}
+            (MetadataPosition::OnlyFirst, Some(skipped)) => {
+                let (hash, bytes) = hash_and_length(&self.pairs()[..1]);
                 self.hash = self.hash.wrapping_sub(hash);
                 self.text_bytes = self.text_bytes.saturating_sub(bytes);
-                (self.skipped, self.naming) = (skipped, Naming::None);
+                (self.skipped, self.metadata) = (skipped, MetadataPosition::None);
             }
-            _ => *self = self.filtered(|name| !is_of_metric(name)),
+            _ => *self = self.filtered(|name| !is_metadata(name)),
         }
     }
 
-    /// Whether both sets certainly lose the same labels with their name, and therefore keep their order and stay distinct.
+    /// Returns `true` if dropping the name is known to remove the same labels from both sets, which
+    /// then keep their order and stay distinct.
     pub(crate) fn is_named_like(&self, other: &Labels) -> bool {
-        match (self.naming, other.naming) {
-            (Naming::None, Naming::None) => true,
-            (Naming::OnlyFirst, Naming::OnlyFirst) => self.pairs()[0].equals(&other.pairs()[0]),
+        match (self.metadata, other.metadata) {
+            (MetadataPosition::None, MetadataPosition::None) => true,
+            (MetadataPosition::OnlyFirst, MetadataPosition::OnlyFirst) => {
+                self.pairs()[0].equals(&other.pairs()[0])
+            }
             _ => false,
         }
     }
@@ -379,7 +386,7 @@ mod tests {
             prop_assert!(subset.iter().eq(direct(a).iter()));
             prop_assert_eq!(&subset, &direct(a));
             prop_assert_eq!(subset.bytes(), direct(a).bytes());
-            let unnamed = Labels::new(subset.iter().filter(|(name, _)| !is_of_metric(name)));
+            let unnamed = Labels::new(subset.iter().filter(|(name, _)| !is_metadata(name)));
             prop_assert_eq!(&subset.without_name(), &unnamed);
             prop_assert_eq!(subset.without_name().bytes(), unnamed.bytes());
             if subset.is_named_like(&labels(b)) {

@@ -1,4 +1,4 @@
-//! [`Language`]: what queries can say, and whose answers they get.
+//! [`Language`]: the PromQL dialect.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -22,7 +22,7 @@ pub struct Language {
     pub experimental: bool,
 }
 
-// Relaxed, both: each says something by itself, and nothing is published with it.
+// Both flags use relaxed ordering, because they are independent and publish no other data.
 static PROMETHEUS_2: AtomicBool = AtomicBool::new(false);
 static EXPERIMENTAL: AtomicBool = AtomicBool::new(false);
 

@@ -5,7 +5,8 @@
 //!
 //! - [`current`], [`Request`] and [`SharedLabel`] are for sources and for the HTTP API.
 //! - [`syntax`] is for code that analyses queries.
-//! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus does.
+//! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus
+//!   does.
 //! - [`spelling`] suggests corrections for unknown names.
 
 #![warn(missing_docs)]
@@ -20,6 +21,7 @@ mod distribution;
 pub mod duration;
 mod error;
 mod eval;
+mod explain;
 mod format;
 mod functions;
 mod labels;
@@ -40,7 +42,6 @@ pub mod spelling;
 pub mod statistics;
 pub mod syntax;
 mod value;
-mod why;
 
 pub use answer::{Answer, InstantSample, Query, SampleRange};
 pub use context::Context;

@@ -19,7 +19,7 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
                 let mut code = |first: &str, digits: usize, radix: u32| {
                     let digits = chars.by_ref().take(digits).map(|(_, c)| c);
                     let digits: String = first.chars().chain(digits).collect();
-                    // `from_str_radix` takes a sign.
+                    // `from_str_radix` accepts a leading sign, but Go does not.
                     let code = u32::from_str_radix(&digits, radix).ok();
                     let code = code.filter(|_| !digits.starts_with('+'));
                     code.ok_or_else(|| format!("invalid escape \\{escaped}{digits}"))
@@ -33,7 +33,7 @@ pub fn quoted(rest: &str) -> Result<(String, usize), String> {
                     'f' => out.push(12),
                     'r' => out.push(b'\r'),
                     '\\' => out.push(b'\\'),
-                    // A byte of a character's UTF-8.
+                    // These escapes are single bytes, which may be part of a multi-byte character.
                     'x' => out.push(code("", 2, 16)? as u8),
                     '0'..='3' => out.push(code(&escaped.to_string(), 2, 8)? as u8),
                     'u' | 'U' => {

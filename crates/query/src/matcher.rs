@@ -7,7 +7,8 @@ use regex::{Regex, RegexBuilder};
 use std::fmt;
 use tachometer_limits::MAX_QUERY_REGEX_BYTES;
 
-/// Automata and caches that a regular expression has, each as large as its limit says.
+/// The number of automata and caches in a compiled regular expression. Each can reach the size
+/// limit.
 const REGEX_PARTS: usize = 4;
 
 /// The comparison operator of a label matcher.
@@ -118,41 +119,43 @@ impl fmt::Debug for Matcher {
     }
 }
 
-/// A regular expression that must match the whole text, and about how many bytes it takes.
+/// Compiles a regular expression that must match the whole text. Also returns its approximate size
+/// in bytes.
 pub(crate) fn anchored(pattern: &str) -> Result<(Regex, usize), QueryError> {
-    // The pattern by itself first: `a)(b` is invalid, but would be valid within the anchors' parentheses.
+    // Compile the bare pattern first: `a)(b` is invalid, but would be valid inside the parentheses.
     let whole =
-        |pattern: &str| compiled(pattern).and_then(|_| compiled(&format!("^(?s:{pattern})$")));
+        |pattern: &str| compile(pattern).and_then(|_| compile(&format!("^(?s:{pattern})$")));
     let regex = whole(pattern).or_else(|error| match error {
-        regex::Error::Syntax(_) => whole(&literal_braces(pattern)).map_err(|_| error),
+        regex::Error::Syntax(_) => whole(&escape_literal_braces(pattern)).map_err(|_| error),
         error => Err(error),
     });
-    let (regex, bytes) = regex.map_err(|error| refused(pattern, error))?;
+    let (regex, bytes) = regex.map_err(|error| regex_error(pattern, error))?;
     take(bytes)?;
     Ok((regex, bytes))
 }
 
-/// The pattern with a backslash before each brace that begins no repetition: in Go `a{b}` matches itself.
-fn literal_braces(pattern: &str) -> String {
+/// Escapes each brace that does not start a repetition, because in Go `a{b}` matches literally.
+fn escape_literal_braces(pattern: &str) -> String {
     let repeats = |rest: &str| {
         let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         let times = rest.split_once('}').map_or("", |(times, _)| times);
-        let (least, most) = times.split_once(',').unwrap_or((times, ""));
-        !least.is_empty() && digits(least) && digits(most)
+        let (min, max) = times.split_once(',').unwrap_or((times, ""));
+        !min.is_empty() && digits(min) && digits(max)
     };
     let (mut out, mut is_escaped) = (String::with_capacity(pattern.len() + 1), false);
-    for (at, letter) in pattern.char_indices() {
-        if letter == '{' && !is_escaped && !repeats(&pattern[at + 1..]) {
+    for (at, character) in pattern.char_indices() {
+        if character == '{' && !is_escaped && !repeats(&pattern[at + 1..]) {
             out.push('\\');
         }
-        is_escaped = letter == '\\' && !is_escaped;
-        out.push(letter);
+        is_escaped = character == '\\' && !is_escaped;
+        out.push(character);
     }
     out
 }
 
-/// A compiled expression and about how many bytes it takes. Nothing tells how many, so ever larger limits are tried.
-fn compiled(pattern: &str) -> Result<(Regex, usize), regex::Error> {
+/// Compiles a pattern and estimates its size in bytes. The `regex` crate does not report the size,
+/// so this tries increasing limits.
+fn compile(pattern: &str) -> Result<(Regex, usize), regex::Error> {
     let mut limit = MAX_QUERY_REGEX_BYTES >> 6;
     loop {
         let mut builder = RegexBuilder::new(pattern);
@@ -163,7 +166,7 @@ fn compiled(pattern: &str) -> Result<(Regex, usize), regex::Error> {
     }
 }
 
-fn refused(pattern: &str, error: regex::Error) -> QueryError {
+fn regex_error(pattern: &str, error: regex::Error) -> QueryError {
     match error {
         regex::Error::CompiledTooBig(_) => QueryError::TooMany {
             what: "bytes of a compiled regular expression",

@@ -4,8 +4,8 @@ use super::current::Scope;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-/// The maximum number of warnings, and of explanations.
-const MOST: usize = 10;
+/// The maximum number of warnings, and separately of info annotations.
+const MAX_ANNOTATIONS: usize = 10;
 
 /// Annotations on query results, without duplicates.
 ///
@@ -37,18 +37,18 @@ pub struct Notes {
 /// # Ok::<(), QueryError>(())
 /// ```
 pub fn noted<R>(read: impl FnOnce() -> R) -> (R, Notes) {
-    let notes = Notebook::open();
+    let notes = Annotations::open();
     let _entered = Scope { notes: notes.clone(), ..Scope::current() }.enter();
     (read(), notes.take())
 }
 
 /// Collects annotations. The default discards them. Clones share their annotations.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Notebook(Option<Rc<RefCell<Notes>>>);
+pub(crate) struct Annotations(Option<Rc<RefCell<Notes>>>);
 
-impl Notebook {
-    pub(crate) fn open() -> Notebook {
-        Notebook(Some(Rc::default()))
+impl Annotations {
+    pub(crate) fn open() -> Annotations {
+        Annotations(Some(Rc::default()))
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -67,14 +67,15 @@ impl Notebook {
         self.add(|notes| &mut notes.infos, text);
     }
 
-    fn add(&self, of: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
-        let Some(notes) = self.0.as_ref().filter(|notes| of(&mut notes.borrow_mut()).len() < MOST)
+    fn add(&self, list: fn(&mut Notes) -> &mut Vec<String>, text: impl FnOnce() -> String) {
+        let Some(notes) =
+            self.0.as_ref().filter(|notes| list(&mut notes.borrow_mut()).len() < MAX_ANNOTATIONS)
         else {
             return;
         };
         let (text, mut notes) = (text(), notes.borrow_mut());
-        if !of(&mut notes).contains(&text) {
-            of(&mut notes).push(text);
+        if !list(&mut notes).contains(&text) {
+            list(&mut notes).push(text);
         }
     }
 }

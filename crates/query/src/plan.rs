@@ -1,11 +1,11 @@
-//! The expression tree that is evaluated: types checked, names resolved, regular expressions compiled.
+//! The expression tree, with types checked, names resolved and regular expressions compiled.
 
 mod op;
 
 pub use op::Op;
 
 use super::functions::Function;
-use super::labels::{Labels, is_of_metric};
+use super::labels::{Labels, is_metadata};
 use super::matcher::Matcher;
 use std::sync::Arc;
 
@@ -30,11 +30,11 @@ pub enum Node {
     Binary(Box<Binary>),
     /// An aggregation, such as `sum(up)`.
     Aggregate(Box<Aggregate>),
-    /// A function by its name, and its arguments.
+    /// A function call: the name, the function and the arguments.
     Call(String, Function, Vec<Node>),
 }
 
-/// What an expression evaluates to.
+/// The type of an expression's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
     /// A number.
@@ -85,7 +85,7 @@ impl Node {
         }
     }
 
-    /// The expression without parentheses around it.
+    /// Returns the expression without any enclosing parentheses.
     pub fn bare(&self) -> &Node {
         let mut node = self;
         while let Node::Paren(inner) = node {
@@ -94,28 +94,31 @@ impl Node {
         node
     }
 
-    /// Whether it has an answer whatever the data are, but for what a query may take: no series is matched with others, and names are taken
-    /// off those of one metric alone. `false` if that is not easily told.
-    pub(crate) fn is_sure(&self) -> bool {
+    /// Returns `true` if evaluation cannot fail on any data, except by exceeding a limit.
+    ///
+    /// That holds if no vectors are matched and the name is only dropped from the series of a
+    /// single metric. The check is conservative.
+    pub(crate) fn is_infallible(&self) -> bool {
         match self.bare() {
             Node::Number(_) => true,
-            Node::Selector(one) | Node::Matrix(one, _) => {
-                one.others.is_empty() && one.matchers.iter().any(|one| one.metric().is_some())
+            Node::Selector(expr) | Node::Matrix(expr, _) => {
+                expr.others.is_empty()
+                    && expr.matchers.iter().any(|matcher| matcher.metric().is_some())
             }
-            Node::Aggregate(one) => one.param.is_none() && one.inner.is_sure(),
-            Node::Binary(one) => {
-                let sides = [&one.lhs, &one.rhs];
+            Node::Aggregate(expr) => expr.param.is_none() && expr.inner.is_infallible(),
+            Node::Binary(expr) => {
+                let sides = [&expr.lhs, &expr.rhs];
                 sides.iter().any(|side| side.returns() == Type::Scalar)
-                    && sides.iter().all(|side| side.is_sure())
+                    && sides.iter().all(|side| side.is_infallible())
             }
             Node::Call(_, _, args) => {
-                matches!(&args[..], [all @ Node::Matrix(..)] if all.is_sure())
+                matches!(&args[..], [all @ Node::Matrix(..)] if all.is_infallible())
             }
             _ => false,
         }
     }
 
-    /// Where it stands in the query, as far as something in it has a place.
+    /// Returns the byte offset of the expression in the query. Literals do not record one.
     pub(crate) fn at(&self) -> Option<u32> {
         match self {
             Node::Number(_) | Node::Text(_) => None,
@@ -128,7 +131,7 @@ impl Node {
         }
     }
 
-    /// Where `offset` and `@` of the expression are kept, if it can have them.
+    /// Returns the `offset` and `@` modifiers, if the expression can have them.
     pub(crate) fn shift_mut(&mut self) -> Option<&mut Shift> {
         match self {
             Node::Selector(selector) | Node::Matrix(selector, _) => Some(&mut selector.shift),
@@ -137,28 +140,30 @@ impl Node {
         }
     }
 
-    /// Whether `is_so` holds for a selector's matchers and how far back it looks, in milliseconds; `outer` is how far what
-    /// is around this expression does.
+    /// Returns `true` if `predicate` holds for any selector. It receives the matchers and how far
+    /// back they read, in milliseconds. `outer` is the distance added by enclosing subqueries.
     pub(crate) fn any_selector(
         &self,
         outer: i64,
-        is_so: &mut dyn FnMut(&[Matcher], i64) -> bool,
+        predicate: &mut dyn FnMut(&[Matcher], i64) -> bool,
     ) -> bool {
         let shifted = |shift: Shift| outer.saturating_add(shift.offset_ms);
-        let mut any = |inner: &Node| inner.any_selector(outer, is_so);
+        let mut any = |inner: &Node| inner.any_selector(outer, predicate);
         match self {
             Node::Number(_) | Node::Text(_) => false,
-            Node::Selector(one) => one.all().any(|matchers| is_so(matchers, shifted(one.shift))),
-            Node::Matrix(one, range) => {
-                let back = shifted(one.shift).saturating_add(*range);
-                one.all().any(|matchers| is_so(matchers, back))
+            Node::Selector(expr) => {
+                expr.all().any(|matchers| predicate(matchers, shifted(expr.shift)))
             }
-            Node::Subquery(one) => {
-                one.inner.any_selector(shifted(one.shift).saturating_add(one.range_ms), is_so)
+            Node::Matrix(expr, range) => {
+                let back = shifted(expr.shift).saturating_add(*range);
+                expr.all().any(|matchers| predicate(matchers, back))
             }
+            Node::Subquery(expr) => expr
+                .inner
+                .any_selector(shifted(expr.shift).saturating_add(expr.range_ms), predicate),
             Node::Paren(inner) | Node::Negate(inner) => any(inner),
             Node::Binary(binary) => any(&binary.lhs) || any(&binary.rhs),
-            Node::Aggregate(one) => any(&one.inner) || one.param.as_ref().is_some_and(any),
+            Node::Aggregate(expr) => any(&expr.inner) || expr.param.as_ref().is_some_and(any),
             Node::Call(_, _, args) => args.iter().any(any),
         }
     }
@@ -205,7 +210,7 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Lists of matchers: a series is selected that all matchers of one of them take.
+    /// Returns the alternative matcher lists. A series is selected if it satisfies any one of them.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<[Matcher]>> {
         std::iter::once(&self.matchers).chain(&self.others)
     }
@@ -225,7 +230,7 @@ pub enum Ends {
 }
 
 impl Ends {
-    /// As it is written.
+    /// Returns the modifier's keyword.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Ends::Samples => "",
@@ -235,7 +240,7 @@ impl Ends {
     }
 }
 
-/// `offset` and `@`.
+/// The `offset` and `@` modifiers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Shift {
     /// The offset into the past, in milliseconds.
@@ -245,7 +250,7 @@ pub struct Shift {
 }
 
 impl Shift {
-    /// Whether there is neither.
+    /// Returns `true` if neither modifier is set.
     pub(crate) fn is_none(&self) -> bool {
         self.offset_ms == 0 && self.at.is_none()
     }
@@ -279,11 +284,11 @@ pub struct Binary {
     pub lhs: Node,
     /// The right operand.
     pub rhs: Node,
-    /// A comparison gives 0 or 1 rather than filtering.
+    /// Whether a comparison returns 0 or 1 instead of filtering.
     pub return_bool: bool,
     /// How the series of two vectors are paired.
     pub matching: Matching,
-    /// The operator's first byte in the query.
+    /// The operator's byte offset in the query.
     pub at: u32,
 }
 
@@ -294,12 +299,12 @@ pub struct Matching {
     pub side: ManySide,
     /// Labels that results copy from the "one" side.
     pub include: Vec<String>,
-    /// What stands for a series that is on one side only: on the left, and on the right.
+    /// The values that replace a missing series on the left and on the right.
     pub fill: [Option<f64>; 2],
 }
 
 impl Matching {
-    /// Whether something stands for series that are missing.
+    /// Returns `true` if there is a fill value for either side.
     pub(crate) fn fills(&self) -> bool {
         self.fill != [None; 2]
     }
@@ -326,20 +331,21 @@ pub enum Grouping {
 }
 
 impl Grouping {
-    pub(crate) fn takes(&self, name: &str) -> bool {
+    pub(crate) fn includes(&self, name: &str) -> bool {
         match self {
             Grouping::Only(names) => names.iter().any(|n| n == name),
             Grouping::Without(names) => !names.iter().any(|n| n == name),
         }
     }
 
-    /// Whether a series' group has this label; the metric's name only if it is asked for.
+    /// Returns `true` if this label is part of the grouping key. The metric name must be listed
+    /// explicitly.
     pub(crate) fn keeps(&self, name: &str) -> bool {
-        self.takes(name) && !(matches!(self, Grouping::Without(_)) && is_of_metric(name))
+        self.includes(name) && !(matches!(self, Grouping::Without(_)) && is_metadata(name))
     }
 
-    /// The labels of a series' group.
-    pub(crate) fn of(&self, labels: &Labels) -> Labels {
+    /// Returns the grouping key of a series.
+    pub(crate) fn key(&self, labels: &Labels) -> Labels {
         labels.filtered(|name| self.keeps(name))
     }
 }
@@ -350,7 +356,7 @@ pub struct Aggregate {
     pub inner: Node,
     pub param: Option<Node>,
     pub grouping: Grouping,
-    /// Its first byte in the query.
+    /// The aggregation's byte offset in the query.
     pub at: u32,
 }
 
@@ -389,19 +395,19 @@ const AGGREGATE_OPS: [(&str, AggregateOp); 14] = [
     ("count_values", AggregateOp::CountValues),
 ];
 
-/// What whoever evaluates a selector needs to know of its histograms.
+/// How much of a selector's histograms the enclosing expression needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Needs {
     #[default]
     All,
-    /// When there are any: each is a number.
+    /// Only whether they exist. Each histogram is replaced by its count.
     Presence,
-    /// Nothing: they are left out.
-    Numbers,
+    /// Histograms are skipped.
+    FloatsOnly,
 }
 
 impl AggregateOp {
-    /// All names.
+    /// Returns the names of all aggregations.
     pub(crate) fn names() -> impl Iterator<Item = &'static str> {
         AGGREGATE_OPS.iter().map(|(name, _)| *name)
     }
@@ -410,12 +416,12 @@ impl AggregateOp {
         AGGREGATE_OPS.iter().find(|(known, _)| *known == name).map(|(_, op)| *op)
     }
 
-    /// As it is written.
+    /// Returns the aggregation's name in PromQL.
     pub fn name(self) -> &'static str {
         AGGREGATE_OPS.iter().find(|(_, op)| *op == self).map_or("", |(name, _)| name)
     }
 
-    /// What it needs to know of histograms.
+    /// Returns how much of its input histograms the aggregation needs.
     pub(crate) fn needs(self) -> Needs {
         match self {
             AggregateOp::Bottomk
@@ -424,13 +430,13 @@ impl AggregateOp {
             | AggregateOp::Quantile
             | AggregateOp::Stddev
             | AggregateOp::Stdvar
-            | AggregateOp::Topk => Needs::Numbers,
+            | AggregateOp::Topk => Needs::FloatsOnly,
             AggregateOp::Count | AggregateOp::Group => Needs::Presence,
             _ => Needs::All,
         }
     }
 
-    /// What its first argument is, if it has two.
+    /// Returns the type of the parameter that precedes the vector, if there is one.
     pub(crate) fn parameter(self) -> Option<Type> {
         match self {
             AggregateOp::Quantile

@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::error::{QueryError, Result};
 use super::language::Language;
-use super::notes::Notebook;
+use super::notes::Annotations;
 use super::settings::Settings;
 use crate::limits::QUERY_WAIT;
 use std::cell::{Cell, RefCell};
@@ -12,7 +12,8 @@ use std::sync::Weak;
 use std::time::Duration;
 use tachometer_engine::resources::{Room, query_wait};
 
-/// Accounts for the memory, samples and time that a request uses: for its selectors, subqueries, intermediate results and response.
+/// Accounts for the memory, samples and time that a request uses: for its selectors, subqueries,
+/// intermediate results and response.
 #[derive(Debug)]
 pub struct Request {
     settings: Settings,
@@ -22,18 +23,19 @@ pub struct Request {
     client: Option<Weak<()>>,
     samples: Cell<u64>,
     bytes: Cell<usize>,
-    /// Its part of the memory budget for all requests.
+    /// The request's share of the memory budget for all requests.
     room: RefCell<Room>,
-    /// The most bytes that `room` has been asked for. It never shrinks.
+    /// The largest size requested from `room`. It never shrinks.
     reserved: Cell<usize>,
-    /// Whether memory was refused, so that data may be missing from what was read.
-    is_over: Cell<bool>,
+    /// Whether a memory limit was exceeded, so that the data read may be incomplete.
+    is_exhausted: Cell<bool>,
     /// During [`Request::without_waiting`]: whether a source has left data out.
     is_incomplete: Cell<Option<bool>>,
 }
 
 impl Request {
-    /// Starts a request with the limits and the clock of `settings`. It is cancelled when `client` has no strong reference.
+    /// Starts a request with the limits and the clock of `settings`. It is cancelled when `client`
+    /// has no strong reference.
     pub fn new(settings: Settings, max_bytes: usize, client: Option<Weak<()>>) -> Rc<Request> {
         Rc::new(Request {
             deadline: settings.deadline(),
@@ -44,7 +46,7 @@ impl Request {
             bytes: Cell::new(0),
             room: RefCell::default(),
             reserved: Cell::new(0),
-            is_over: Cell::new(false),
+            is_exhausted: Cell::new(false),
             is_incomplete: Cell::new(None),
         })
     }
@@ -52,7 +54,7 @@ impl Request {
     /// Returns a context whose queries count towards this request.
     pub fn context(self: Rc<Self>) -> Context {
         let (settings, language) = (self.settings.clone(), Language::now());
-        Context { settings, language, request: self, notes: Notebook::default() }
+        Context { settings, language, request: self, notes: Annotations::default() }
     }
 
     pub(crate) fn set_max_bytes(&self, bytes: usize) {
@@ -104,20 +106,20 @@ impl Request {
     pub fn settle(&self, before: usize, kept: usize) -> Result<()> {
         let bytes = before.saturating_add(kept);
         self.bytes.set(bytes);
-        if !self.is_over.get() && bytes <= self.reserved.get().min(self.max_bytes.get()) {
+        if !self.is_exhausted.get() && bytes <= self.reserved.get().min(self.max_bytes.get()) {
             return Ok(());
         }
         self.reserve()
     }
 
     fn reserve(&self) -> Result<()> {
-        if !self.is_over.get() && self.bytes() <= self.max_bytes.get() {
+        if !self.is_exhausted.get() && self.bytes() <= self.max_bytes.get() {
             let held = self.hold(&mut self.room.borrow_mut(), self.bytes());
-            held.inspect_err(|_| self.is_over.set(true))?;
+            held.inspect_err(|_| self.is_exhausted.set(true))?;
             self.reserved.set(self.bytes());
             return Ok(());
         }
-        self.is_over.set(true);
+        self.is_exhausted.set(true);
         Err(QueryError::TooMany {
             what: "bytes of memory for one request",
             limit: self.max_bytes.get() as u64,
@@ -133,7 +135,8 @@ impl Request {
     }
 
     fn hold(&self, room: &mut Room, bytes: usize) -> Result<()> {
-        // Clients leave part of the budget to rules and the application, and all queries leave part to scrapes.
+        // Clients leave part of the budget to rules and the application, and all queries leave part
+        // to scrapes.
         let quarters = if self.client.is_some() { 2 } else { 3 };
         room.hold(bytes, quarters).map_err(|limit| QueryError::Unavailable {
             reason: format!(
@@ -143,13 +146,14 @@ impl Request {
         })
     }
 
-    /// Like [`Request::settle`], but lets the request continue after one of its parts exceeded the limit.
+    /// Like [`Request::settle`], but lets the request continue after one of its parts exceeded the
+    /// limit.
     pub fn forgive(&self, before: usize, kept: usize) {
-        self.is_over.set(false);
+        self.is_exhausted.set(false);
         self.bytes.set(before.saturating_add(kept));
     }
 
-    /// The number of samples that it has read.
+    /// Returns the number of samples read so far.
     pub(crate) fn samples(&self) -> u64 {
         self.samples.get()
     }
@@ -175,8 +179,9 @@ impl Request {
     }
 
     fn check_client(&self) -> Result<()> {
-        let has_left = self.client.as_ref().is_some_and(|client| client.strong_count() == 0);
-        if has_left { Err(QueryError::Canceled) } else { Ok(()) }
+        let has_disconnected =
+            self.client.as_ref().is_some_and(|client| client.strong_count() == 0);
+        if has_disconnected { Err(QueryError::Canceled) } else { Ok(()) }
     }
 
     /// Like [`Request::check`], with a second timeout of `limit` that ends at `deadline`.
@@ -199,7 +204,8 @@ impl Request {
         }
     }
 
-    /// Fails if the client has disconnected or the request has timed out. Waits while the CPU budget is exhausted.
+    /// Fails if the client has disconnected or the request has timed out. Waits while the CPU
+    /// budget is exhausted.
     pub fn check(&self) -> Result<()> {
         self.check_until(self.deadline, self.settings.time_limit)
     }

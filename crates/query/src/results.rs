@@ -1,10 +1,12 @@
-//! Builds one result line for each selected series, and refuses a result that is too large before its memory is allocated.
+//! Builds one result series for each selected series, and rejects a result that is too large before
+//! allocating its memory.
 
 use super::error::Result;
 use super::eval::{Evaluation, too_many_points};
 
-/// A result that has reached the first size, and is on course for the second, is measured before it grows further.
-const MEASURE_FROM: (usize, usize) = (2 << 20, 32 << 20);
+/// A result is measured before it grows further once it has reached the first size and is projected
+/// to reach the second. Both are in bytes.
+const MEASURE_THRESHOLDS: (usize, usize) = (2 << 20, 32 << 20);
 
 /// The part of a result that comes from one series.
 pub(crate) trait Part {
@@ -15,16 +17,17 @@ pub(crate) trait Part {
 impl Evaluation<'_> {
     /// Calls `make` for each of `series` and returns the parts that have points.
     ///
-    /// If the result is likely to be large, the remaining parts are first made and discarded one at a time, to find out whether
-    /// they fit. A large query is then slower, but a refused one does not grow the process to the request's limit.
+    /// If the result is likely to be large, the remaining parts are first made and discarded one at
+    /// a time, to find out whether they fit. A large query is then slower, but a refused one does
+    /// not grow the process to the request's limit.
     pub(crate) fn collect<S, P: Part>(
         &mut self,
         series: &[S],
         mut make: impl FnMut(&mut Self, &S) -> Result<P>,
     ) -> Result<Vec<P>> {
-        let mut count = |evaluation: &mut Self, one: &S, points: &mut usize| {
+        let mut count = |evaluation: &mut Self, input: &S, points: &mut usize| {
             let before = evaluation.request.bytes();
-            let part = make(evaluation, one)?;
+            let part = make(evaluation, input)?;
             *points += part.points();
             if *points as u64 > evaluation.settings.max_points {
                 return Err(too_many_points(evaluation.settings.max_points));
@@ -35,27 +38,29 @@ impl Evaluation<'_> {
         };
         let (mut parts, mut points) = (Vec::new(), 0);
         let (start, mut is_measured) = (self.request.bytes(), false);
-        for (done, one) in series.iter().enumerate() {
+        for (done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());
             let grown = bytes - start;
             // With one point per series, the result is no larger than the selection.
             if !is_measured
                 && points > done
-                && grown >= MEASURE_FROM.0
-                && grown / done * series.len() >= MEASURE_FROM.1
+                && grown >= MEASURE_THRESHOLDS.0
+                && grown / done * series.len() >= MEASURE_THRESHOLDS.1
             {
                 let mut all = points;
-                series[done..].iter().try_for_each(|one| count(self, one, &mut all).map(drop))?;
+                for remaining in &series[done..] {
+                    count(self, remaining, &mut all)?;
+                }
                 self.request.rewind(bytes, samples);
                 is_measured = true;
             }
-            parts.extend(count(self, one, &mut points)?);
+            parts.extend(count(self, input, &mut points)?);
         }
         Ok(parts)
     }
 }
 
-impl Part for super::value::Line {
+impl Part for super::value::StepSeries {
     fn points(&self) -> usize {
         self.points.len()
     }

@@ -1,15 +1,15 @@
-//! Instant selectors, and the windows of range selectors and subqueries. Each selector asks the source once, for all
-//! steps.
+//! Evaluates instant selectors, and the windows of range selectors and subqueries. Each selector
+//! reads the source once for all steps.
 
 use super::answer::{InstantSample, SampleRange};
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
-use super::functions::over_time::one_of;
+use super::functions::over_time::pick_sample;
 use super::labels::Labels;
 use super::plan::{Ends, Needs, Node, Selector};
 use super::source::{Content, Series, is_stale};
-use super::value::{Histograms, Line, Point, Points, Sample, Steps};
+use super::value::{Histograms, Point, Points, Sample, StepSeries, Steps};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -25,73 +25,77 @@ impl Evaluation<'_> {
             series.append(&mut self.source.select(matchers, from_ms, to_ms)?);
         }
         self.request.take(series.capacity() * size_of::<Arc<dyn Series>>())?;
-        self.worked(series.len())?;
-        by_labels(&mut series, |series| series.labels());
+        self.count_work(series.len())?;
+        sort_by_labels(&mut series, |series| series.labels());
         if !selector.others.is_empty() {
             series.dedup_by(|a, b| a.labels() == b.labels());
         }
         Ok(series)
     }
 
-    /// An instant selector: at each step the last sample that is not too old; its time instead of its value, if `times`.
-    pub(crate) fn instant(&mut self, selector: &Selector, times: bool) -> Result<Vec<Line>> {
-        let fixed = self.fixed(&selector.shift);
-        let looked = match fixed {
+    /// Evaluates an instant selector: at each step, the last sample within the lookback period. If
+    /// `timestamps` is set, returns each sample's time instead of its value.
+    pub(crate) fn instant(
+        &mut self,
+        selector: &Selector,
+        timestamps: bool,
+    ) -> Result<Vec<StepSeries>> {
+        let fixed_time = self.fixed_time(&selector.shift);
+        let lookups = match fixed_time {
             Some(time) => Steps { start_ms: time, step_ms: 1, count: 1 },
             None => self.steps,
         };
         let offset = selector.shift.offset_ms;
-        let first = looked.start_ms.saturating_sub(offset);
-        let last = looked.end_ms().saturating_sub(offset);
+        let first = lookups.start_ms.saturating_sub(offset);
+        let last = lookups.end_ms().saturating_sub(offset);
         let from = self.settings.oldest(first, self.settings.lookback_ms());
-        let (_, beyond) = self.beyond(selector.ends);
-        if looked.count == 1
-            && beyond == 0
+        let (_, margin) = self.margin(selector.ends);
+        if lookups.count == 1
+            && margin == 0
             && selector.others.is_empty()
             && let Some(latest) = self.source.latest(&selector.matchers, from, last)?
         {
-            return self.at_once(latest, times);
+            return self.latest_to_vector(latest, timestamps);
         }
-        let last = last.saturating_add(beyond);
+        let last = last.saturating_add(margin);
         let (mut floats, mut histograms) = (Vec::new(), Vec::new());
         let selected = self.select(selector, from, last)?;
         self.collect(&selected, |this, series| {
             let labels = series.labels().clone();
-            if this.needs == Needs::Numbers && series.content() == Content::Histograms {
-                this.has_left_out = true;
-                return Ok(Line { labels, points: Points::new() });
+            if this.needs == Needs::FloatsOnly && series.content() == Content::Histograms {
+                this.skipped_histograms = true;
+                return Ok(StepSeries { labels, points: Points::new() });
             }
             let before = this.request.bytes();
             floats.clear();
             histograms.clear();
             series.floats(from, last, &mut floats);
             if series.content() != Content::Floats {
-                match looked.count {
-                    1 if beyond == 0 => histograms.extend(series.latest_histogram(from, last)),
-                    _ if times || this.needs == Needs::Presence => {
+                match lookups.count {
+                    1 if margin == 0 => histograms.extend(series.latest_histogram(from, last)),
+                    _ if timestamps || this.needs == Needs::Presence => {
                         series.counts(from, last, &mut floats);
                         floats.sort_by_key(|(time, _)| *time);
                     }
                     _ => series.histograms(from, last, &mut histograms),
                 }
             }
-            this.loaded(before, &floats, &histograms)?;
-            let mut points = this.last_samples(&looked, offset, (&floats, &histograms), times);
-            if selector.ends == Ends::Smoothed && !times {
+            this.count_loaded(before, &floats, &histograms)?;
+            let mut points = this.last_samples(&lookups, offset, &floats, &histograms, timestamps);
+            if selector.ends == Ends::Smoothed && !timestamps {
                 floats.retain(|(_, value)| !is_stale(*value));
-                let of = (series.labels(), selector);
-                points = this.smoothed((&looked, offset), (&floats, &histograms), of, points);
+                points = this.smoothed(selector, &labels, &lookups, &floats, &histograms, points);
             }
-            this.worked(looked.count)?;
-            if fixed.is_some() {
+            this.count_work(lookups.count)?;
+            if fixed_time.is_some() {
                 points = repeated(&points, this.steps.count);
             }
-            Ok(Line { labels, points })
+            Ok(StepSeries { labels, points })
         })
     }
 
-    /// Counts the samples of a series, read since there were `before` bytes.
-    pub(crate) fn loaded(
+    /// Counts the samples read from one series, and their memory since the total was `before`.
+    pub(crate) fn count_loaded(
         &mut self,
         before: usize,
         floats: &Vec<(i64, f64)>,
@@ -100,32 +104,37 @@ impl Evaluation<'_> {
         let bytes: usize = histograms.iter().map(|(_, histogram)| histogram.bytes()).sum();
         self.request.settle(before, floats.capacity() * size_of::<(i64, f64)>() + bytes)?;
         let weight = histograms.iter().map(|(_, histogram)| histogram.buckets().len() + 1);
-        // Histograms count by their buckets.
+        // A histogram counts as one sample per bucket, plus one.
         self.read(floats.len() + weight.sum::<usize>())
     }
 
-    /// Lines of samples that are the latest at every step.
-    fn at_once(&mut self, mut latest: Vec<InstantSample>, times: bool) -> Result<Vec<Line>> {
+    /// Builds the result from each series' latest sample, which applies at every step.
+    fn latest_to_vector(
+        &mut self,
+        mut latest: Vec<InstantSample>,
+        timestamps: bool,
+    ) -> Result<Vec<StepSeries>> {
         self.read(latest.len())?;
-        by_labels(&mut latest, |sample| &sample.labels);
-        let mut lines = Vec::with_capacity(latest.len());
+        sort_by_labels(&mut latest, |sample| &sample.labels);
+        let mut vector = Vec::with_capacity(latest.len());
         for InstantSample { labels, time_ms, value } in latest {
             if value.as_float().is_some_and(is_stale) {
                 continue;
             }
-            let value = if times { Sample::Float(time_ms as f64 / 1000.0) } else { value };
+            let value = if timestamps { Sample::Float(time_ms as f64 / 1000.0) } else { value };
             let points = repeated(&[Point { step: 0, value }], self.steps.count);
-            self.keep(&mut lines, Line { labels, points })?;
+            self.keep(&mut vector, StepSeries { labels, points })?;
         }
-        Ok(lines)
+        Ok(vector)
     }
 
     fn last_samples(
         &self,
         steps: &Steps,
         offset: i64,
-        (floats, histograms): (&[(i64, f64)], &Histograms),
-        times: bool,
+        floats: &[(i64, f64)],
+        histograms: &Histograms,
+        timestamps: bool,
     ) -> Points {
         let mut points = Points::new();
         let (mut float, mut histogram) = (0, 0);
@@ -137,17 +146,17 @@ impl Evaluation<'_> {
             histogram += more.take_while(|(time, _)| *time <= to).count();
             let float = floats[..float].last().filter(|(time, _)| *time >= from);
             let histogram = histograms[..histogram].last().filter(|(time, _)| *time >= from);
-            let sample = one_of(float, histogram, Ordering::Greater);
-            let there = sample.filter(|(_, value)| !value.as_float().is_some_and(is_stale));
-            points.extend(there.map(|(at, value)| {
-                let value = if times { Sample::Float(at as f64 / 1000.0) } else { value };
+            let sample = pick_sample(float, histogram, Ordering::Greater);
+            let live = sample.filter(|(_, value)| !value.as_float().is_some_and(is_stale));
+            points.extend(live.map(|(at, value)| {
+                let value = if timestamps { Sample::Float(at as f64 / 1000.0) } else { value };
                 Point { step: step as u32, value }
             }));
         }
         points
     }
 
-    /// The windows of a range selector or a subquery, for each step.
+    /// Selects the series of a range selector or subquery, for the windows of all steps.
     pub(crate) fn windows(&mut self, node: &Node) -> Result<Windows> {
         let (shift, range_ms) = match node.bare() {
             Node::Matrix(selector, range_ms) => (&selector.shift, *range_ms),
@@ -157,33 +166,34 @@ impl Evaluation<'_> {
                 return Err(QueryError::invalid(format!("expected a range vector, got {found}")));
             }
         };
-        let (fixed, offset_ms) = (self.fixed(shift), shift.offset_ms);
-        let beyond = match node.bare() {
-            Node::Matrix(selector, _) => self.beyond(selector.ends),
+        let (fixed_time, offset_ms) = (self.fixed_time(shift), shift.offset_ms);
+        let margin = match node.bare() {
+            Node::Matrix(selector, _) => self.margin(selector.ends),
             _ => (0, 0),
         };
-        let mut windows = Windows { series: Vec::new(), range_ms, offset_ms, fixed, beyond };
+        let mut windows = Windows { series: Vec::new(), range_ms, offset_ms, fixed_time, margin };
         let (first, last) = (windows.end(self.steps.start_ms), windows.end(self.steps.end_ms()));
         if let Node::Subquery(subquery) = node.bare() {
-            let (inner, lines) = self.subquery(subquery, first, last)?;
-            let series = |line: Line| Arc::new(Evaluated(line.samples(&inner))) as _;
-            windows.series = lines.into_iter().map(series).collect();
+            let (inner, vector) = self.subquery(subquery, first, last)?;
+            let to_series =
+                |series: StepSeries| Arc::new(SubquerySeries(series.into_range(&inner))) as _;
+            windows.series = vector.into_iter().map(to_series).collect();
         } else if let Node::Matrix(selector, _) = node.bare() {
-            let from = self.settings.oldest(first, range_ms.saturating_add(beyond.0));
-            windows.series = self.select(selector, from, last.saturating_add(beyond.1))?;
+            let from = self.settings.oldest(first, range_ms.saturating_add(margin.0));
+            windows.series = self.select(selector, from, last.saturating_add(margin.1))?;
         }
         Ok(windows)
     }
 }
 
-/// Sorts series, so that an answer does not depend on the order in which a source has them.
-pub(crate) fn by_labels<T>(all: &mut [T], labels: impl Fn(&T) -> &Labels) {
+/// Sorts series by labels, so that results do not depend on the source's order.
+pub(crate) fn sort_by_labels<T>(all: &mut [T], labels: impl Fn(&T) -> &Labels) {
     if !all.is_sorted_by(|a, b| labels(a) <= labels(b)) {
         all.sort_by(|a, b| labels(a).cmp(labels(b)));
     }
 }
 
-/// The one point of an expression with `@`, at all steps.
+/// Repeats the single point of an expression with `@` at every step.
 fn repeated(points: &[Point], count: usize) -> Points {
     let Some(point) = points.first() else { return Points::new() };
     (0..count).map(|step| Point { step: step as u32, value: point.value.clone() }).collect()
@@ -194,20 +204,20 @@ pub(crate) struct Windows {
     pub(crate) series: Vec<Arc<dyn Series>>,
     pub(crate) range_ms: i64,
     offset_ms: i64,
-    fixed: Option<i64>,
-    /// How far before and after a window samples are read, too.
-    pub(crate) beyond: (i64, i64),
+    fixed_time: Option<i64>,
+    /// How far before and after each window samples are also read, in milliseconds.
+    pub(crate) margin: (i64, i64),
 }
 
 impl Windows {
-    /// Where the window ends that belongs to an evaluation at `time_ms`.
+    /// Returns the end of the window for an evaluation at `time_ms`.
     pub(crate) fn end(&self, time_ms: i64) -> i64 {
-        self.fixed.unwrap_or(time_ms).saturating_sub(self.offset_ms)
+        self.fixed_time.unwrap_or(time_ms).saturating_sub(self.offset_ms)
     }
 }
 
-/// A series that a subquery resulted in.
-struct Evaluated(SampleRange);
+/// A series produced by a subquery.
+struct SubquerySeries(SampleRange);
 
 fn within<T: Clone>(all: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
     let first = all.partition_point(|(time, _)| *time < from);
@@ -215,7 +225,7 @@ fn within<T: Clone>(all: &[(i64, T)], from: i64, to: i64) -> &[(i64, T)] {
     all.get(first..end).unwrap_or_default()
 }
 
-impl Series for Evaluated {
+impl Series for SubquerySeries {
     fn labels(&self) -> &Labels {
         &self.0.labels
     }

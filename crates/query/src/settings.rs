@@ -1,4 +1,4 @@
-//! How queries are evaluated, and what they may cost.
+//! The settings and limits of queries.
 
 use super::language::Language;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -46,8 +46,8 @@ pub struct Settings {
     pub clock: Arc<dyn Clock>,
 }
 
-/// Process-wide limits for each query request. A listener or a request's [`Context`](crate::Context) can override
-/// them.
+/// Process-wide limits for each query request. A listener or a request's
+/// [`Context`](crate::Context) can override them.
 ///
 /// ```
 /// use tachometer::query::{Bounds, Settings};
@@ -107,7 +107,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// When an evaluation's time is up that begins now.
+    /// Returns the deadline of an evaluation that starts now.
     pub(crate) fn deadline(&self) -> Duration {
         self.clock.elapsed().saturating_add(self.time_limit)
     }
@@ -120,7 +120,7 @@ impl Settings {
         i64::try_from(self.subquery_step.as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// The oldest time in a window of this length that ends at `to_ms`.
+    /// Returns the oldest time in a window of `length_ms` that ends at `to_ms`.
     pub(crate) fn oldest(&self, to_ms: i64, length_ms: i64) -> i64 {
         to_ms.saturating_sub(length_ms).saturating_add(i64::from(self.left_open))
     }

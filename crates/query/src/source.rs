@@ -1,9 +1,8 @@
-//! [`Source`] and [`Series`]: what a store of series (the engine's history, a fixed set in a test) implements so that
-//! queries can read it.
+//! [`Source`] and [`Series`], which a store implements so that queries can read it.
 //!
-//! Times are milliseconds since 1970-01-01 UTC. **Windows have both ends in them**: `from_ms..=to_ms`. A series'
-//! samples rise strictly in time. A series ends with a sample of its own, the [stale marker](STALE); all other NaNs
-//! are values.
+//! Times are milliseconds since the Unix epoch, and **windows include both ends**:
+//! `from_ms..=to_ms`. The sample times of a series are strictly increasing. A series ends with a
+//! [staleness marker](STALE). All other NaNs are ordinary values.
 
 use super::answer::{Answer, InstantSample, Query};
 use super::distribution::Distribution;
@@ -287,7 +286,7 @@ pub trait Series: Send + Sync {
     /// order.
     ///
     /// Callers use this when they only need to know whether a histogram exists, because a source
-    /// may be able to tell without building the histograms.
+    /// may be able to provide the counts without building the histograms.
     fn counts(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let mut all = Vec::new();
         self.histograms(from_ms, to_ms, &mut all);
@@ -308,7 +307,7 @@ pub trait Series: Send + Sync {
     /// Returns the observation count of the histogram at `time_ms`.
     ///
     /// `rate` calls this for the first histogram in a window, so that a recently started series is
-    /// not extrapolated below zero. A source that can cheaply tell that the count is at least
+    /// not extrapolated below zero. A source that can cheaply determine that the count is at least
     /// `enough` may return any number that is at least `enough`.
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {
         let _ = enough;
@@ -334,8 +333,8 @@ pub struct Ends {
 impl Ends {
     /// Summarizes float samples that are in time order. Returns `None` if there are none.
     pub fn of(floats: &[(i64, f64)]) -> Option<Ends> {
-        let falls = floats.windows(2).filter(|pair| pair[1].1 < pair[0].1);
-        let lost = Some(falls.map(|pair| pair[0].1).sum());
+        let resets = floats.windows(2).filter(|pair| pair[1].1 < pair[0].1);
+        let lost = Some(resets.map(|pair| pair[0].1).sum());
         let (first, last) = (*floats.first()?, *floats.last()?);
         Some(Ends { first, last, samples: floats.len() as u64, lost })
     }
@@ -365,11 +364,13 @@ impl Increase {
         }
         let mut delta = Distribution::clone(last);
         let was_reset = |pair: &&[(i64, Arc<Distribution>)]| pair[1].1.is_reset_of(&pair[0].1);
-        // What came before a reset need not have the same layout.
+        // The histogram before a reset may have a different layout.
         if !was_reset(&&all[..2]) {
             delta.sub(first);
         }
-        all[1..].windows(2).filter(was_reset).for_each(|pair| delta.add(&pair[0].1));
+        for pair in all[1..].windows(2).filter(was_reset) {
+            delta.add(&pair[0].1);
+        }
         delta.compact();
         let (first_ms, last_ms) = (*first_ms, *last_ms);
         Some(Increase { first_ms, last_ms, samples: all.len() as u64, delta })

@@ -1,13 +1,13 @@
 //! Suggests corrections for misspelled names.
 
-use strsim::normalized_damerau_levenshtein as alike;
+use strsim::normalized_damerau_levenshtein as similarity;
 
 /// Returns the entry of `names` that is most similar to `name`, ignoring case, or `None` if none is
 /// more than 50% similar.
 pub fn nearest<'a>(name: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
-    let all = names.into_iter().map(|other| (alike(&name, &other.to_lowercase()), other));
-    let near = all.filter(|(alike, _)| *alike > 0.5);
+    let all = names.into_iter().map(|other| (similarity(&name, &other.to_lowercase()), other));
+    let near = all.filter(|(similarity, _)| *similarity > 0.5);
     near.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, other)| other)
 }
 

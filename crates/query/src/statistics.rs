@@ -26,28 +26,29 @@ pub fn simple_moving_average(samples: &[TimedValue], window_ms: i64) -> Vec<Time
     let mut first = 0;
     let mut out = Vec::with_capacity(samples.len());
     let mut window = Sum::default();
-    let mut strange = 0usize;
+    let mut non_finite = 0usize;
     // Infinities and NaN cannot be subtracted from a sum again, so they are only counted.
     for (index, &(time, value)) in samples.iter().enumerate() {
         if value.is_finite() {
             window.add(value)
         } else {
-            strange += 1
+            non_finite += 1
         }
         while samples[first].0 <= time.saturating_sub(window_ms) && first < index {
-            let gone = samples[first].1;
-            if gone.is_finite() {
-                window.add(-gone)
+            let expired = samples[first].1;
+            if expired.is_finite() {
+                window.add(-expired)
             } else {
-                strange -= 1
+                non_finite -= 1
             }
             first += 1;
         }
-        if strange == 0 && window.total().is_finite() {
+        if non_finite == 0 && window.total().is_finite() {
             out.push((time, window.total() / (index - first + 1) as f64));
             continue;
         }
-        // Not finite, or overflown: this window is averaged by itself, and the sum built anew.
+        // The window has a non-finite value or its sum overflowed. Average it directly and rebuild
+        // the sum.
         let mut mean = Mean::default();
         window = Sum::default();
         for &(_, value) in &samples[first..=index] {
@@ -76,8 +77,8 @@ pub fn exponential_moving_average(samples: &[TimedValue], half_life_ms: i64) -> 
     let next = |&(time, value): &TimedValue| {
         let average = match last {
             Some((before, average)) => {
-                let halves = (time - before) as f64 / half_life_ms.max(1) as f64;
-                let kept = 0.5f64.powf(halves);
+                let half_lives = (time - before) as f64 / half_life_ms.max(1) as f64;
+                let kept = 0.5f64.powf(half_lives);
                 average * kept + value * (1.0 - kept)
             }
             None => value,
@@ -115,14 +116,14 @@ pub fn correlation(a: &[TimedValue], b: &[TimedValue]) -> Option<f64> {
     let (a, b): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
     let (mean_a, mean_b) = (mean(&a), mean(&b));
     let deviations = || a.iter().zip(&b).map(|(a, b)| (a - mean_a, b - mean_b));
-    let [together, of_a, of_b] = [
+    let [covariance, squares_a, squares_b] = [
         total(deviations().map(|(a, b)| a * b)),
         total(deviations().map(|(a, _)| a * a)),
         total(deviations().map(|(_, b)| b * b)),
     ];
-    // One root of each: the product of the squares can overflow where the correlation does not.
-    let scale = of_a.sqrt() * of_b.sqrt();
-    (scale != 0.0).then(|| (together / scale).clamp(-1.0, 1.0))
+    // Take the roots separately, because the product of the two sums can overflow.
+    let scale = squares_a.sqrt() * squares_b.sqrt();
+    (scale != 0.0).then(|| (covariance / scale).clamp(-1.0, 1.0))
 }
 
 /// Computes the z-score of `value`: the number of population standard deviations by which it
@@ -162,7 +163,9 @@ pub fn z_scores(samples: &[TimedValue], window_ms: i64) -> Vec<TimedValue> {
 
 fn total(values: impl Iterator<Item = f64>) -> f64 {
     let mut sum = Sum::default();
-    values.for_each(|value| sum.add(value));
+    for value in values {
+        sum.add(value);
+    }
     sum.total()
 }
 

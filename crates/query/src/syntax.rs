@@ -47,8 +47,8 @@ pub trait Inspect {
         self.root().any_selector(0, &mut holds)
     }
 
-    /// Returns the operator and the number that the query's values are compared with. For `5 < a`, and for `a > 5 and b`, this is
-    /// `> 5`. Returns `None` for a comparison with `bool`.
+    /// Returns the operator and the number that the query's values are compared with. For `5 < a`,
+    /// and for `a > 5 and b`, this is `> 5`. Returns `None` for a comparison with `bool`.
     fn threshold(&self) -> Option<(&'static str, f64)> {
         self.root().threshold()
     }

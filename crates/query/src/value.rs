@@ -1,4 +1,4 @@
-//! Values of expressions, at all steps at once.
+//! The values of expressions, which cover all steps at once.
 
 use super::answer::SampleRange;
 use super::distribution::Distribution;
@@ -26,7 +26,7 @@ impl Sample {
         }
     }
 
-    /// What it takes of memory beside itself.
+    /// Returns the size of the sample's heap allocation.
     pub(crate) fn bytes(&self) -> usize {
         self.as_histogram().map_or(0, |histogram| histogram.bytes())
     }
@@ -40,12 +40,12 @@ impl Sample {
     }
 }
 
-/// Numbers by time.
+/// Float samples in time order.
 pub(crate) type Floats = [(i64, f64)];
-/// Histograms by time.
+/// Histogram samples in time order.
 pub(crate) type Histograms = [(i64, Arc<Distribution>)];
 
-/// The moments for which an expression is evaluated: `start_ms`, and `count - 1` more at distances of `step_ms`.
+/// The evaluation times: `count` steps that are `step_ms` apart, beginning at `start_ms`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Steps {
     pub(crate) start_ms: i64,
@@ -74,39 +74,43 @@ impl Steps {
 /// The points of a series. An instant query has one per series, which needs no allocation.
 pub(crate) type Points = smallvec::SmallVec<[Point; 1]>;
 
-/// A series at some of the steps.
+/// A series in an instant vector, with a value at some of the steps.
 #[derive(Clone, Debug)]
-pub(crate) struct Line {
+pub(crate) struct StepSeries {
     pub(crate) labels: Labels,
-    /// By ascending step, none twice.
+    /// In ascending step order, with at most one point per step.
     pub(crate) points: Points,
 }
 
-impl Line {
-    /// A series without labels, with a number at each step.
-    pub(crate) fn unlabelled(values: impl IntoIterator<Item = f64>) -> Line {
+impl StepSeries {
+    /// Creates a series that has no labels and a float at every step.
+    pub(crate) fn unlabelled(values: impl IntoIterator<Item = f64>) -> StepSeries {
         let points = values.into_iter().enumerate().map(|(step, value)| Point::float(step, value));
-        Line { labels: Labels::empty(), points: points.collect() }
+        StepSeries { labels: Labels::empty(), points: points.collect() }
     }
 
-    /// What it takes of memory, with its part of the tables in which lines are found. Of neighbours that share a histogram, one counts.
+    /// Estimates the memory of the series, including its entries in lookup tables. A histogram that
+    /// consecutive points share is counted once.
     pub(crate) fn bytes(&self) -> usize {
-        const FOUND: usize = 128;
-        let own = FOUND + self.labels.bytes() + self.points.capacity() * size_of::<Point>();
+        const LOOKUP_OVERHEAD: usize = 128;
+        let own =
+            LOOKUP_OVERHEAD + self.labels.bytes() + self.points.capacity() * size_of::<Point>();
         if let [point] = &self.points[..] {
             return own + point.value.bytes();
         }
         let mut last = None;
         let histograms = self.points.iter().filter_map(|point| point.value.as_histogram());
-        let distinct =
-            histograms.filter(|one| last.replace(Arc::as_ptr(one)) != Some(Arc::as_ptr(one)));
+        let distinct = histograms.filter(|histogram| {
+            last.replace(Arc::as_ptr(histogram)) != Some(Arc::as_ptr(histogram))
+        });
         own + distinct.map(|histogram| histogram.bytes()).sum::<usize>()
     }
 
-    /// Its samples with their times: numbers, and histograms.
-    pub(crate) fn samples(self, steps: &Steps) -> SampleRange {
-        let numbers = self.points.iter().filter(|point| point.value.as_float().is_some()).count();
-        let (mut floats, mut histograms) = (Vec::with_capacity(numbers), Vec::new());
+    /// Converts the points to timestamped samples.
+    pub(crate) fn into_range(self, steps: &Steps) -> SampleRange {
+        let float_count =
+            self.points.iter().filter(|point| point.value.as_float().is_some()).count();
+        let (mut floats, mut histograms) = (Vec::with_capacity(float_count), Vec::new());
         for point in self.points {
             let time = steps.time(point.step as usize);
             match point.value {
@@ -118,30 +122,32 @@ impl Line {
     }
 }
 
-/// Numbers label sets in the order in which they come. Sets have the same number if they agree in the labels that `keep` accepts.
-pub(crate) struct Numbers<'a, F> {
+/// Assigns consecutive IDs to label sets. Sets get the same ID if they agree in the labels that
+/// `keep` accepts.
+pub(crate) struct LabelSetIds<'a, F> {
     keep: F,
-    /// The first set with each number.
+    /// The first set that received each ID.
     firsts: Vec<&'a Labels>,
-    /// Numbers by hash. After a collision, the next free hash is used.
+    /// Maps a hash to an ID. After a collision, the next free hash is used.
     by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
     last: usize,
 }
 
-impl<'a, F: Fn(&str) -> bool> Numbers<'a, F> {
-    /// Counts the memory for up to `sets` numbers.
+impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
+    /// Creates a table for up to `sets` IDs, and counts its memory.
     pub(crate) fn new(request: &Request, sets: usize, keep: F) -> Result<Self> {
         request.take(sets * 48)?;
-        Ok(Numbers::uncounted(sets, keep))
+        Ok(LabelSetIds::uncounted(sets, keep))
     }
 
     fn uncounted(sets: usize, keep: F) -> Self {
         let by_hash = HashMap::with_capacity_and_hasher(sets / 2, Default::default());
-        Numbers { keep, firsts: Vec::new(), by_hash, last: 0 }
+        LabelSetIds { keep, firsts: Vec::new(), by_hash, last: 0 }
     }
 
-    pub(crate) fn of(&mut self, labels: &'a Labels) -> usize {
-        // Series are sorted, so the members of a group are often adjacent, and the two sides of an operator in the same order.
+    pub(crate) fn id(&mut self, labels: &'a Labels) -> usize {
+        // Series are sorted, so the members of a group are often adjacent, and the two sides of an
+        // operator in the same order.
         let agrees = |at: &usize| {
             self.firsts.get(*at).is_some_and(|first| first.agrees_with(labels, &self.keep))
         };
@@ -168,22 +174,23 @@ impl<'a, F: Fn(&str) -> bool> Numbers<'a, F> {
     }
 }
 
-/// The indices of the lines in a group.
+/// The indices of the series in a group.
 pub(crate) type Members = smallvec::SmallVec<[usize; 6]>;
 
-/// Groups those lines that `takes` accepts by the labels whose names `keep` does, in the order of first lines.
+/// Groups the series that `include` accepts by the labels that `keep` accepts. Groups are in order
+/// of first appearance.
 pub(crate) fn grouped(
     request: &Request,
-    lines: &[Line],
-    takes: impl Fn(&Labels) -> bool,
+    vector: &[StepSeries],
+    include: impl Fn(&Labels) -> bool,
     keep: impl Fn(&str) -> bool,
 ) -> Result<Vec<(Labels, Members)>> {
-    let mut numbers = Numbers::new(request, lines.len(), &keep)?;
+    let mut ids = LabelSetIds::new(request, vector.len(), &keep)?;
     let mut groups: Vec<(Labels, Members)> = Vec::new();
-    for (index, line) in lines.iter().enumerate().filter(|(_, line)| takes(&line.labels)) {
-        let group = numbers.of(&line.labels);
+    for (index, series) in vector.iter().enumerate().filter(|(_, series)| include(&series.labels)) {
+        let group = ids.id(&series.labels);
         if group == groups.len() {
-            let labels = line.labels.filtered(&keep);
+            let labels = series.labels.filtered(&keep);
             request.take(labels.bytes() + size_of::<(Labels, Members)>())?;
             groups.push((labels, Members::new()));
         }
@@ -206,40 +213,41 @@ impl Point {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Value {
-    /// One number for each step.
+    /// One float per step.
     Scalar(Vec<f64>),
-    Vector(Vec<Line>),
+    Vector(Vec<StepSeries>),
 }
 
-pub(crate) fn same_labels() -> QueryError {
+pub(crate) fn duplicate_labels_error() -> QueryError {
     QueryError::execution(
         "vector cannot contain metrics with the same labelset: two series differ only in labels that the expression \
          removes, such as the metric name; select one of them or aggregate them",
     )
 }
 
-/// Joins lines with the same labels: series may take turns over the steps. Refuses two that have a point at one step.
-pub(crate) fn assemble(mut lines: Vec<Line>) -> Result<Vec<Line>> {
-    lines.retain(|line| !line.points.is_empty());
+/// Merges series that have the same labels, which is valid if they exist at different steps. Fails
+/// if two have a point at the same step.
+pub(crate) fn merge_duplicates(mut vector: Vec<StepSeries>) -> Result<Vec<StepSeries>> {
+    vector.retain(|series| !series.points.is_empty());
     // The series of one metric stay sorted when its name is dropped.
-    if lines.is_sorted_by(|a, b| a.labels < b.labels) {
-        return Ok(lines);
+    if vector.is_sorted_by(|a, b| a.labels < b.labels) {
+        return Ok(vector);
     }
-    let mut numbers = Numbers::uncounted(lines.len(), |_: &str| true);
-    let places: Vec<usize> = lines.iter().map(|line| numbers.of(&line.labels)).collect();
-    if numbers.len() == lines.len() {
-        return Ok(lines);
+    let mut ids = LabelSetIds::uncounted(vector.len(), |_: &str| true);
+    let indices: Vec<usize> = vector.iter().map(|series| ids.id(&series.labels)).collect();
+    if ids.len() == vector.len() {
+        return Ok(vector);
     }
-    let mut out: Vec<Line> = Vec::with_capacity(numbers.len());
-    for (mut line, place) in lines.into_iter().zip(places) {
-        let Some(Line { points, .. }) = out.get_mut(place) else {
-            out.push(line);
+    let mut out: Vec<StepSeries> = Vec::with_capacity(ids.len());
+    for (mut series, index) in vector.into_iter().zip(indices) {
+        let Some(StepSeries { points, .. }) = out.get_mut(index) else {
+            out.push(series);
             continue;
         };
-        points.append(&mut line.points);
+        points.append(&mut series.points);
         points.sort_by_key(|point| point.step);
         if points.windows(2).any(|pair| pair[0].step == pair[1].step) {
-            return Err(same_labels());
+            return Err(duplicate_labels_error());
         }
     }
     Ok(out)

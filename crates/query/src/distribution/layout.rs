@@ -1,4 +1,4 @@
-//! Which buckets a distribution has, and how those of two are brought together before they are added.
+//! Bucket layouts, and how two of them are reconciled before their histograms are added.
 
 use super::{Bucket, Distribution, push};
 use std::borrow::Cow;
@@ -25,25 +25,26 @@ pub enum Layout {
     Custom(Arc<[f64]>),
 }
 
-/// How well the buckets of two distributions went together.
+/// Whether the bucket layouts of two distributions can be combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fit {
-    Good,
-    /// Both had bounds of their own, and only those of both are left.
+    Compatible,
+    /// The layouts have different custom bounds, and only the shared bounds remain.
     Reconciled,
-    /// One is exponential, and the other is not.
-    Impossible,
+    /// One layout is exponential and the other has custom bounds.
+    Incompatible,
 }
 
-/// Gives both the same layout, the coarser one: `mine` in place, and `theirs` as buckets.
-pub(super) fn fit<'a>(
+/// Converts both distributions to their common layout. Modifies `mine` in place and returns the
+/// converted buckets of `theirs`.
+pub(super) fn reconcile<'a>(
     mine: &mut Distribution,
     theirs: &'a Distribution,
 ) -> (Fit, Cow<'a, [Bucket]>) {
     let unchanged = Cow::Borrowed(&*theirs.buckets);
     let all = mine.buckets.iter().chain(&theirs.buckets).copied();
     let (fit, layout) = match common(&mine.layout, &theirs.layout, all) {
-        None => return (Fit::Impossible, unchanged),
+        None => return (Fit::Incompatible, unchanged),
         Some((fit, None)) => return (fit, unchanged),
         Some((fit, Some(layout))) => (fit, layout),
     };
@@ -71,21 +72,26 @@ pub(super) fn common(
 ) -> Option<(Fit, Option<Layout>)> {
     use Layout::{Custom, Exponential, Free};
     Some(match (a, b) {
-        (a, b) if a == b => (Fit::Good, None),
-        (&Exponential { schema: a, zero: near }, &Exponential { schema: b, zero: far }) => {
-            (Fit::Good, Some(Exponential { schema: a.min(b), zero: around(near, far, buckets) }))
-        }
+        (a, b) if a == b => (Fit::Compatible, None),
+        (&Exponential { schema: a, zero: near }, &Exponential { schema: b, zero: far }) => (
+            Fit::Compatible,
+            Some(Exponential { schema: a.min(b), zero: common_zero_threshold(near, far, buckets) }),
+        ),
         (Custom(a), Custom(b)) => {
             let both = a.iter().filter(|bound| b.contains(bound)).copied().collect();
             (Fit::Reconciled, Some(Custom(both)))
         }
-        (Free, _) | (_, Free) => (Fit::Good, Some(Free)),
+        (Free, _) | (_, Free) => (Fit::Compatible, Some(Free)),
         _ => return None,
     })
 }
 
 /// Returns the threshold of a common zero bucket, which must not lie within a populated bucket.
-fn around(near: f64, far: f64, buckets: impl Iterator<Item = Bucket> + Clone) -> f64 {
+fn common_zero_threshold(
+    near: f64,
+    far: f64,
+    buckets: impl Iterator<Item = Bucket> + Clone,
+) -> f64 {
     let mut zero = near.max(far);
     if near == far {
         return zero;
@@ -103,7 +109,7 @@ fn around(near: f64, far: f64, buckets: impl Iterator<Item = Bucket> + Clone) ->
     }
 }
 
-/// The bound with this index: bucket `i` lies between those of `i - 1` and `i`.
+/// Returns the upper bound of the exponential bucket `index`.
 pub(super) fn bound(schema: i32, index: i64) -> f64 {
     if schema <= 0 {
         return 2f64.powi((index << -schema) as i32);
@@ -127,14 +133,14 @@ pub(super) fn bounds_in(bucket: &Bucket, from: &Layout, to: &Layout) -> (f64, f6
             if bucket.upper > 0.0 { (near, far) } else { (-far, -near) }
         }
         (_, Layout::Custom(bounds)) => {
-            between(bounds, bounds.partition_point(|bound| *bound < bucket.upper))
+            custom_bounds(bounds, bounds.partition_point(|bound| *bound < bucket.upper))
         }
         _ => (bucket.lower, bucket.upper),
     }
 }
 
-/// The ends of the custom bucket at this place.
-pub(super) fn between(bounds: &[f64], at: usize) -> (f64, f64) {
+/// Returns the lower and upper bound of the custom bucket at index `at`.
+pub(super) fn custom_bounds(bounds: &[f64], at: usize) -> (f64, f64) {
     let lower = at.checked_sub(1).and_then(|before| bounds.get(before));
     let upper = bounds.get(at);
     (lower.copied().unwrap_or(f64::NEG_INFINITY), upper.copied().unwrap_or(f64::INFINITY))

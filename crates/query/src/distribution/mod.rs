@@ -1,5 +1,7 @@
-//! A histogram as queries see it: count, sum and sparse buckets, all `f64`, so that histograms can be added,
-//! subtracted and scaled. Any layout will do: HDR, exponential, or explicit bounds.
+//! The histogram type of queries: a count, a sum and sparse buckets.
+//!
+//! All values are `f64`, so that histograms can be added, subtracted and scaled. The layout can be
+//! HDR, exponential or explicit bounds.
 
 mod layout;
 mod spread;
@@ -27,7 +29,7 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Whether zero is in it or at one of its ends.
+    /// Returns `true` if the bucket contains zero or has it as a bound.
     fn has_zero(&self) -> bool {
         self.lower <= 0.0 && self.upper >= 0.0
     }
@@ -48,10 +50,10 @@ impl Bucket {
 pub struct Distribution {
     count: f64,
     sum: f64,
-    /// Ascending, not overlapping.
+    /// Ascending and not overlapping.
     buckets: Vec<Bucket>,
     layout: Layout,
-    /// It is no histogram that counts on and on.
+    /// Whether this is a gauge histogram rather than a cumulative one.
     is_gauge: bool,
 }
 
@@ -84,12 +86,14 @@ impl Distribution {
         }
         buckets.retain(is_kept);
         let ascending =
-            |a: &Bucket, b: &Bucket| a.upper < b.lower || before(a, b) && !overlap(a, b);
+            |a: &Bucket, b: &Bucket| a.upper < b.lower || precedes(a, b) && !overlap(a, b);
         if !buckets.is_sorted_by(ascending) {
             buckets.sort_by(|a, b| a.lower.total_cmp(&b.lower).then(a.upper.total_cmp(&b.upper)));
-            let mut joined = Vec::with_capacity(buckets.len());
-            buckets.into_iter().for_each(|bucket| push(&mut joined, bucket));
-            buckets = joined;
+            let mut merged = Vec::with_capacity(buckets.len());
+            for bucket in buckets {
+                push(&mut merged, bucket);
+            }
+            buckets = merged;
         }
         Distribution { count, sum, buckets, ..Distribution::default() }
     }
@@ -141,7 +145,7 @@ impl Distribution {
     ) -> Self {
         let bounds = bounds.into();
         let buckets = counts.into_iter().enumerate().map(|(at, count)| {
-            let (lower, upper) = layout::between(&bounds, at);
+            let (lower, upper) = layout::custom_bounds(&bounds, at);
             Bucket { lower, upper, count }
         });
         let buckets = buckets.collect();
@@ -211,7 +215,7 @@ impl Distribution {
     }
 
     fn combine(&mut self, other: &Distribution, sign: f64) {
-        if self.merge(other, sign) == Fit::Impossible {
+        if self.merge(other, sign) == Fit::Incompatible {
             self.layout = Layout::Free;
             self.merge(other, sign);
         }
@@ -221,7 +225,9 @@ impl Distribution {
     pub fn scale(&mut self, factor: f64) {
         self.count *= factor;
         self.sum *= factor;
-        self.buckets.iter_mut().for_each(|bucket| bucket.count *= factor);
+        for bucket in &mut self.buckets {
+            bucket.count *= factor;
+        }
     }
 
     /// Divides all counts and the sum. As in Prometheus, division by zero leaves only the zero
@@ -229,7 +235,9 @@ impl Distribution {
     pub(crate) fn divide(&mut self, by: f64) {
         self.count /= by;
         self.sum /= by;
-        self.buckets.iter_mut().for_each(|bucket| bucket.count /= by);
+        for bucket in &mut self.buckets {
+            bucket.count /= by;
+        }
         if by == 0.0 {
             let zeros = self.buckets.iter().find(|bucket| bucket.has_zero());
             let count = zeros.map_or(f64::NAN, |bucket| bucket.count);
@@ -245,27 +253,27 @@ impl Distribution {
         self.buckets.retain(|bucket| bucket.count != 0.0);
     }
 
-    /// Adds the values of another `sign` times, unless their layouts do not fit.
+    /// Adds `other` multiplied by `sign`. Does nothing if the layouts are incompatible.
     pub(crate) fn merge(&mut self, other: &Distribution, sign: f64) -> Fit {
-        let (fit, others) = layout::fit(self, other);
-        if fit == Fit::Impossible {
+        let (fit, others) = layout::reconcile(self, other);
+        if fit == Fit::Incompatible {
             return fit;
         }
         self.count += sign * other.count;
         self.sum += sign * other.sum;
         let same = |(a, b): (&Bucket, &Bucket)| a.lower == b.lower && a.upper == b.upper;
-        let alike = self.buckets.len() == others.len();
-        if alike && self.buckets.iter().zip(&*others).all(same) {
+        let is_same_length = self.buckets.len() == others.len();
+        if is_same_length && self.buckets.iter().zip(&*others).all(same) {
             for (mine, theirs) in self.buckets.iter_mut().zip(&*others) {
                 mine.count += sign * theirs.count;
             }
             return fit;
         }
-        let mut joined = Vec::with_capacity(self.buckets.len().max(others.len()) + 8);
+        let mut merged = Vec::with_capacity(self.buckets.len().max(others.len()) + 8);
         let (mut mine, mut theirs) = (&self.buckets[..], &*others);
         loop {
             let next = match (mine, theirs) {
-                ([a, rest @ ..], [b, ..]) if before(a, b) => {
+                ([a, rest @ ..], [b, ..]) if precedes(a, b) => {
                     mine = rest;
                     *a
                 }
@@ -279,9 +287,9 @@ impl Distribution {
                 }
                 ([], []) => break,
             };
-            push(&mut joined, next);
+            push(&mut merged, next);
         }
-        self.buckets = joined;
+        self.buckets = merged;
         fit
     }
 
@@ -293,7 +301,7 @@ impl Distribution {
             return true;
         }
         match (&self.layout, &earlier.layout) {
-            (a, b) if a == b => falls(&self.buckets, &earlier.buckets),
+            (a, b) if a == b => any_bucket_decreased(&self.buckets, &earlier.buckets),
             (Exponential { schema: a, zero: near }, Exponential { schema: b, zero: far })
                 if a > b || near < far =>
             {
@@ -301,26 +309,26 @@ impl Distribution {
             }
             (Exponential { .. }, Exponential { .. }) | (Custom(_), Custom(_)) => {
                 let (mut now, layout) = (self.clone(), &self.layout);
-                let (_, then) = layout::fit(&mut now, earlier);
+                let (_, then) = layout::reconcile(&mut now, earlier);
                 let has_widened = matches!(layout, Exponential { .. }) && now.layout != *layout;
-                has_widened || falls(&now.buckets, &then)
+                has_widened || any_bucket_decreased(&now.buckets, &then)
             }
             (Custom(_), Exponential { .. }) | (Exponential { .. }, Custom(_)) => true,
-            _ => falls(&self.buckets, &earlier.buckets),
+            _ => any_bucket_decreased(&self.buckets, &earlier.buckets),
         }
     }
 }
 
-/// Whether a bucket has fewer values than it had, of layouts of which one may be finer.
-fn falls(now: &[Bucket], earlier: &[Bucket]) -> bool {
+/// Returns `true` if the count of any bucket has decreased. One layout may be finer than the other.
+fn any_bucket_decreased(now: &[Bucket], earlier: &[Bucket]) -> bool {
     let mut rest = now;
     for bucket in earlier {
         let within = rest.iter().take_while(|now| now.upper < bucket.upper).count();
         let passed = rest[..within].iter().filter(|now| now.lower >= bucket.lower);
         let mut now: f64 = passed.map(|now| now.count).sum();
         rest = &rest[within..];
-        let meets = |now: &&Bucket| now.lower < bucket.upper || now.lower == bucket.lower;
-        if let Some(last) = rest.first().filter(meets) {
+        let overlaps = |now: &&Bucket| now.lower < bucket.upper || now.lower == bucket.lower;
+        if let Some(last) = rest.first().filter(overlaps) {
             now += last.count;
         }
         if now < bucket.count {
@@ -345,11 +353,11 @@ impl fmt::Display for Distribution {
     }
 }
 
-fn before(a: &Bucket, b: &Bucket) -> bool {
+fn precedes(a: &Bucket, b: &Bucket) -> bool {
     (a.lower, a.upper) < (b.lower, b.upper)
 }
 
-/// Whether `next`, which begins where `last` does or later, has values that could be in `last`.
+/// Returns `true` if two buckets overlap. `next` must not start before `last`.
 fn overlap(last: &Bucket, next: &Bucket) -> bool {
     next.lower < last.upper || next.lower == last.lower || next.upper == last.upper
 }

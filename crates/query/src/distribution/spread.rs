@@ -1,4 +1,4 @@
-//! Where the values of a distribution lie: quantiles, fractions and deviation.
+//! Quantiles, fractions and the variance of a distribution.
 
 use super::{Bucket, Distribution, Layout};
 use crate::functions::number::Sum;
@@ -9,11 +9,12 @@ impl Distribution {
     /// Returns −∞ or +∞ if `q` is below or above that range. Returns NaN if there are no
     /// observations, or if the quantile falls among NaN observations.
     pub fn quantile(&self, q: f64) -> f64 {
-        self.quantile_if(q, false)
+        self.quantile_with(q, false)
     }
 
-    /// As [`Distribution::quantile`]; if `is_even`, on a straight line through any bucket, as Prometheus 2 has it.
-    pub(crate) fn quantile_if(&self, q: f64, is_even: bool) -> f64 {
+    /// Like [`Distribution::quantile`]. If `is_linear`, interpolates linearly in every bucket, as
+    /// Prometheus 2 does.
+    pub(crate) fn quantile_with(&self, q: f64, is_linear: bool) -> f64 {
         if q < 0.0 {
             return f64::NEG_INFINITY;
         }
@@ -23,15 +24,16 @@ impl Distribution {
         if q.is_nan() || self.count == 0.0 {
             return f64::NAN;
         }
-        // From the nearer end, so that what was rounded away is not counted. But NaNs, which no bucket has, count as the largest; and buckets
-        // that do not touch, as those of an HDR histogram, have a median on one side of the middle: the lower.
+        // Search from the nearer end to limit rounding error, with two exceptions. NaN observations
+        // are in no bucket and rank highest. HDR buckets have gaps between them, and a median that
+        // falls in a gap must resolve to the lower bucket.
         let is_free = self.layout == Layout::Free;
         let from_below = is_free || self.sum.is_nan() || q < 0.5;
-        let wanted = self.count * if from_below { q } else { 1.0 - q };
-        let mut passed = 0.0;
+        let target_rank = self.count * if from_below { q } else { 1.0 - q };
+        let mut cumulative = 0.0;
         let mut reached = |bucket: &&Bucket| {
-            passed += bucket.count;
-            passed >= wanted
+            cumulative += bucket.count;
+            cumulative >= target_rank
         };
         let (found, end) = if from_below {
             (self.buckets.iter().find(&mut reached), self.buckets.last())
@@ -39,31 +41,36 @@ impl Distribution {
             (self.buckets.iter().rev().find(&mut reached), self.buckets.first())
         };
         let Some(bucket) = found.or(end).copied() else { return f64::NAN };
-        let Some(bucket) = self.bounded(bucket) else {
+        let Some(bucket) = self.interpolation_range(bucket) else {
             return if bucket.upper.is_infinite() { bucket.lower } else { bucket.upper };
         };
-        passed = passed.min(self.count);
-        if passed < wanted && self.sum.is_nan() && !is_even {
+        cumulative = cumulative.min(self.count);
+        if cumulative < target_rank && self.sum.is_nan() && !is_linear {
             return f64::NAN;
         }
-        let rank = if from_below { wanted - (passed - bucket.count) } else { passed - wanted };
-        let part = (rank / bucket.count).min(1.0);
-        if is_even || !self.is_exponential(&bucket) {
-            return bucket.lower + (bucket.upper - bucket.lower) * part;
+        let rank = if from_below {
+            target_rank - (cumulative - bucket.count)
+        } else {
+            cumulative - target_rank
+        };
+        let share = (rank / bucket.count).min(1.0);
+        if is_linear || !self.is_exponential(&bucket) {
+            return bucket.lower + (bucket.upper - bucket.lower) * share;
         }
         let [lower, upper] = [bucket.lower, bucket.upper].map(|end| end.abs().log2());
-        (lower + (upper - lower) * part).exp2().copysign(bucket.upper + bucket.lower)
+        (lower + (upper - lower) * share).exp2().copysign(bucket.upper + bucket.lower)
     }
 
-    /// A histogram of one value that has the same `q`-quantile, unless that is zero, NaN or infinite, or NaN was observed.
-    pub(crate) fn only_quantile(&self, q: f64, is_even: bool) -> Option<Distribution> {
-        let value = self.quantile_if(q, is_even);
+    /// Returns a single-value histogram with the same `q`-quantile. Returns `None` if the quantile
+    /// is zero, NaN or infinite, or if NaN was observed.
+    pub(crate) fn reduce_to_quantile(&self, q: f64, is_linear: bool) -> Option<Distribution> {
+        let value = self.quantile_with(q, is_linear);
         let bucket = Bucket { lower: value, upper: value, count: 1.0 };
         (value.is_normal() && !self.sum.is_nan())
             .then(|| Distribution::new(1.0, value, vec![bucket]))
     }
 
-    /// Whether it counts values that are in no bucket, as only NaN is.
+    /// Returns `true` if NaN was observed. Such observations are counted but are in no bucket.
     pub(crate) fn has_nan(&self) -> bool {
         let found = self.buckets.iter().map(|bucket| bucket.count);
         self.sum.is_nan() && found.sum::<f64>() < self.count * (1.0 - 1e-9)
@@ -81,14 +88,14 @@ impl Distribution {
         (self.rank_of(upper) - self.rank_of(lower)) / self.count
     }
 
-    /// How many values lie below `value`.
+    /// Returns the number of observations below `value`.
     fn rank_of(&self, value: f64) -> f64 {
         let mut rank: f64 = 0.0;
         for bucket in &self.buckets {
             if bucket.lower >= value {
                 break;
             }
-            rank += self.below(bucket, value);
+            rank += self.count_below(bucket, value);
             if bucket.upper > value {
                 break;
             }
@@ -96,40 +103,41 @@ impl Distribution {
         rank.min(self.count)
     }
 
-    /// How many values of a bucket lie below `value`.
-    fn below(&self, bucket: &Bucket, value: f64) -> f64 {
+    /// Returns the number of observations in `bucket` that are below `value`.
+    fn count_below(&self, bucket: &Bucket, value: f64) -> f64 {
         if value <= bucket.lower {
             return 0.0;
         }
         if value >= bucket.upper {
             return bucket.count;
         }
-        let Some(Bucket { lower, upper, count }) = self.bounded(*bucket) else {
-            // Of these only one bound is known, so all lie there.
+        let Some(Bucket { lower, upper, count }) = self.interpolation_range(*bucket) else {
+            // The bucket has only one finite bound, so all its observations are assumed to be
+            // there.
             return if bucket.lower.is_infinite() { bucket.count } else { 0.0 };
         };
-        let part = if self.is_exponential(bucket) {
+        let share = if self.is_exponential(bucket) {
             let [lower, upper, value] = [lower, upper, value].map(|end| end.abs().log2());
             (value - lower) / (upper - lower)
         } else {
             (value - lower) / (upper - lower)
         };
-        count * part.clamp(0.0, 1.0)
+        count * share.clamp(0.0, 1.0)
     }
 
-    /// The mean of the squares of the distances from the mean.
+    /// Returns the population variance, estimated from the buckets.
     pub(crate) fn variance(&self) -> f64 {
         let mean = self.sum / self.count;
         let mut squares = Sum::default();
         for bucket in &self.buckets {
-            let distance = self.middle(bucket) - mean;
+            let distance = self.representative(bucket) - mean;
             squares.add(bucket.count * distance * distance);
         }
         squares.total() / self.count
     }
 
-    /// The value that stands for all of a bucket.
-    fn middle(&self, bucket: &Bucket) -> f64 {
+    /// Returns the value that represents all observations in a bucket.
+    fn representative(&self, bucket: &Bucket) -> f64 {
         let Bucket { lower, upper, .. } = bucket;
         match self.layout {
             Layout::Exponential { .. } if bucket.has_zero() => 0.0,
@@ -138,14 +146,17 @@ impl Distribution {
         }
     }
 
-    /// Whether values are spread over a bucket by their logarithms.
+    /// Returns `true` if values within `bucket` are interpolated logarithmically.
     pub(super) fn is_exponential(&self, bucket: &Bucket) -> bool {
         matches!(self.layout, Layout::Exponential { .. }) && !bucket.has_zero()
     }
 
-    /// A bucket with the ends between which its values lie: one around zero ends at zero where all others lie on the other side, and the lowest
-    /// of given bounds begins there. `None` if there is but one end.
-    fn bounded(&self, mut bucket: Bucket) -> Option<Bucket> {
+    /// Narrows a bucket to the range used for interpolation, or returns `None` if that is
+    /// unbounded.
+    ///
+    /// A bucket that spans zero is cut at zero if all other buckets lie on one side of it. The
+    /// lowest custom bucket starts at zero if its upper bound is positive.
+    fn interpolation_range(&self, mut bucket: Bucket) -> Option<Bucket> {
         if matches!(self.layout, Layout::Custom(_)) {
             if bucket.lower == f64::NEG_INFINITY && bucket.upper > 0.0 {
                 bucket.lower = 0.0;

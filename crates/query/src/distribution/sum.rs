@@ -1,7 +1,7 @@
 //! Compensated sums and overflow-safe means of histograms.
 
 use super::layout::{self, Fit};
-use super::{Bucket, Distribution, Layout, before, overlap};
+use super::{Bucket, Distribution, Layout, overlap, precedes};
 use crate::functions::number::Sum;
 
 /// The running sum or mean of histograms. The count, the sum and each bucket use compensated
@@ -71,7 +71,7 @@ impl HistogramSum {
     pub(crate) fn add(&mut self, other: &Distribution) -> Fit {
         let all = self.buckets.iter().map(BucketSum::bucket).chain(other.buckets.iter().copied());
         let Some((fit, common)) = layout::common(&self.layout, &other.layout, all) else {
-            return Fit::Impossible;
+            return Fit::Incompatible;
         };
         if let Some(common) = common {
             let moved = std::mem::take(&mut self.buckets).into_iter().map(|own| {
@@ -95,9 +95,10 @@ impl HistogramSum {
         }
         let is_same_layout = self.layout == other.layout;
         let added = other.buckets.iter().map(|bucket| {
-            let bounds = match is_same_layout {
-                true => (bucket.lower, bucket.upper),
-                false => layout::bounds_in(bucket, &other.layout, &self.layout),
+            let bounds = if is_same_layout {
+                (bucket.lower, bucket.upper)
+            } else {
+                layout::bounds_in(bucket, &other.layout, &self.layout)
             };
             BucketSum::new(bounds, bucket.count * factor)
         });
@@ -122,7 +123,9 @@ impl HistogramSum {
             mean.factor /= 2.0;
             mean.magnitude /= 2.0;
             let buckets = self.buckets.iter_mut().map(|bucket| &mut bucket.count);
-            buckets.chain([&mut self.count, &mut self.sum]).for_each(|total| total.scale(0.5));
+            for total in buckets.chain([&mut self.count, &mut self.sum]) {
+                total.scale(0.5);
+            }
         }
     }
 
@@ -155,11 +158,13 @@ fn merged(own: &[BucketSum], added: impl ExactSizeIterator<Item = BucketSum>) ->
     };
     let mut own = own.iter().copied().peekable();
     for next in added {
-        while let Some(earlier) = own.next_if(|own| before(&own.bucket(), &next.bucket())) {
+        while let Some(earlier) = own.next_if(|own| precedes(&own.bucket(), &next.bucket())) {
             push(earlier);
         }
         push(next);
     }
-    own.for_each(push);
+    for remaining in own {
+        push(remaining);
+    }
     out
 }

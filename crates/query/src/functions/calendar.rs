@@ -24,7 +24,7 @@ pub(crate) fn named(name: &str) -> Option<Part> {
 }
 
 /// Returns a field of a Unix timestamp, or NaN if the timestamp is out of range.
-pub(crate) fn of(part: Part, seconds: f64) -> f64 {
+pub(crate) fn extract(part: Part, seconds: f64) -> f64 {
     if !(-RANGE..RANGE).contains(&seconds) {
         return f64::NAN;
     }

@@ -1,5 +1,5 @@
-//! `anchored` and `smoothed`: changes between the ends of a window, where the values there are taken from samples around it, rather than
-//! extrapolated from those within.
+//! The `anchored` and `smoothed` modifiers. They take the values at a window's boundaries from the
+//! surrounding samples, instead of extrapolating from the samples inside it.
 
 use super::super::distribution::{Distribution, Fit};
 use super::super::eval::Evaluation;
@@ -9,17 +9,17 @@ use super::super::value::{Floats, Histograms, Points, Sample, Steps};
 use super::window::{Span, Window};
 use std::sync::Arc;
 
-/// A sample's value, as far as it is needed here.
-trait Amount: Clone {
-    fn add(&mut self, other: &Self, times: f64);
+/// The arithmetic that floats and histograms have in common.
+trait SampleValue: Clone {
+    fn add(&mut self, other: &Self, factor: f64);
     fn scale(&mut self, factor: f64);
-    /// Whether a counter that had `earlier` was reset since.
+    /// Returns `true` if a counter was reset between `earlier` and `self`.
     fn is_reset_of(&self, earlier: &Self) -> bool;
 }
 
-impl Amount for f64 {
-    fn add(&mut self, other: &f64, times: f64) {
-        *self += times * other;
+impl SampleValue for f64 {
+    fn add(&mut self, other: &f64, factor: f64) {
+        *self += factor * other;
     }
 
     fn scale(&mut self, factor: f64) {
@@ -31,9 +31,9 @@ impl Amount for f64 {
     }
 }
 
-impl Amount for Arc<Distribution> {
-    fn add(&mut self, other: &Self, times: f64) {
-        Arc::make_mut(self).merge(other, times);
+impl SampleValue for Arc<Distribution> {
+    fn add(&mut self, other: &Self, factor: f64) {
+        Arc::make_mut(self).merge(other, factor);
     }
 
     fn scale(&mut self, factor: f64) {
@@ -45,8 +45,14 @@ impl Amount for Arc<Distribution> {
     }
 }
 
-/// On the straight line between two samples. A counter that was reset between them began at zero.
-fn between<V: Amount>(before: &(i64, V), after: &(i64, V), at: i64, is_counter: bool) -> V {
+/// Interpolates linearly between two samples. A counter that was reset between them starts from
+/// zero.
+fn interpolate<V: SampleValue>(
+    before: &(i64, V),
+    after: &(i64, V),
+    at: i64,
+    is_counter: bool,
+) -> V {
     let part = (at - before.0) as f64 / (after.0 - before.0) as f64;
     let mut value = after.1.clone();
     value.scale(part);
@@ -56,25 +62,25 @@ fn between<V: Amount>(before: &(i64, V), after: &(i64, V), at: i64, is_counter: 
     value
 }
 
-/// From the value at the window's start to that at its end. `samples` reach beyond the window.
-fn change<V: Amount>(
+/// Returns the change from the window's start to its end. `samples` includes those around the
+/// window.
+fn change<V: SampleValue>(
     samples: &[(i64, V)],
-    Span { from_ms, to_ms, .. }: Span,
+    span: Span,
     is_smoothed: bool,
     is_counter: bool,
 ) -> Option<V> {
+    let Span { from_ms, to_ms, .. } = span;
     let end = samples.len().checked_sub(1)?;
-    let last = match is_smoothed {
-        true => samples[..end].partition_point(|(time, _)| *time < to_ms),
-        false => end,
-    };
+    let last =
+        if is_smoothed { samples[..end].partition_point(|(time, _)| *time < to_ms) } else { end };
     let first = samples[..end].partition_point(|(time, _)| *time <= from_ms).saturating_sub(1);
     if samples[last].0 <= from_ms || (is_smoothed && samples[first].0 > to_ms) {
         return None;
     }
     let value = |at: i64, before: usize| match samples.get(before + 1) {
         Some(after) if is_smoothed && samples[before].0 < at => {
-            between(&samples[before], after, at, is_counter)
+            interpolate(&samples[before], after, at, is_counter)
         }
         _ => samples[before].1.clone(),
     };
@@ -97,8 +103,8 @@ fn change<V: Amount>(
     Some(result)
 }
 
-/// `rate`, `increase` and `delta` of a window whose selector says what stands at its ends.
-pub(super) fn changed(
+/// Evaluates `rate`, `increase` or `delta` for an `anchored` or `smoothed` selector.
+pub(super) fn boundary_change(
     window: &Window<'_>,
     ends: Ends,
     is_counter: bool,
@@ -114,8 +120,8 @@ pub(super) fn changed(
         let kind = if is_counter { "counter" } else { "gauge" };
         window.warn(&format!("this native histogram metric is not a {kind}:"));
     }
-    if !fit(window.histograms) {
-        window.joined(Fit::Impossible, "")?;
+    if !layouts_are_compatible(window.histograms) {
+        window.check_fit(Fit::Incompatible, "")?;
     }
     let change = change(window.histograms, window.span, is_smoothed, is_counter)?;
     let mut change = Distribution::clone(&change).gauge();
@@ -124,7 +130,8 @@ pub(super) fn changed(
     Some(Sample::Histogram(Arc::new(change)))
 }
 
-/// A window from the last sample before it on, whatever kind that is; `None` if there is none within.
+/// Trims a window to start at the last sample, of either type, before its range. Returns `None` if
+/// the range itself has no sample.
 pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
     let from = window.span.from_ms;
     let float = window.floats.partition_point(|(time, _)| *time <= from);
@@ -133,10 +140,10 @@ pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
         return None;
     }
     let time = |before: Option<usize>, time: &dyn Fn(usize) -> i64| before.map(time);
-    let of_float = time(float.checked_sub(1), &|at| window.floats[at].0);
-    let of_histogram = time(histogram.checked_sub(1), &|at| window.histograms[at].0);
-    let is_float = of_float.is_some() && of_float >= of_histogram;
-    let is_histogram = !is_float && of_histogram.is_some();
+    let float_time = time(float.checked_sub(1), &|at| window.floats[at].0);
+    let histogram_time = time(histogram.checked_sub(1), &|at| window.histograms[at].0);
+    let is_float = float_time.is_some() && float_time >= histogram_time;
+    let is_histogram = !is_float && histogram_time.is_some();
     Some(Window {
         floats: &window.floats[float - usize::from(is_float)..],
         histograms: &window.histograms[histogram - usize::from(is_histogram)..],
@@ -145,8 +152,8 @@ pub(super) fn anchored<'a>(window: &Window<'a>) -> Option<Window<'a>> {
 }
 
 impl Evaluation<'_> {
-    /// How far before and after a window samples are read, for what stands at its ends.
-    pub(crate) fn beyond(&self, ends: Ends) -> (i64, i64) {
+    /// Returns how far before and after a window samples must be read, in milliseconds.
+    pub(crate) fn margin(&self, ends: Ends) -> (i64, i64) {
         match ends {
             Ends::Samples => (0, 0),
             Ends::Anchored => (self.settings.lookback_ms(), 0),
@@ -155,29 +162,32 @@ impl Evaluation<'_> {
     }
 }
 
-/// Whether all can be added: none is exponential where others are not.
-fn fit(histograms: &Histograms) -> bool {
+/// Returns `true` if all histograms have the same kind of layout, so that they can be added.
+fn layouts_are_compatible(histograms: &Histograms) -> bool {
     let kind = |one: &Distribution| std::mem::discriminant(one.layout());
     histograms.windows(2).all(|pair| kind(&pair[0].1) == kind(&pair[1].1))
 }
 
-/// The two samples around a moment.
-fn around<V>(samples: &[(i64, V)], at: i64) -> Option<&[(i64, V)]> {
+/// Returns the two samples on either side of the time `at`.
+fn neighbors<V>(samples: &[(i64, V)], at: i64) -> Option<&[(i64, V)]> {
     let next = samples.partition_point(|(time, _)| *time < at);
     samples.get(next.checked_sub(1)?..=next)
 }
 
 impl Evaluation<'_> {
-    /// The points of an instant selector that is `smoothed`: on the line to the next sample, where there is one.
+    /// Applies `smoothed` to an instant selector: interpolates each point towards the next sample,
+    /// if there is one.
     pub(crate) fn smoothed(
         &self,
-        (steps, offset_ms): (&Steps, i64),
-        (floats, histograms): (&Floats, &Histograms),
-        (metric, selector): (&Labels, &Selector),
+        selector: &Selector,
+        labels: &Labels,
+        steps: &Steps,
+        floats: &Floats,
+        histograms: &Histograms,
         mut points: Points,
     ) -> Points {
         let warn = |what: &str| {
-            let metric = metric.metric().unwrap_or_default();
+            let metric = labels.metric().unwrap_or_default();
             self.warn(Some(selector.at), || format!("{what} for metric name {metric:?}"));
         };
         if !floats.is_empty() && !histograms.is_empty() && !points.is_empty() {
@@ -185,15 +195,15 @@ impl Evaluation<'_> {
             return Points::new();
         }
         points.retain_mut(|point| {
-            let at = steps.time(point.step as usize).saturating_sub(offset_ms);
-            if let Some([before, after]) = around(floats, at) {
-                point.value = Sample::Float(between(before, after, at, false));
-            } else if let Some(pair @ [before, after]) = around(histograms, at) {
-                if !fit(pair) {
+            let at = steps.time(point.step as usize).saturating_sub(selector.shift.offset_ms);
+            if let Some([before, after]) = neighbors(floats, at) {
+                point.value = Sample::Float(interpolate(before, after, at, false));
+            } else if let Some(pair @ [before, after]) = neighbors(histograms, at) {
+                if !layouts_are_compatible(pair) {
                     warn("vector contains a mix of histograms with exponential and custom buckets schemas");
                     return false;
                 }
-                point.value = Sample::Histogram(between(before, after, at, !after.1.is_gauge()));
+                point.value = Sample::Histogram(interpolate(before, after, at, !after.1.is_gauge()));
             }
             true
         });

@@ -1,4 +1,5 @@
-//! `histogram_quantile` and `histogram_fraction`: of native histograms, and of classic ones, which are series by `le`.
+//! `histogram_quantile` and `histogram_fraction`, for native histograms and for classic ones, which
+//! have one series per `le` label.
 
 use super::super::aggregate::bad_quantile;
 use super::super::distribution::Distribution;
@@ -6,38 +7,39 @@ use super::super::error::Result;
 use super::super::eval::Evaluation;
 use super::super::labels::{BUCKET_BOUND, Labels};
 use super::super::plan::Node;
-use super::super::value::{Line, Point, Points, Sample, assemble, grouped};
+use super::super::value::{Point, Points, Sample, StepSeries, grouped, merge_duplicates};
 use super::label::text;
-use super::{Function, Rule, numbers};
+use super::{Function, Rule, map_to_floats};
 use tachometer_engine::naming::canonical_bound;
 
-/// One bucket of a classic histogram: the count of values up to its bound.
+/// A bucket of a classic histogram: the cumulative count of observations up to its bound.
 #[derive(Clone, Copy, Debug)]
-struct Cumulative {
+struct ClassicBucket {
     upper: f64,
     count: f64,
 }
 
-/// The upper bound of the bucket that a series is.
+/// Parses the `le` label of a classic bucket series.
 fn upper_bound(labels: &Labels) -> Option<f64> {
     labels.get(BUCKET_BOUND)?.parse().ok()
 }
 
 /// The histograms of an instant vector: native ones, and the buckets of classic ones at each step.
 struct Histograms {
-    native: Vec<Line>,
-    classic: Vec<(Labels, Vec<Vec<Cumulative>>)>,
+    native: Vec<StepSeries>,
+    classic: Vec<(Labels, Vec<Vec<ClassicBucket>>)>,
 }
 
 impl Histograms {
-    /// Series that are neither are left out. So is what is there in both forms at once.
-    fn of(evaluation: &mut Evaluation<'_>, arg: &Node) -> Result<Histograms> {
-        let mut lines = evaluation.vector(arg)?;
-        for line in &lines {
-            let is_number = |point: &Point| point.value.as_float().is_some();
-            if upper_bound(&line.labels).is_none() && line.points.iter().any(is_number) {
+    /// Evaluates `arg` and collects its histograms. Ignores other series, and histograms that exist
+    /// in both forms at the same step.
+    fn collect_from(evaluation: &mut Evaluation<'_>, arg: &Node) -> Result<Histograms> {
+        let mut vector = evaluation.vector(arg)?;
+        for series in &vector {
+            let is_float = |point: &Point| point.value.as_float().is_some();
+            if upper_bound(&series.labels).is_none() && series.points.iter().any(is_float) {
                 evaluation.warn(arg.at(), || {
-                    let (le, metric) = (line.labels.get(BUCKET_BOUND), line.labels.metric());
+                    let (le, metric) = (series.labels.get(BUCKET_BOUND), series.labels.metric());
                     let what = "bucket label \"le\" is missing or has a malformed value of";
                     let metric =
                         metric.map_or(String::new(), |name| format!(" for metric name {name:?}"));
@@ -45,32 +47,33 @@ impl Histograms {
                 });
             }
         }
-        // By all labels but `le`, the name among them, so that two metrics are not mixed.
+        // Group by all labels except `le`. That includes the name, so different metrics stay
+        // separate.
         let has_bound = |labels: &Labels| upper_bound(labels).is_some();
-        let groups = grouped(&evaluation.request, &lines, has_bound, |name| name != BUCKET_BOUND)?;
+        let groups = grouped(&evaluation.request, &vector, has_bound, |name| name != BUCKET_BOUND)?;
         let mut classic = Vec::new();
         for (labels, members) in groups {
-            let mut by_step: Vec<Vec<Cumulative>> = evaluation.by_step()?;
-            for line in members.into_iter().map(|index| &lines[index]) {
-                evaluation.worked(line.points.len())?;
-                evaluation.request.take(2 * line.points.len() * size_of::<Cumulative>())?;
-                let upper = upper_bound(&line.labels).unwrap_or(f64::NAN);
-                for point in &line.points {
+            let mut by_step: Vec<Vec<ClassicBucket>> = evaluation.by_step()?;
+            for series in members.into_iter().map(|index| &vector[index]) {
+                evaluation.count_work(series.points.len())?;
+                evaluation.request.take(2 * series.points.len() * size_of::<ClassicBucket>())?;
+                let upper = upper_bound(&series.labels).unwrap_or(f64::NAN);
+                for point in &series.points {
                     if let Sample::Float(count) = point.value {
-                        by_step[point.step as usize].push(Cumulative { upper, count });
+                        by_step[point.step as usize].push(ClassicBucket { upper, count });
                     }
                 }
             }
             classic.push((labels, by_step));
         }
-        for line in &mut lines {
-            line.points.retain(|point| point.value.as_histogram().is_some());
-            if line.points.is_empty() {
+        for series in &mut vector {
+            series.points.retain(|point| point.value.as_histogram().is_some());
+            if series.points.is_empty() {
                 continue;
             }
-            let same = classic.iter_mut().find(|(labels, _)| *labels == line.labels);
+            let same = classic.iter_mut().find(|(labels, _)| *labels == series.labels);
             let Some((labels, by_step)) = same else { continue };
-            line.points.retain(|point| {
+            series.points.retain(|point| {
                 let is_both = !std::mem::take(&mut by_step[point.step as usize]).is_empty();
                 if is_both {
                     evaluation.warn(arg.at(), || {
@@ -82,24 +85,25 @@ impl Histograms {
                 !is_both
             });
         }
-        Ok(Histograms { native: lines, classic })
+        Ok(Histograms { native: vector, classic })
     }
 
-    /// A number for each histogram. `classic` gets the buckets by ascending bound, and their total, as far as there is one.
-    fn numbers(
+    /// Maps each histogram to a float. `classic` receives the buckets in ascending order, and their
+    /// total if it is defined.
+    fn map_to_floats(
         &self,
         evaluation: &mut Evaluation<'_>,
         native: impl Fn(usize, &Distribution) -> f64,
-        classic: impl Fn(usize, &[Cumulative], Option<f64>) -> f64,
+        classic: impl Fn(usize, &[ClassicBucket], Option<f64>) -> f64,
         at: Option<u32>,
-    ) -> Result<Vec<Line>> {
+    ) -> Result<Vec<StepSeries>> {
         let mut out = Vec::new();
         for (labels, by_step) in &self.classic {
             let mut points = Points::new();
             for (step, buckets) in by_step.iter().enumerate().filter(|(_, all)| !all.is_empty()) {
                 let mut buckets = buckets.clone();
-                let (total, is_mended) = prepared(&mut buckets);
-                if is_mended {
+                let (total, was_corrected) = normalize(&mut buckets);
+                if was_corrected {
                     evaluation.inform(at, || {
                         let metric = labels.metric().unwrap_or_default();
                         format!(
@@ -110,26 +114,29 @@ impl Histograms {
                 }
                 points.push(Point::float(step, classic(step, &buckets, total)));
             }
-            evaluation.keep(&mut out, Line { labels: labels.without_name(), points })?;
+            evaluation.keep(&mut out, StepSeries { labels: labels.without_name(), points })?;
         }
-        let lines = self.native.clone();
-        out.append(&mut numbers(lines, |step, value| Some(native(step, value.as_histogram()?))));
-        assemble(out)
+        let vector = self.native.clone();
+        out.append(&mut map_to_floats(vector, |step, value| {
+            Some(native(step, value.as_histogram()?))
+        }));
+        merge_duplicates(out)
     }
 
     fn quantiles(
         &self,
         evaluation: &mut Evaluation<'_>,
-        (q, of_q): (&[f64], &Node),
+        q: &[f64],
+        q_node: &Node,
         at: Option<u32>,
-    ) -> Result<Vec<Line>> {
+    ) -> Result<Vec<StepSeries>> {
         if let Some(bad) = q.iter().find(|q| !(0.0..=1.0).contains(*q)) {
-            evaluation.warn(of_q.at().or(at), || bad_quantile(*bad));
+            evaluation.warn(q_node.at().or(at), || bad_quantile(*bad));
         }
-        let as_in_2 = !evaluation.settings.left_open;
-        for line in &self.native {
-            let metric = line.labels.metric().unwrap_or_default();
-            for point in &line.points {
+        let is_prometheus_2 = !evaluation.settings.left_open;
+        for series in &self.native {
+            let metric = series.labels.metric().unwrap_or_default();
+            for point in &series.points {
                 let Some(histogram) = point.value.as_histogram() else { continue };
                 if histogram.has_nan() {
                     let is_nan = histogram.quantile(q[point.step as usize]).is_nan();
@@ -141,58 +148,67 @@ impl Histograms {
                 }
             }
         }
-        let native = |step: usize, one: &Distribution| one.quantile_if(q[step], as_in_2);
-        let classic = |step: usize, buckets: &[_], total| quantile_of(q[step], buckets, total);
-        self.numbers(evaluation, native, classic, at)
+        let native = |step: usize, histogram: &Distribution| {
+            histogram.quantile_with(q[step], is_prometheus_2)
+        };
+        let classic = |step: usize, buckets: &[_], total| classic_quantile(q[step], buckets, total);
+        self.map_to_floats(evaluation, native, classic, at)
     }
 }
 
-/// `histogram_quantile`
-pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
+/// Evaluates `histogram_quantile`.
+pub(crate) fn quantile(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let q = evaluation.scalar(&args[0])?;
     // This avoids holding the buckets of every series at every step at once.
     if matches!(args[1].bare(), Node::Call(_, Function { rule: Rule::Range(_), .. }, _)) {
         evaluation.quantiles = Some(q.clone());
     }
-    let histograms = Histograms::of(evaluation, &args[1])?;
-    histograms.quantiles(evaluation, (&q, &args[0]), args[1].at())
+    let histograms = Histograms::collect_from(evaluation, &args[1])?;
+    histograms.quantiles(evaluation, &q, &args[0], args[1].at())
 }
 
-/// `histogram_quantiles`: each quantile with a label that says which.
-pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
-    let (histograms, mut out) = (Histograms::of(evaluation, &args[0])?, Vec::new());
+/// Evaluates `histogram_quantiles`, which labels each result with its quantile.
+pub(crate) fn quantiles(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let (histograms, mut out) = (Histograms::collect_from(evaluation, &args[0])?, Vec::new());
     for arg in &args[2..] {
         let q = evaluation.scalar(arg)?;
         let label = canonical_bound(q.first().copied().unwrap_or(f64::NAN));
-        for line in histograms.quantiles(evaluation, (&q, arg), args[0].at())? {
-            out.push(Line { labels: line.labels.with(text(&args[1]), &label), ..line });
+        for series in histograms.quantiles(evaluation, &q, arg, args[0].at())? {
+            out.push(StepSeries { labels: series.labels.with(text(&args[1]), &label), ..series });
         }
     }
-    assemble(out)
+    merge_duplicates(out)
 }
 
-/// `histogram_fraction`
-pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
+/// Evaluates `histogram_fraction`.
+pub(crate) fn fraction(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
     let (from, to) = (evaluation.scalar(&args[0])?, evaluation.scalar(&args[1])?);
-    let (histograms, at) = (Histograms::of(evaluation, &args[2])?, args[2].at());
-    for line in &histograms.native {
-        let metric = line.labels.metric().unwrap_or_default();
-        if line.points.iter().any(|one| one.value.as_histogram().is_some_and(|one| one.has_nan())) {
+    let (histograms, at) = (Histograms::collect_from(evaluation, &args[2])?, args[2].at());
+    for series in &histograms.native {
+        let metric = series.labels.metric().unwrap_or_default();
+        if series
+            .points
+            .iter()
+            .any(|point| point.value.as_histogram().is_some_and(|histogram| histogram.has_nan()))
+        {
             evaluation.inform(at, || {
                 let what = "input to histogram_fraction has NaN observations, which are excluded from all fractions";
                 format!("{what} for metric name {metric:?}")
             });
         }
     }
-    let native = |step: usize, one: &Distribution| one.fraction(from[step], to[step]);
+    let native = |step: usize, histogram: &Distribution| histogram.fraction(from[step], to[step]);
     let classic =
-        |step: usize, buckets: &[_], total| fraction_of(from[step], to[step], buckets, total);
-    histograms.numbers(evaluation, native, classic, at)
+        |step: usize, buckets: &[_], total| classic_fraction(from[step], to[step], buckets, total);
+    histograms.map_to_floats(evaluation, native, classic, at)
 }
 
-/// Sorts buckets, joins those of one bound, and raises counts that fall, as they were not scraped atomically, but for what rounding
-/// makes of them. Gives the total, and whether something was raised. There is no total without a bucket up to infinity, or without values.
-fn prepared(buckets: &mut Vec<Cumulative>) -> (Option<f64>, bool) {
+/// Sorts buckets, merges those with equal bounds, and makes the counts monotonic, which they may
+/// not be after a non-atomic scrape.
+///
+/// Returns the total, and whether a count was corrected by more than rounding error. The total is
+/// `None` if there is no `+Inf` bucket or no observation.
+fn normalize(buckets: &mut Vec<ClassicBucket>) -> (Option<f64>, bool) {
     buckets.sort_by(|a, b| a.upper.total_cmp(&b.upper));
     if buckets.last().is_none_or(|last| last.upper != f64::INFINITY) {
         return (None, false);
@@ -204,19 +220,19 @@ fn prepared(buckets: &mut Vec<Cumulative>) -> (Option<f64>, bool) {
         }
         same
     });
-    let (mut before, mut is_mended) = (buckets[0].count, false);
-    for Cumulative { count, .. } in &mut buckets[1..] {
+    let (mut before, mut was_corrected) = (buckets[0].count, false);
+    for ClassicBucket { count, .. } in &mut buckets[1..] {
         let is_rounded = (*count - before).abs() < 1e-12 * (count.abs() + before.abs());
         if is_rounded || *count < before {
-            is_mended |= !is_rounded;
+            was_corrected |= !is_rounded;
             *count = before;
         }
         before = *count;
     }
-    (Some(before).filter(|total| *total != 0.0), is_mended)
+    (Some(before).filter(|total| *total != 0.0), was_corrected)
 }
 
-fn quantile_of(q: f64, buckets: &[Cumulative], total: Option<f64>) -> f64 {
+fn classic_quantile(q: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f64 {
     if q.is_nan() {
         return f64::NAN;
     }
@@ -229,14 +245,14 @@ fn quantile_of(q: f64, buckets: &[Cumulative], total: Option<f64>) -> f64 {
     let Some(total) = total.filter(|_| buckets.len() >= 2) else { return f64::NAN };
     let rank = q * total;
     let last = buckets.len() - 1;
-    // NaN counts, and a NaN rank from them, match no bucket.
+    // NaN counts, and the NaN rank that results from them, match no bucket.
     let is_below =
-        |bucket: &Cumulative| bucket.count < rank || rank.is_nan() || bucket.count.is_nan();
+        |bucket: &ClassicBucket| bucket.count < rank || rank.is_nan() || bucket.count.is_nan();
     let at = buckets[..last].partition_point(is_below);
     if at == last {
         return buckets[last - 1].upper;
     }
-    let Cumulative { upper, count } = buckets[at];
+    let ClassicBucket { upper, count } = buckets[at];
     if at == 0 {
         return if upper <= 0.0 { upper } else { upper * (rank / count) };
     }
@@ -244,7 +260,7 @@ fn quantile_of(q: f64, buckets: &[Cumulative], total: Option<f64>) -> f64 {
     below.upper + (upper - below.upper) * ((rank - below.count) / (count - below.count))
 }
 
-fn fraction_of(lower: f64, upper: f64, buckets: &[Cumulative], total: Option<f64>) -> f64 {
+fn classic_fraction(lower: f64, upper: f64, buckets: &[ClassicBucket], total: Option<f64>) -> f64 {
     let Some(total) = total else { return f64::NAN };
     if lower.is_nan() || upper.is_nan() {
         return f64::NAN;
@@ -252,11 +268,12 @@ fn fraction_of(lower: f64, upper: f64, buckets: &[Cumulative], total: Option<f64
     if lower >= upper {
         return 0.0;
     }
-    // How many values lie below `value`: on a straight line within each bucket. Where the first one begins is zero,
-    // if it ends above; where it ends below, and in the last one, nothing is known of the values but the one bound.
+    // Counts the observations below `value` by linear interpolation. The first bucket starts at
+    // zero if its bound is positive. Otherwise it is unbounded like the last one, and cannot be
+    // interpolated.
     let rank = |value: f64| {
         let at = buckets.partition_point(|bucket| bucket.upper < value);
-        let Some(&Cumulative { upper, count }) = buckets.get(at) else { return total };
+        let Some(&ClassicBucket { upper, count }) = buckets.get(at) else { return total };
         let (start, below) = match at.checked_sub(1) {
             Some(before) => (buckets[before].upper, buckets[before].count),
             None if upper > 0.0 => (0.0, 0.0),

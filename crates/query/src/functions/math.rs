@@ -1,8 +1,8 @@
-//! Functions of each number for itself.
+//! Functions that apply to each float sample independently.
 
 use super::number::{larger, smaller};
 
-/// A function of a number and up to two parameters (1 if not given); `None` leaves the number out.
+/// A function of a value and up to two parameters, which default to 1. `None` drops the sample.
 pub(crate) type NumberFunction = fn(f64, [f64; 2]) -> Option<f64>;
 
 pub(crate) fn named(name: &str) -> Option<NumberFunction> {

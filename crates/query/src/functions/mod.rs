@@ -1,4 +1,4 @@
-//! Functions: [`Function::named`] has a row for each, with its parameters and what evaluates it.
+//! The function table: [`Function::named`] gives each function's parameters and implementation.
 
 mod calendar;
 mod ends;
@@ -16,22 +16,22 @@ use super::distribution::Distribution;
 use super::error::{QueryError, Result};
 use super::eval::Evaluation;
 use super::plan::{Needs, Node, Type};
-use super::value::{Line, Point, Sample, Value, assemble};
+use super::value::{Point, Sample, StepSeries, Value, merge_duplicates};
 
-/// A function.
+/// The signature and implementation of a PromQL function.
 #[derive(Clone, Copy, Debug)]
 pub struct Function {
-    /// The first byte of its name in the query.
+    /// The byte offset of its name in the query.
     pub(crate) at: u32,
     parameters: &'static [Type],
-    /// How many arguments must be given.
-    least: usize,
-    /// The last parameter may be given any number of times.
+    /// The number of required arguments.
+    required: usize,
+    /// Whether the last parameter can be repeated.
     is_variadic: bool,
     rule: Rule,
 }
 
-/// All names of [`Function::named`].
+/// Every name that [`Function::named`] accepts.
 const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atanh avg_over_time ceil changes clamp clamp_max clamp_min cos \
     cosh count_over_time day_of_month day_of_week day_of_year days_in_month deg delta deriv double_exponential_smoothing end exp \
     first_over_time floor histogram_avg histogram_count histogram_fraction histogram_quantile histogram_quantiles histogram_stddev \
@@ -41,7 +41,8 @@ const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atan
     stddev_over_time stdvar_over_time step sum_over_time tan tanh time timestamp ts_of_first_over_time ts_of_last_over_time \
     ts_of_max_over_time ts_of_min_over_time vector year";
 
-/// Those that Prometheus has behind a flag, and that were not here before there was one.
+/// The functions that require the experimental dialect. Prometheus keeps more behind its feature
+/// flag, but those were released here without one.
 const EXPERIMENTAL: [&str; 10] = [
     "end",
     "histogram_quantiles",
@@ -55,57 +56,57 @@ const EXPERIMENTAL: [&str; 10] = [
     "step",
 ];
 
-/// Evaluates a call with these arguments.
+/// Evaluates a call from its unevaluated arguments.
 type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
 #[derive(Clone, Copy, Debug)]
 enum Rule {
-    /// To a number for each step.
+    /// Returns one float per step.
     Scalar(Call<f64>),
-    Vector(Call<Line>),
-    /// Each number for itself.
+    Vector(Call<StepSeries>),
+    /// Maps each float sample.
     Number(math::NumberFunction),
-    /// Each histogram for itself.
+    /// Maps each histogram sample to a float.
     Histogram(fn(&Distribution) -> f64),
-    /// Of two numbers.
+    /// Combines two scalars.
     Pair(fn(f64, f64) -> f64),
-    /// Each time, in seconds, for itself; without an argument that of the evaluation.
+    /// Maps each timestamp, in seconds. Without an argument, it uses the evaluation time.
     Time(calendar::Part),
-    /// Each window of samples for itself.
+    /// Maps each window of samples.
     Range(range::RangeFunction),
 }
 
 impl Function {
-    /// The names of all functions.
+    /// Returns the names of all functions.
     pub(crate) fn names() -> impl Iterator<Item = &'static str> {
         NAMES.split_ascii_whitespace()
     }
 
-    /// The same as a call whose name begins at this byte.
-    pub(crate) fn placed(self, at: usize) -> Function {
+    /// Sets the byte offset of the call in the query.
+    pub(crate) fn with_position(self, at: usize) -> Function {
         Function { at: at as u32, ..self }
     }
 
-    /// Whether it must be switched on.
+    /// Returns `true` if the function requires the experimental dialect.
     pub(crate) fn is_experimental(self, name: &str) -> bool {
         EXPERIMENTAL.contains(&name)
     }
 
-    /// The function with this name.
+    /// Looks up a function by name.
     pub(crate) fn named(name: &str) -> Option<Function> {
         use Type::{Matrix, Scalar, Text, Vector};
-        let of = |parameters: &'static [Type], rule| Function {
+        let new = |parameters: &'static [Type], rule| Function {
             at: 0,
             parameters,
-            least: parameters.len(),
+            required: parameters.len(),
             is_variadic: false,
             rule,
         };
-        let vector = |parameters, rule| of(parameters, Rule::Vector(rule));
+        let vector = |parameters, rule| new(parameters, Rule::Vector(rule));
         let variadic =
             |parameters, rule| Function { is_variadic: true, ..vector(parameters, rule) };
-        let histogram = |number| of(&[Vector], Rule::Histogram(number));
+        let histogram = |number| new(&[Vector], Rule::Histogram(number));
         if let Some(function) = range::named(name) {
             let parameters: &[Type] = match name {
                 "predict_linear" | "integral" => &[Matrix, Scalar],
@@ -113,23 +114,23 @@ impl Function {
                 "quantile_over_time" => &[Scalar, Matrix],
                 _ => &[Matrix],
             };
-            let least = if name == "integral" { 1 } else { parameters.len() };
-            return Some(Function { least, ..of(parameters, Rule::Range(function)) });
+            let required = if name == "integral" { 1 } else { parameters.len() };
+            return Some(Function { required, ..new(parameters, Rule::Range(function)) });
         }
         if let Some(function) = math::named(name) {
-            let (parameters, least): (&[Type], _) = match name {
+            let (parameters, required): (&[Type], _) = match name {
                 "round" => (&[Vector, Scalar], 1),
                 "clamp" => (&[Vector, Scalar, Scalar], 3),
                 "clamp_min" | "clamp_max" => (&[Vector, Scalar], 2),
                 _ => (&[Vector], 1),
             };
-            return Some(Function { least, ..of(parameters, Rule::Number(function)) });
+            return Some(Function { required, ..new(parameters, Rule::Number(function)) });
         }
         if let Some(part) = calendar::named(name) {
-            return Some(Function { least: 0, ..of(&[Vector], Rule::Time(part)) });
+            return Some(Function { required: 0, ..new(&[Vector], Rule::Time(part)) });
         }
-        let by_label = |sort| Function { least: 1, ..variadic(&[Vector, Text], sort) };
-        let moment = |seconds| of(&[], Rule::Scalar(seconds));
+        let by_label = |sort| Function { required: 1, ..variadic(&[Vector, Text], sort) };
+        let nullary = |seconds| new(&[], Rule::Scalar(seconds));
         Some(match name {
             "absent" => vector(&[Vector], absent),
             "absent_over_time" => vector(&[Matrix], range::absent_over_time),
@@ -139,44 +140,46 @@ impl Function {
             "histogram_quantile" => vector(&[Scalar, Vector], histogram::quantile),
             "histogram_quantiles" => {
                 let quantiles = variadic(&[Vector, Text, Scalar, Scalar], histogram::quantiles);
-                Function { least: 3, ..quantiles }
+                Function { required: 3, ..quantiles }
             }
             "histogram_stddev" => histogram(|histogram| histogram.variance().sqrt()),
             "histogram_stdvar" => histogram(Distribution::variance),
             "histogram_sum" => histogram(Distribution::sum),
-            "info" => Function { least: 1, ..vector(&[Vector, Vector], info::info) },
+            "info" => Function { required: 1, ..vector(&[Vector, Vector], info::info) },
             "label_join" => {
-                Function { least: 3, ..variadic(&[Vector, Text, Text, Text], label::join) }
+                Function { required: 3, ..variadic(&[Vector, Text, Text, Text], label::join) }
             }
             "label_replace" => vector(&[Vector, Text, Text, Text, Text], label::replace),
-            "max_of" => of(&[Scalar, Scalar], Rule::Pair(number::larger)),
-            "min_of" => of(&[Scalar, Scalar], Rule::Pair(number::smaller)),
-            "pi" => moment(|e, _| Ok(vec![std::f64::consts::PI; e.steps.count])),
-            "start" => moment(|e, _| Ok(vec![e.start_ms as f64 / 1000.0; e.steps.count])),
-            "end" => moment(|e, _| Ok(vec![e.end_ms as f64 / 1000.0; e.steps.count])),
+            "max_of" => new(&[Scalar, Scalar], Rule::Pair(number::larger)),
+            "min_of" => new(&[Scalar, Scalar], Rule::Pair(number::smaller)),
+            "pi" => nullary(|e, _| Ok(vec![std::f64::consts::PI; e.steps.count])),
+            "start" => nullary(|e, _| Ok(vec![e.start_ms as f64 / 1000.0; e.steps.count])),
+            "end" => nullary(|e, _| Ok(vec![e.end_ms as f64 / 1000.0; e.steps.count])),
             "range" => {
-                moment(|e, _| Ok(vec![(e.end_ms - e.start_ms) as f64 / 1000.0; e.steps.count]))
+                nullary(|e, _| Ok(vec![(e.end_ms - e.start_ms) as f64 / 1000.0; e.steps.count]))
             }
-            "step" => moment(|e, _| Ok(vec![e.step_ms as f64 / 1000.0; e.steps.count])),
-            "scalar" => of(&[Vector], Rule::Scalar(scalar)),
+            "step" => nullary(|e, _| Ok(vec![e.step_ms as f64 / 1000.0; e.steps.count])),
+            "scalar" => new(&[Vector], Rule::Scalar(scalar)),
             "sort" => vector(&[Vector], |e, args| sorted(e, args, false)),
             "sort_desc" => vector(&[Vector], |e, args| sorted(e, args, true)),
             "sort_by_label" => by_label(|e, args| label::sorted(e, args, false)),
             "sort_by_label_desc" => by_label(|e, args| label::sorted(e, args, true)),
-            // Nothing here knows when a series began to count, as a Prometheus without the flag for it.
+            // Start times are not recorded, so the result is empty, as in Prometheus without that
+            // feature.
             "start_timestamp" => vector(&[Vector], |_, _| Ok(Vec::new())),
-            "time" => moment(|e, _| Ok(e.steps.seconds().collect())),
+            "time" => nullary(|e, _| Ok(e.steps.seconds().collect())),
             "timestamp" => vector(&[Vector], timestamp),
             "vector" => {
-                vector(&[Scalar], |e, args| Ok(vec![Line::unlabelled(e.scalar(&args[0])?)]))
+                vector(&[Scalar], |e, args| Ok(vec![StepSeries::unlabelled(e.scalar(&args[0])?)]))
             }
             _ => return None,
         })
     }
 
-    /// The types of its parameters; and how many of the last may be left out, or -1 if that may be given any number of times.
+    /// Returns the parameter types and the number of optional parameters, which is -1 if the last
+    /// one can be repeated.
     pub fn parameters(self) -> (&'static [Type], i64) {
-        let more = (self.parameters.len() - self.least) as i64;
+        let more = (self.parameters.len() - self.required) as i64;
         (self.parameters, if self.is_variadic { -1 } else { more })
     }
 
@@ -187,13 +190,13 @@ impl Function {
         }
     }
 
-    /// Refuses arguments that do not fit.
+    /// Checks the number and types of the arguments.
     pub(crate) fn check(self, name: &str, args: &[Node]) -> Result<()> {
-        let Function { parameters: types, least, is_variadic, .. } = self;
-        if args.len() < least || (args.len() > types.len() && !is_variadic) {
+        let Function { parameters: types, required, is_variadic, .. } = self;
+        if args.len() < required || (args.len() > types.len() && !is_variadic) {
             return Err(QueryError::invalid(format!(
-                "{name}() takes {least}{} arguments, got {}",
-                match (is_variadic, types.len() - least) {
+                "{name}() takes {required}{} arguments, got {}",
+                match (is_variadic, types.len() - required) {
                     (true, _) => " or more".to_owned(),
                     (false, 0) => String::new(),
                     (false, _) => format!(" to {}", types.len()),
@@ -205,11 +208,11 @@ impl Function {
             if let Node::Matrix(selector, _) = arg.bare() {
                 range::check_ends(name, selector.ends)?;
             }
-            let (wanted, found) = (types[index.min(types.len() - 1)], arg.returns());
-            if found != wanted {
+            let (expected, found) = (types[index.min(types.len() - 1)], arg.returns());
+            if found != expected {
                 return Err(QueryError::invalid(format!(
                     "expected {} as argument {} of {name}(), got {}",
-                    wanted.name(),
+                    expected.name(),
                     index + 1,
                     found.name()
                 )));
@@ -235,66 +238,78 @@ pub(crate) fn call(
         Rule::Vector(of_vector) => of_vector(evaluation, args)?,
         Rule::Range(of_range) => range::call(evaluation, of_range, args, function.at)?,
         Rule::Number(function) => {
-            let (lines, _) = evaluation.needed(&args[0], Needs::Numbers)?;
+            let (vector, _) = evaluation.vector_with(&args[0], Needs::FloatsOnly)?;
             let parameters = args[1..].iter().map(|arg| evaluation.scalar(arg));
             let parameters = parameters.collect::<Result<Vec<_>>>()?;
-            assemble(numbers(lines, |step, value| {
+            merge_duplicates(map_to_floats(vector, |step, value| {
                 let parameter =
                     |index| parameters.get(index).map_or(1.0, |all: &Vec<f64>| all[step]);
                 function(value.as_float()?, [0, 1].map(parameter))
             }))?
         }
         Rule::Histogram(function) => {
-            let lines = evaluation.vector(&args[0])?;
-            assemble(numbers(lines, |_, value| Some(function(value.as_histogram()?))))?
+            let vector = evaluation.vector(&args[0])?;
+            merge_duplicates(map_to_floats(vector, |_, value| {
+                Some(function(value.as_histogram()?))
+            }))?
         }
         Rule::Time(part) => match args.first() {
             Some(arg) => {
-                let lines = evaluation.vector(arg)?;
-                assemble(numbers(lines, |_, value| Some(calendar::of(part, value.as_float()?))))?
+                let vector = evaluation.vector(arg)?;
+                merge_duplicates(map_to_floats(vector, |_, value| {
+                    Some(calendar::extract(part, value.as_float()?))
+                }))?
             }
             None => {
                 let times = evaluation.steps.seconds();
-                vec![Line::unlabelled(times.map(|time| calendar::of(part, time)))]
+                vec![StepSeries::unlabelled(times.map(|time| calendar::extract(part, time)))]
             }
         },
     }))
 }
 
-/// The lines without their names, with a number for each sample that `number` has one for.
-fn numbers(lines: Vec<Line>, number: impl Fn(usize, &Sample) -> Option<f64>) -> Vec<Line> {
+/// Maps each sample to a float and drops the metric name. Samples that map to `None` are removed.
+fn map_to_floats(
+    vector: Vec<StepSeries>,
+    number: impl Fn(usize, &Sample) -> Option<f64>,
+) -> Vec<StepSeries> {
     let point = |point: &Point| {
         let step = point.step as usize;
         Some(Point::float(step, number(step, &point.value)?))
     };
-    let lines = lines.into_iter().map(|line| Line {
-        labels: line.labels.without_name(),
-        points: line.points.iter().filter_map(point).collect(),
+    let vector = vector.into_iter().map(|series| StepSeries {
+        labels: series.labels.without_name(),
+        points: series.points.iter().filter_map(point).collect(),
     });
-    lines.collect()
+    vector.collect()
 }
 
-/// By value, in an instant query; a range query has no use for it.
-fn sorted(evaluation: &mut Evaluation<'_>, args: &[Node], descending: bool) -> Result<Vec<Line>> {
-    let mut lines = evaluation.vector(&args[0])?;
-    label::check_sorted(evaluation, args);
-    let value = |line: &Line| line.points.first().and_then(|point| point.value.as_float());
+/// Sorts by value. This only affects instant queries.
+fn sorted(
+    evaluation: &mut Evaluation<'_>,
+    args: &[Node],
+    descending: bool,
+) -> Result<Vec<StepSeries>> {
+    let mut vector = evaluation.vector(&args[0])?;
+    label::warn_if_range_query(evaluation, args);
+    let value =
+        |series: &StepSeries| series.points.first().and_then(|point| point.value.as_float());
     if evaluation.steps.count == 1 {
-        lines.retain(|line| value(line).is_some());
-        lines.sort_by(|a, b| {
+        vector.retain(|series| value(series).is_some());
+        vector.sort_by(|a, b| {
             let (a, b) = (value(a).unwrap_or(f64::NAN), value(b).unwrap_or(f64::NAN));
             let order = if descending { b.partial_cmp(&a) } else { a.partial_cmp(&b) };
             order.unwrap_or_else(|| a.is_nan().cmp(&b.is_nan()))
         });
     }
-    Ok(lines)
+    Ok(vector)
 }
 
-/// The value of the only series; NaN where there is none, or more.
+/// Returns the value of the only series at each step, or NaN unless there is exactly one.
 fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
-    let lines = evaluation.vector(&args[0])?;
+    let vector = evaluation.vector(&args[0])?;
     let mut values = vec![(0, f64::NAN); evaluation.steps.count];
-    for point in lines.iter().flat_map(|line| &line.points) {
+    for point in vector.iter().flat_map(|series| &series.points) {
         if let Some(number) = point.value.as_float() {
             let value = &mut values[point.step as usize];
             *value = (value.0 + 1, number);
@@ -303,28 +318,30 @@ fn scalar(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<f64>> {
     Ok(values.into_iter().map(|(n, value)| if n == 1 { value } else { f64::NAN }).collect())
 }
 
-/// Of a selector, the samples' own times; of everything else, the time of the evaluation.
-fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
-    let mut lines = match args[0].bare() {
+/// Returns the sample times for a selector, and the evaluation times for any other expression.
+fn timestamp(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let mut vector = match args[0].bare() {
         Node::Selector(selector) => evaluation.instant(selector, true)?,
         _ => {
-            let mut lines = evaluation.vector(&args[0])?;
-            for point in lines.iter_mut().flat_map(|line| &mut line.points) {
+            let mut vector = evaluation.vector(&args[0])?;
+            for point in vector.iter_mut().flat_map(|series| &mut series.points) {
                 let time = evaluation.steps.time(point.step as usize);
                 point.value = Sample::Float(time as f64 / 1000.0);
             }
-            lines
+            vector
         }
     };
-    lines.iter_mut().for_each(|line| line.labels.drop_name());
-    assemble(lines)
+    for series in vector.iter_mut() {
+        series.labels.drop_name();
+    }
+    merge_duplicates(vector)
 }
 
-fn absent(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<Line>> {
-    let lines = evaluation.vector(&args[0])?;
+fn absent(evaluation: &mut Evaluation<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let vector = evaluation.vector(&args[0])?;
     let mut present = vec![false; evaluation.steps.count];
-    for point in lines.iter().flat_map(|line| &line.points) {
+    for point in vector.iter().flat_map(|series| &series.points) {
         present[point.step as usize] = true;
     }
-    Ok(label::missing(&args[0], &present))
+    Ok(label::absent_result(&args[0], &present))
 }

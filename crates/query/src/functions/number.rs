@@ -1,8 +1,8 @@
-//! Sums, means, quantiles and numbers as text, for functions and aggregations.
+//! Sums, means, quantiles and number formatting, for functions and aggregations.
 
 use std::fmt::Write as _;
 
-/// A sum that compensates rounding errors (Neumaier), so that it does not depend on the order.
+/// A compensated (Neumaier) sum, which makes the result largely independent of the order of terms.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sum {
     sum: f64,
@@ -38,26 +38,27 @@ impl Sum {
     }
 }
 
-/// A mean: of the sum, until that would overflow.
+/// A running mean. It keeps a sum until that would overflow, and then updates the mean
+/// incrementally.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Mean {
-    /// Of all values; from an overflow on, their mean.
+    /// The sum of all values or, after an overflow, their mean.
     sum: Sum,
     count: f64,
-    has_overflown: bool,
+    has_overflowed: bool,
 }
 
 impl Mean {
     pub(crate) fn add(&mut self, value: f64) {
         self.count += 1.0;
-        if !self.has_overflown {
+        if !self.has_overflowed {
             let mut next = self.sum;
             next.add(value);
             if !next.sum.is_infinite() || self.count == 1.0 {
                 self.sum = next;
                 return;
             }
-            self.has_overflown = true;
+            self.has_overflowed = true;
             self.sum.scale(1.0 / (self.count - 1.0));
         }
         self.sum.scale((self.count - 1.0) / self.count);
@@ -69,14 +70,15 @@ impl Mean {
     }
 
     pub(crate) fn mean(&self) -> f64 {
-        if self.has_overflown || self.sum.sum.is_infinite() {
+        if self.has_overflowed || self.sum.sum.is_infinite() {
             return self.sum.total();
         }
         self.sum.sum / self.count + self.sum.error / self.count
     }
 }
 
-/// Sorts values and interpolates their quantile linearly. NaN without values; −∞ and +∞ for `q` out of range.
+/// Sorts `values` and interpolates their quantile linearly. Returns NaN if there are no values, and
+/// −∞ or +∞ if `q` is out of range.
 pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
     sort(values);
     quantile_of_sorted(q, values)
@@ -123,7 +125,8 @@ pub fn write_number(out: &mut String, value: f64) {
     let _ = match value {
         f64::INFINITY => write!(out, "+Inf"),
         f64::NEG_INFINITY => write!(out, "-Inf"),
-        // Most are, and take a fraction of the time. Beyond that the float has fewer digits; zero may have a sign.
+        // Most values are integers, which are much faster to format. From 2^53 on, the float's
+        // shortest form has fewer significant digits, and zero must keep its sign.
         _ if whole as f64 == value && whole != 0 && whole.unsigned_abs() < 1 << 53 => {
             out.push_str(itoa::Buffer::new().format(whole));
             Ok(())
@@ -132,7 +135,7 @@ pub fn write_number(out: &mut String, value: f64) {
     };
 }
 
-/// As Go writes a number by `%g`: with an exponent where it is very small, or 1,000,000 and more.
+/// Formats a number like Go's `%g`, which uses an exponent below 1e-4 and from 1e6 on.
 pub(crate) fn short(value: f64) -> String {
     let text = format!("{value:e}");
     match text.split_once('e').map(|(digits, power)| (digits, power.parse::<i32>())) {
@@ -144,14 +147,14 @@ pub(crate) fn short(value: f64) -> String {
     }
 }
 
-/// Whether this can be a label's name.
+/// Returns `true` if `name` is a label name that needs no quotes.
 pub fn is_label_name(name: &str) -> bool {
     let mut bytes = name.bytes();
     let first = bytes.next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
     first && bytes.all(|b| b.is_ascii_alphanumeric() || b == b'_')
 }
 
-/// The larger one; infinity before NaN, as Go has it.
+/// Returns the maximum. As in Go, +∞ takes precedence over NaN.
 pub(crate) fn larger(a: f64, b: f64) -> f64 {
     match (a.is_nan(), b.is_nan()) {
         (false, false) => a.max(b),
@@ -160,7 +163,7 @@ pub(crate) fn larger(a: f64, b: f64) -> f64 {
     }
 }
 
-/// The smaller one; infinity before NaN, as Go has it.
+/// Returns the minimum. As in Go, −∞ takes precedence over NaN.
 pub(crate) fn smaller(a: f64, b: f64) -> f64 {
     -larger(-a, -b)
 }
@@ -170,12 +173,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sums_and_means_keep_what_is_small() {
+    fn sums_keep_small_terms_and_means_do_not_overflow() {
         let mut sum = Sum::default();
-        [1.0, 1e100, 1.0, -1e100].into_iter().for_each(|value| sum.add(value));
+        for value in [1.0, 1e100, 1.0, -1e100] {
+            sum.add(value);
+        }
         assert_eq!(sum.total(), 2.0);
         let mut mean = Mean::default();
-        [f64::MAX, f64::MAX, f64::MAX].into_iter().for_each(|value| mean.add(value));
+        for value in [f64::MAX, f64::MAX, f64::MAX] {
+            mean.add(value);
+        }
         assert!((mean.mean() / f64::MAX - 1.0).abs() < 1e-15);
         mean.add(f64::INFINITY);
         mean.add(1.0);

@@ -1,4 +1,5 @@
-//! Functions that aggregate the samples of a window: `…_over_time`, `resets`, `changes` and smoothing.
+//! Functions that aggregate the samples of a window: `…_over_time`, `resets`, `changes` and
+//! smoothing.
 
 use super::super::aggregate::bad_quantile;
 use super::super::distribution::{Distribution, HistogramSum};
@@ -14,66 +15,71 @@ pub(crate) fn count(window: &Window<'_>) -> Option<Sample> {
     (count > 0).then_some(Sample::Float(count as f64))
 }
 
-/// The oldest sample, and its time.
+/// Returns the oldest sample and its time.
 pub(crate) fn first(window: &Window<'_>) -> Option<(i64, Sample)> {
-    one_of(window.floats.first(), window.histograms.first(), Ordering::Less)
+    pick_sample(window.floats.first(), window.histograms.first(), Ordering::Less)
 }
 
-/// The latest sample, and its time.
+/// Returns the latest sample and its time.
 pub(crate) fn last(window: &Window<'_>) -> Option<(i64, Sample)> {
-    one_of(window.floats.last(), window.histograms.last(), Ordering::Greater)
+    pick_sample(window.floats.last(), window.histograms.last(), Ordering::Greater)
 }
 
-/// The histogram, with its time, if that stands so to the number's; else the number.
-pub(crate) fn one_of(
+/// Chooses the histogram if there is no float, or if its time compares to the float's as `order`.
+/// Otherwise chooses the float.
+pub(crate) fn pick_sample(
     float: Option<&(i64, f64)>,
     histogram: Option<&(i64, Arc<Distribution>)>,
-    stands: Ordering,
+    order: Ordering,
 ) -> Option<(i64, Sample)> {
     match histogram {
-        Some((time, histogram)) if float.is_none_or(|(other, _)| time.cmp(other) == stands) => {
+        Some((time, histogram)) if float.is_none_or(|(other, _)| time.cmp(other) == order) => {
             Some((*time, Sample::Histogram(histogram.clone())))
         }
         _ => float.map(|(time, value)| (*time, Sample::Float(*value))),
     }
 }
 
-/// The time of a sample, in seconds.
+/// Returns the time of a sample, in seconds.
 pub(crate) fn time_of(sample: Option<(i64, Sample)>) -> Option<Sample> {
     sample.map(|(time, _)| Sample::Float(time as f64 / 1000.0))
 }
 
 /// Returns the sum or mean of a window's histograms, or `None` if their layouts are incompatible.
-fn added(window: &Window<'_>, is_mean: bool) -> Option<Sample> {
+fn sum_histograms(window: &Window<'_>, is_mean: bool) -> Option<Sample> {
     let ((_, first), rest) = window.histograms.split_first()?;
     let mut sum = HistogramSum::new(first, is_mean);
     for (_, histogram) in rest {
-        window.joined(sum.add(histogram), "aggregation")?;
+        window.check_fit(sum.add(histogram), "aggregation")?;
     }
     Some(Sample::Histogram(Arc::new(sum.finish())))
 }
 
 pub(crate) fn sum(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
-        return added(window, false);
+        return sum_histograms(window, false);
     }
     window.floats.first()?;
     let mut sum = Sum::default();
-    window.floats.iter().for_each(|(_, value)| sum.add(*value));
+    for (_, value) in window.floats.iter() {
+        sum.add(*value);
+    }
     Some(Sample::Float(sum.total()))
 }
 
 pub(crate) fn avg(window: &Window<'_>) -> Option<Sample> {
     if !window.histograms.is_empty() {
-        return added(window, true);
+        return sum_histograms(window, true);
     }
     window.floats.first()?;
     let mut mean = Mean::default();
-    window.floats.iter().for_each(|(_, value)| mean.add(*value));
+    for (_, value) in window.floats.iter() {
+        mean.add(*value);
+    }
     Some(Sample::Float(mean.mean()))
 }
 
-/// The smallest or largest number; NaN only if there is nothing else.
+/// Returns the minimum or maximum, which is NaN only if all values are.
 pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
     let values = window.floats.iter().map(|(_, value)| *value);
     let best = |best: f64, value: f64| {
@@ -82,7 +88,7 @@ pub(crate) fn extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Optio
     values.reduce(best).map(Sample::Float)
 }
 
-/// The time of the smallest or largest number; of equals, the last one's.
+/// Returns the time of the minimum or maximum. The last sample wins a tie.
 pub(crate) fn time_of_extreme(window: &Window<'_>, beats: fn(f64, f64) -> bool) -> Option<Sample> {
     let best = |best: (i64, f64), next: (i64, f64)| {
         if beats(next.1, best.1) || best.1.is_nan() { next } else { best }
@@ -106,13 +112,13 @@ pub(crate) fn quantile(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let q = window.parameters[0];
     if !(0.0..=1.0).contains(&q) {
-        window.notes.warn(|| format!("PromQL warning: {}{}", bad_quantile(q), window.place));
+        window.notes.warn(|| format!("PromQL warning: {}{}", bad_quantile(q), window.position));
     }
     let mut values: Vec<_> = window.floats.iter().map(|(_, value)| *value).collect();
     Some(Sample::Float(number::quantile(q, &mut values)))
 }
 
-/// The median of how far numbers lie from their median.
+/// Returns the median absolute deviation.
 pub(crate) fn median_deviation(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let mut values: Vec<_> = window.floats.iter().map(|(_, value)| *value).collect();
@@ -120,29 +126,33 @@ pub(crate) fn median_deviation(window: &Window<'_>) -> Option<Sample> {
         return Some(Sample::Float(f64::NAN));
     }
     let median = number::quantile(0.5, &mut values);
-    values.iter_mut().for_each(|value| *value = (*value - median).abs());
+    for value in values.iter_mut() {
+        *value = (*value - median).abs();
+    }
     Some(Sample::Float(number::quantile(0.5, &mut values)))
 }
 
 pub(crate) fn resets(window: &Window<'_>) -> Option<Sample> {
-    steps(window, |before, now| now < before, |before, now| now.is_reset_of(before))
+    count_transitions(window, |before, now| now < before, |before, now| now.is_reset_of(before))
 }
 
 pub(crate) fn changes(window: &Window<'_>) -> Option<Sample> {
     let differ = |a: f64, b: f64| a != b && !(a.is_nan() && b.is_nan());
-    steps(window, differ, |before, now| before != now)
+    count_transitions(window, differ, |before, now| before != now)
 }
 
-/// How many samples stand so to the one before them. From a number to a histogram, or back, is always a step.
-fn steps(
+/// Counts the pairs of consecutive samples that satisfy a predicate. A change between a float and a
+/// histogram always counts.
+fn count_transitions(
     window: &Window<'_>,
-    of_floats: impl Fn(f64, f64) -> bool,
-    of_histograms: impl Fn(&Distribution, &Distribution) -> bool,
+    float_predicate: impl Fn(f64, f64) -> bool,
+    histogram_predicate: impl Fn(&Distribution, &Distribution) -> bool,
 ) -> Option<Sample> {
     count(window)?;
-    let floats = window.floats.windows(2).filter(|pair| of_floats(pair[0].1, pair[1].1)).count();
+    let floats =
+        window.floats.windows(2).filter(|pair| float_predicate(pair[0].1, pair[1].1)).count();
     let histograms = window.histograms.windows(2);
-    let histograms = histograms.filter(|pair| of_histograms(&pair[0].1, &pair[1].1)).count();
+    let histograms = histograms.filter(|pair| histogram_predicate(&pair[0].1, &pair[1].1)).count();
     if window.floats.is_empty() || window.histograms.is_empty() {
         return Some(Sample::Float((floats + histograms) as f64));
     }
@@ -151,15 +161,16 @@ fn steps(
     let mut all: Vec<(i64, std::result::Result<&Distribution, f64>)> =
         floats.chain(histograms).collect();
     all.sort_by_key(|(time, _)| *time);
-    let is_step = |pair: &&[(i64, _)]| match (pair[0].1, pair[1].1) {
-        (Err(before), Err(now)) => of_floats(before, now),
-        (Ok(before), Ok(now)) => of_histograms(before, now),
+    let is_transition = |pair: &&[(i64, _)]| match (pair[0].1, pair[1].1) {
+        (Err(before), Err(now)) => float_predicate(before, now),
+        (Ok(before), Ok(now)) => histogram_predicate(before, now),
         _ => true,
     };
-    Some(Sample::Float(all.windows(2).filter(is_step).count() as f64))
+    Some(Sample::Float(all.windows(2).filter(is_transition).count() as f64))
 }
 
-/// The area under the samples: under lines between them, or under steps at each one (strategy 0) or up to each one (1).
+/// Integrates the samples over time. Strategy 0 uses the left value of each interval, strategy 1
+/// the right value, and any other the trapezoidal rule.
 pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     window.floats.first()?;
     let strategy = window.parameters[0];
@@ -180,7 +191,7 @@ pub(crate) fn integral(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(sum.total()))
 }
 
-/// Double exponential smoothing (`holt_winters`): of the value, and of its trend.
+/// Applies double exponential smoothing (`holt_winters`) to the value and its trend.
 pub(crate) fn smoothed(window: &Window<'_>) -> Option<Sample> {
     let [smoothing, trending] = window.parameters;
     let [(_, first), (_, second), ..] = window.floats else { return None };
@@ -195,7 +206,7 @@ pub(crate) fn smoothed(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(smooth))
 }
 
-/// Refuses factors of [`smoothed`] that are not between 0 and 1.
+/// Fails unless both factors of [`smoothed`] are between 0 and 1.
 pub(crate) fn check_factors([smoothing, trending]: [f64; 2]) -> Result<()> {
     for (factor, name) in [(smoothing, "smoothing"), (trending, "trend")] {
         // NaN passes, as it does in Prometheus.

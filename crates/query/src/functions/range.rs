@@ -1,17 +1,18 @@
-//! Functions over windows of samples: [`named`] has a row for each; and how windows slide over a series.
+//! Functions of range vectors: their table in [`named`], and the window that slides over each
+//! series.
 
 use super::super::current::Scope;
 use super::super::distribution::Distribution;
 use super::super::error::{QueryError, Result};
 use super::super::eval::Evaluation;
 use super::super::labels::Labels;
-use super::super::notes::Notebook;
+use super::super::notes::Annotations;
 use super::super::plan::{Ends as AtEnds, Node};
-use super::super::select::{Windows, by_labels};
+use super::super::select::{Windows, sort_by_labels};
 use super::super::source::{Content, Series, is_stale};
-use super::super::value::{Line, Point, Points, Sample, assemble};
-use super::label::missing;
-use super::rate::OfEnds;
+use super::super::value::{Point, Points, Sample, StepSeries, merge_duplicates};
+use super::label::absent_result;
+use super::rate::EndsFunction;
 use super::window::{Span, Window};
 use super::{ends, over_time, rate};
 use std::sync::Arc;
@@ -19,18 +20,20 @@ use std::sync::Arc;
 /// A function of one window of a series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RangeFunction {
-    of_window: fn(&Window<'_>) -> Option<Sample>,
-    /// The same, if it needs no more of a window's numbers than [`Ends`](super::super::source::Ends).
-    of_ends: Option<OfEnds>,
-    histograms: Histograms,
-    /// It is of numbers or of histograms, and not of both in one window.
-    is_of_one_kind: bool,
+    eval_window: fn(&Window<'_>) -> Option<Sample>,
+    /// A faster implementation, for functions that only need the window's
+    /// [`Ends`](super::super::source::Ends).
+    eval_ends: Option<EndsFunction>,
+    histograms: HistogramInput,
+    /// Whether a window that mixes floats and histograms has no result.
+    rejects_mixed: bool,
     keeps_name: bool,
-    /// It measures how much a counter rose, so the zero from which the counter started is a sample.
+    /// Whether it measures a counter's increase, so that the counter's initial zero counts as a
+    /// sample.
     from_zero: bool,
-    /// What it is of, where a selector says what stands at its ends.
-    of_change: Option<Change>,
-    /// Refuses parameters; called where a window has numbers.
+    /// How it is evaluated with `anchored` or `smoothed`, if it supports them.
+    change: Option<Change>,
+    /// Validates the parameters. It is only called for windows that contain floats.
     check: fn([f64; 2]) -> Result<()>,
 }
 
@@ -40,47 +43,51 @@ enum Change {
         is_counter: bool,
         is_rate: bool,
     },
-    /// The steps from sample to sample.
-    Steps,
+    /// Counts transitions between consecutive samples.
+    Transitions,
 }
 
-/// What a function needs of a window's histograms.
+/// The histogram data that a function needs from a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Histograms {
+enum HistogramInput {
     None,
-    /// By how much they rise: it is a function of counters.
+    /// Only their increase, as for `rate`.
     Increase,
     Each,
 }
 
 pub(crate) fn named(name: &str) -> Option<RangeFunction> {
-    let floats = |of_window| RangeFunction {
-        of_window,
-        of_ends: None,
-        histograms: Histograms::None,
-        is_of_one_kind: false,
+    let floats = |eval_window| RangeFunction {
+        eval_window,
+        eval_ends: None,
+        histograms: HistogramInput::None,
+        rejects_mixed: false,
         keeps_name: false,
         from_zero: false,
-        of_change: None,
+        change: None,
         check: |_| Ok(()),
     };
-    let all = |of_window| RangeFunction { histograms: Histograms::Each, ..floats(of_window) };
-    let one_kind = |of_window| RangeFunction { is_of_one_kind: true, ..all(of_window) };
-    let steps = |of_window| RangeFunction { of_change: Some(Change::Steps), ..all(of_window) };
+    let all =
+        |eval_window| RangeFunction { histograms: HistogramInput::Each, ..floats(eval_window) };
+    let unmixed = |eval_window| RangeFunction { rejects_mixed: true, ..all(eval_window) };
+    let transitions =
+        |eval_window| RangeFunction { change: Some(Change::Transitions), ..all(eval_window) };
     let total = |is_counter, is_rate, function| {
-        let of_change = Some(Change::Total { is_counter, is_rate });
-        RangeFunction { of_change, is_of_one_kind: true, ..function }
+        let change = Some(Change::Total { is_counter, is_rate });
+        RangeFunction { change, rejects_mixed: true, ..function }
     };
-    let ends = |of_window, of_ends| RangeFunction { of_ends: Some(of_ends), ..all(of_window) };
-    let counter = |of_window, of_ends| RangeFunction {
-        histograms: Histograms::Increase,
+    let ends =
+        |eval_window, eval_ends| RangeFunction { eval_ends: Some(eval_ends), ..all(eval_window) };
+    let counter = |eval_window, eval_ends| RangeFunction {
+        histograms: HistogramInput::Increase,
         from_zero: true,
-        ..ends(of_window, of_ends)
+        ..ends(eval_window, eval_ends)
     };
-    let value = |of_window, of_ends| RangeFunction { keeps_name: true, ..ends(of_window, of_ends) };
+    let value =
+        |eval_window, eval_ends| RangeFunction { keeps_name: true, ..ends(eval_window, eval_ends) };
     Some(match name {
-        "avg_over_time" => one_kind(over_time::avg),
-        "changes" => steps(over_time::changes),
+        "avg_over_time" => unmixed(over_time::avg),
+        "changes" => transitions(over_time::changes),
         "count_over_time" => ends(over_time::count, |ends, _| Some(ends.samples as f64)),
         "delta" => total(false, false, ends(rate::delta, rate::DELTA)),
         "deriv" => floats(rate::deriv),
@@ -106,10 +113,10 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
         }
         "quantile_over_time" => floats(over_time::quantile),
         "rate" => total(true, true, counter(rate::rate, rate::RATE)),
-        "resets" => steps(over_time::resets),
+        "resets" => transitions(over_time::resets),
         "stddev_over_time" => floats(|w| over_time::variance(w).map(f64::sqrt).map(Sample::Float)),
         "stdvar_over_time" => floats(|window| over_time::variance(window).map(Sample::Float)),
-        "sum_over_time" => one_kind(over_time::sum),
+        "sum_over_time" => unmixed(over_time::sum),
         "ts_of_first_over_time" => ends(
             |window| over_time::time_of(over_time::first(window)),
             |ends, _| Some(ends.first.0 as f64 / 1000.0),
@@ -128,17 +135,15 @@ pub(crate) fn named(name: &str) -> Option<RangeFunction> {
     })
 }
 
-/// Refuses a selector with `anchored` or `smoothed` for a function that has no use for it.
+/// Fails if the function does not support the `anchored` or `smoothed` modifier.
 pub(super) fn check_ends(name: &str, ends: AtEnds) -> Result<()> {
-    let of_change = named(name).and_then(|function| function.of_change);
-    let (fits, others) = match ends {
+    let change = named(name).and_then(|function| function.change);
+    let (is_supported, others) = match ends {
         AtEnds::Samples => return Ok(()),
-        AtEnds::Anchored => (of_change.is_some(), "changes, delta, increase, rate, resets"),
-        AtEnds::Smoothed => {
-            (matches!(of_change, Some(Change::Total { .. })), "delta, increase, rate")
-        }
+        AtEnds::Anchored => (change.is_some(), "changes, delta, increase, rate, resets"),
+        AtEnds::Smoothed => (matches!(change, Some(Change::Total { .. })), "delta, increase, rate"),
     };
-    if fits {
+    if is_supported {
         return Ok(());
     }
     let reason =
@@ -147,48 +152,49 @@ pub(super) fn check_ends(name: &str, ends: AtEnds) -> Result<()> {
 }
 
 impl RangeFunction {
-    /// Its value, and what is to be said of it.
+    /// Evaluates the function for one window, and adds any annotations.
     fn value(&self, window: &Window<'_>, ends: AtEnds) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();
-        if is_mixed && self.is_of_one_kind {
+        if is_mixed && self.rejects_mixed {
             window.warn("encountered a mix of histograms and floats for metric name");
             return None;
         }
-        if is_mixed && self.histograms == Histograms::None {
+        if is_mixed && self.histograms == HistogramInput::None {
             window.inform(
                 "ignored histograms in a range containing both floats and histograms for metric name",
             );
         }
-        match self.of_change.filter(|_| ends != AtEnds::Samples) {
+        match self.change.filter(|_| ends != AtEnds::Samples) {
             Some(Change::Total { is_counter, is_rate }) => {
-                ends::changed(window, ends, is_counter, is_rate)
+                ends::boundary_change(window, ends, is_counter, is_rate)
             }
-            Some(Change::Steps) => (self.of_window)(&ends::anchored(window)?),
-            None => (self.of_window)(window),
+            Some(Change::Transitions) => (self.eval_window)(&ends::anchored(window)?),
+            None => (self.eval_window)(window),
         }
     }
 
-    /// Says of a counter's function that a metric is probably none.
-    fn check_name(&self, notes: &Notebook, labels: &Labels, place: &str) {
+    /// Adds an annotation if a counter function is applied to a metric that is not named like a
+    /// counter.
+    fn check_counter_name(&self, notes: &Annotations, labels: &Labels, position: &str) {
         let name = labels.metric().unwrap_or_default();
         let is_counter =
             ["_total", "_sum", "_count", "_bucket"].iter().any(|end| name.ends_with(end))
                 || matches!(labels.get("__type__"), Some("counter" | "histogram"));
-        if self.histograms == Histograms::Increase && !is_counter && !name.is_empty() {
+        if self.histograms == HistogramInput::Increase && !is_counter && !name.is_empty() {
             notes.inform(|| {
                 format!(
-                    "PromQL info: metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}{place}"
+                    "PromQL info: metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}{position}"
                 )
             });
         }
     }
 
-    /// The labels of what it makes of a series.
-    fn labels(&self, mut of: Labels) -> Labels {
+    /// Returns the output labels for an input series.
+    fn labels(&self, mut labels: Labels) -> Labels {
         if !self.keeps_name {
-            of.drop_name();
+            labels.drop_name();
         }
-        of
+        labels
     }
 }
 
@@ -197,7 +203,7 @@ pub(crate) fn call(
     function: RangeFunction,
     args: &[Node],
     at: u32,
-) -> Result<Vec<Line>> {
+) -> Result<Vec<StepSeries>> {
     let quantiles = evaluation.quantiles.take();
     let is_range = |arg: &&Node| matches!(arg.bare(), Node::Matrix(..) | Node::Subquery(_));
     let Some(matrix) = args.iter().find(is_range) else {
@@ -205,11 +211,11 @@ pub(crate) fn call(
     };
     let others = args.iter().filter(|arg| !is_range(arg));
     let parameters = others.map(|arg| evaluation.scalar(arg)).collect::<Result<Vec<_>>>()?;
-    let place = evaluation.place(matrix.at().or(Some(at)));
+    let position = evaluation.position(matrix.at().or(Some(at)));
     let from_zero = function.from_zero && matches!(matrix.bare(), Node::Matrix(..));
     let selecting = Scope { from_zero, ..Scope::current() }.enter();
-    if let Some(lines) = at_once(evaluation, function, matrix, &place)? {
-        return Ok(lines);
+    if let Some(vector) = eval_from_ends(evaluation, function, matrix, &position)? {
+        return Ok(vector);
     }
     let ends = match matrix.bare() {
         Node::Matrix(selector, _) => selector.ends,
@@ -217,23 +223,24 @@ pub(crate) fn call(
     };
     let (windows, steps) = (evaluation.windows(matrix)?, evaluation.steps);
     drop(selecting);
-    let mut slide = Slide::default();
-    let lines = evaluation.collect(&windows.series, |evaluation, series| {
-        slide.load(evaluation, &windows, &**series, function.histograms)?;
+    let mut sliding = SlidingWindow::default();
+    let vector = evaluation.collect(&windows.series, |evaluation, series| {
+        sliding.load(evaluation, &windows, &**series, function.histograms)?;
         let mut points = Points::new();
         for (step, time) in steps.times().enumerate() {
             let parameter =
                 |index| parameters.get(index).map_or(f64::NAN, |all: &Vec<_>| all[step]);
             let parameters = [0, 1].map(parameter);
-            let window = slide.window(evaluation, &windows, &**series, time, (parameters, &place));
-            evaluation.worked(window.floats.len() + window.histograms.len())?;
+            let window =
+                sliding.window(evaluation, &windows, &**series, time, parameters, &position);
+            evaluation.count_work(window.floats.len() + window.histograms.len())?;
             if !window.floats.is_empty() {
                 (function.check)(parameters)?;
             }
             if let Some(mut value) = function.value(&window, ends) {
                 if let (Some(quantiles), Sample::Histogram(histogram)) = (&quantiles, &mut value)
                     && let Some(small) =
-                        histogram.only_quantile(quantiles[step], window.span.as_in_2)
+                        histogram.reduce_to_quantile(quantiles[step], window.span.is_prometheus_2)
                 {
                     *histogram = Arc::new(small);
                 }
@@ -243,126 +250,127 @@ pub(crate) fn call(
         }
         if evaluation.notes.is_open() {
             if points.iter().any(|point| point.value.as_float().is_some()) {
-                function.check_name(evaluation.notes, series.labels(), &place);
+                function.check_counter_name(evaluation.notes, series.labels(), &position);
             }
-            slide.check_distance(
+            sliding.warn_if_range_too_short(
                 evaluation.notes,
                 &windows,
-                function.of_change.is_some(),
+                function.change.is_some(),
                 &points,
-                &place,
+                &position,
             );
         }
-        Ok(Line { labels: function.labels(series.labels().clone()), points })
+        Ok(StepSeries { labels: function.labels(series.labels().clone()), points })
     })?;
-    assemble(lines)
+    merge_duplicates(vector)
 }
 
-/// Evaluates at one moment from [`Source::ends`](super::super::source::Source::ends), where function and source can.
-fn at_once(
+/// Evaluates an instant query from [`Source::ends`](super::super::source::Source::ends). Returns
+/// `None` if the function or the source does not support that.
+fn eval_from_ends(
     evaluation: &mut Evaluation<'_>,
     function: RangeFunction,
     matrix: &Node,
-    place: &str,
-) -> Result<Option<Vec<Line>>> {
+    position: &str,
+) -> Result<Option<Vec<StepSeries>>> {
     let steps = evaluation.steps;
-    let (Node::Matrix(selector, range_ms), 1, Some(of_ends)) =
-        (matrix.bare(), steps.count, function.of_ends)
+    let (Node::Matrix(selector, range_ms), 1, Some(eval_ends)) =
+        (matrix.bare(), steps.count, function.eval_ends)
     else {
         return Ok(None);
     };
     if selector.ends != AtEnds::Samples || !selector.others.is_empty() {
         return Ok(None);
     }
-    let time = evaluation.fixed(&selector.shift).unwrap_or(steps.start_ms);
+    let time = evaluation.fixed_time(&selector.shift).unwrap_or(steps.start_ms);
     let to_ms = time.saturating_sub(selector.shift.offset_ms);
-    let as_in_2 = !evaluation.settings.left_open;
-    let span = Span { from_ms: to_ms.saturating_sub(*range_ms), to_ms, as_in_2 };
+    let is_prometheus_2 = !evaluation.settings.left_open;
+    let span = Span { from_ms: to_ms.saturating_sub(*range_ms), to_ms, is_prometheus_2 };
     let oldest = evaluation.settings.oldest(to_ms, *range_ms);
     let Some(mut all) = evaluation.source.ends(&selector.matchers, oldest, to_ms)? else {
         return Ok(None);
     };
-    if function.histograms == Histograms::Increase
+    if function.histograms == HistogramInput::Increase
         && all.iter().any(|(_, ends)| ends.lost.is_none())
     {
         return Ok(None);
     }
     let stays_distinct = all.is_sorted_by(|(a, _), (b, _)| a.is_named_like(b) && a < b);
     if !stays_distinct {
-        by_labels(&mut all, |(labels, _)| labels);
+        sort_by_labels(&mut all, |(labels, _)| labels);
     }
-    let (mut lines, is_noted) = (Vec::with_capacity(all.len()), evaluation.notes.is_open());
+    let (mut vector, is_annotated) = (Vec::with_capacity(all.len()), evaluation.notes.is_open());
     for (labels, ends) in all {
         evaluation.read(ends.samples as usize)?;
-        if let Some(value) = of_ends(&ends, span) {
-            if is_noted {
-                function.check_name(evaluation.notes, &labels, place);
+        if let Some(value) = eval_ends(&ends, span) {
+            if is_annotated {
+                function.check_counter_name(evaluation.notes, &labels, position);
             }
             let points = Points::from_buf([Point::float(0, value)]);
-            evaluation.keep(&mut lines, Line { labels: function.labels(labels), points })?;
+            evaluation.keep(&mut vector, StepSeries { labels: function.labels(labels), points })?;
         }
     }
-    Ok(Some(if stays_distinct { lines } else { assemble(lines)? }))
+    Ok(Some(if stays_distinct { vector } else { merge_duplicates(vector)? }))
 }
 
-/// `absent_over_time`
+/// Evaluates `absent_over_time`.
 pub(crate) fn absent_over_time(
     evaluation: &mut Evaluation<'_>,
     args: &[Node],
-) -> Result<Vec<Line>> {
+) -> Result<Vec<StepSeries>> {
     let (windows, steps) = (evaluation.windows(&args[0])?, evaluation.steps);
     let mut present = vec![false; steps.count];
-    let mut slide = Slide::default();
+    let mut sliding = SlidingWindow::default();
     for series in &windows.series {
         let before = evaluation.request.bytes();
-        slide.load(evaluation, &windows, &**series, Histograms::Each)?;
-        evaluation.worked(steps.count)?;
+        sliding.load(evaluation, &windows, &**series, HistogramInput::Each)?;
+        evaluation.count_work(steps.count)?;
         for (step, time) in steps.times().enumerate() {
-            let window = slide.window(evaluation, &windows, &**series, time, ([f64::NAN; 2], ""));
+            let window = sliding.window(evaluation, &windows, &**series, time, [f64::NAN; 2], "");
             present[step] |= !window.floats.is_empty() || !window.histograms.is_empty();
         }
         evaluation.request.settle(before, 0)?;
     }
-    Ok(missing(&args[0], &present))
+    Ok(absent_result(&args[0], &present))
 }
 
-/// The samples of a series in any window, and which of them the current window has.
+/// The samples of one series for all steps, and the position of the current window in them.
 #[derive(Default)]
-struct Slide {
+struct SlidingWindow {
     floats: Vec<(i64, f64)>,
     histograms: Vec<(i64, Arc<Distribution>)>,
-    /// First and end of the window, in both.
-    at: [(usize, usize); 2],
+    /// The start and end index of the window in `floats` and in `histograms`.
+    bounds: [(usize, usize); 2],
 }
 
-impl Slide {
+impl SlidingWindow {
     fn load(
         &mut self,
         evaluation: &mut Evaluation<'_>,
         windows: &Windows,
         series: &dyn Series,
-        wanted: Histograms,
+        wanted: HistogramInput,
     ) -> Result<()> {
         let steps = evaluation.steps;
-        let (early, late) = windows.beyond;
+        let (early, late) = windows.margin;
         let range_ms = windows.range_ms.saturating_add(early);
         let from = evaluation.settings.oldest(windows.end(steps.start_ms), range_ms);
         let to = windows.end(steps.end_ms()).saturating_add(late);
         self.floats.clear();
         self.histograms.clear();
-        self.at = [(0, 0); 2];
+        self.bounds = [(0, 0); 2];
         let before = evaluation.request.bytes();
         let content = series.content();
         if content != Content::Histograms {
             series.floats(from, to, &mut self.floats);
         }
-        // Of series that may have both, each is read: what a function does not take is told.
+        // Always read the histograms of a mixed series, so that ignoring them can be reported.
         if content == Content::Mixed
-            || (content == Content::Histograms && (wanted == Histograms::Each || early > 0))
+            || (content == Content::Histograms && (wanted == HistogramInput::Each || early > 0))
         {
             series.histograms(from, to, &mut self.histograms);
         }
-        evaluation.loaded(before, &self.floats, &self.histograms)?;
+        evaluation.count_loaded(before, &self.floats, &self.histograms)?;
         self.floats.retain(|(_, value)| !is_stale(*value));
         Ok(())
     }
@@ -373,12 +381,13 @@ impl Slide {
         windows: &Windows,
         series: &'a dyn Series,
         time_ms: i64,
-        (parameters, place): ([f64; 2], &'a str),
+        parameters: [f64; 2],
+        position: &'a str,
     ) -> Window<'a> {
         let to_ms = windows.end(time_ms);
-        let (early, late) = windows.beyond;
+        let (early, late) = windows.margin;
         let oldest_ms = evaluation.settings.oldest(to_ms, windows.range_ms.saturating_add(early));
-        let [floats, histograms] = &mut self.at;
+        let [floats, histograms] = &mut self.bounds;
         advance(&self.floats, floats, oldest_ms, to_ms.saturating_add(late));
         advance(&self.histograms, histograms, oldest_ms, to_ms.saturating_add(late));
         let from_ms = to_ms.saturating_sub(windows.range_ms);
@@ -386,43 +395,43 @@ impl Slide {
             floats: &self.floats[floats.0..floats.1],
             histograms: &self.histograms[histograms.0..histograms.1],
             series,
-            span: Span { from_ms, to_ms, as_in_2: !evaluation.settings.left_open },
+            span: Span { from_ms, to_ms, is_prometheus_2: !evaluation.settings.left_open },
             oldest_ms,
             time_ms,
             parameters,
-            place,
+            position,
             notes: evaluation.notes,
         }
     }
 
-    /// Says that windows are shorter than samples are apart, of which such functions need two.
-    fn check_distance(
+    /// Warns if the function needs two samples and the range is shorter than the sample interval.
+    fn warn_if_range_too_short(
         &self,
-        notes: &Notebook,
+        notes: &Annotations,
         windows: &Windows,
         needs_two: bool,
         points: &[Point],
-        place: &str,
+        position: &str,
     ) {
         let all = &self.floats;
         let (Some((first, _)), Some((last, _))) = (all.first(), all.last()) else { return };
         if !needs_two || all.len() < 3 || !points.is_empty() {
             return;
         }
-        let apart = (last - first) / (all.len() as i64 - 1);
-        if apart >= windows.range_ms {
-            let [range, apart, enough] = [windows.range_ms, apart, 3 * apart]
+        let interval = (last - first) / (all.len() as i64 - 1);
+        if interval >= windows.range_ms {
+            let [range, interval, suggested] = [windows.range_ms, interval, 3 * interval]
                 .map(|ms| crate::duration::canonical(ms.unsigned_abs()));
             notes.warn(|| {
                 format!(
-                    "the range [{range}] is too short: the function needs two samples, and they are {apart} apart; use [{enough}]{place}"
+                    "the range [{range}] is too short: the function needs two samples, and they are {interval} apart; use [{suggested}]{position}"
                 )
             });
         }
     }
 }
 
-/// Moves a window on. Windows come by ascending time.
+/// Advances a window. Windows must be visited in ascending time order.
 fn advance<T>(all: &[(i64, T)], (first, end): &mut (usize, usize), from: i64, to: i64) {
     *end += all[*end..].iter().take_while(|(time, _)| *time <= to).count();
     *first += all[*first..*end].iter().take_while(|(time, _)| *time < from).count();

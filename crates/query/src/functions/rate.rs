@@ -1,4 +1,4 @@
-//! Functions of a series' change: `rate`, `increase`, `delta`, `deriv` and their like.
+//! Functions of the change in a series, such as `rate`, `increase`, `delta` and `deriv`.
 
 use super::super::distribution::{Distribution, Fit};
 use super::super::source::{Content, Ends};
@@ -7,19 +7,19 @@ use super::number::Sum;
 use super::window::{Span, Window};
 use std::sync::Arc;
 
-/// A function that needs only the first, last, count and resets of a window's numbers.
-pub(crate) type OfEnds = fn(&Ends, Span) -> Option<f64>;
+/// A function that needs only the first sample, last sample, count and resets of a window's floats.
+pub(crate) type EndsFunction = fn(&Ends, Span) -> Option<f64>;
 
-pub(crate) const RATE: OfEnds = |ends, span| change(ends, span, true, 1.0 / span.seconds());
-pub(crate) const INCREASE: OfEnds = |ends, span| change(ends, span, true, 1.0);
-pub(crate) const DELTA: OfEnds = |ends, span| change(ends, span, false, 1.0);
+pub(crate) const RATE: EndsFunction = |ends, span| change(ends, span, true, 1.0 / span.seconds());
+pub(crate) const INCREASE: EndsFunction = |ends, span| change(ends, span, true, 1.0);
+pub(crate) const DELTA: EndsFunction = |ends, span| change(ends, span, false, 1.0);
 
 pub(crate) fn rate(window: &Window<'_>) -> Option<Sample> {
-    counted(window, RATE, 1.0 / window.span.seconds())
+    counter_change(window, RATE, 1.0 / window.span.seconds())
 }
 
 pub(crate) fn increase(window: &Window<'_>) -> Option<Sample> {
-    counted(window, INCREASE, 1.0)
+    counter_change(window, INCREASE, 1.0)
 }
 
 pub(crate) fn delta(window: &Window<'_>) -> Option<Sample> {
@@ -31,65 +31,67 @@ pub(crate) fn delta(window: &Window<'_>) -> Option<Sample> {
     }
     let mut delta = window.difference(last, first)?;
     let samples = window.histograms.len() as u64;
-    delta.scale(factor(window.span, (*first_ms, *last_ms), samples, None));
-    Some(histogram(delta))
+    delta.scale(extrapolation_factor(window.span, *first_ms, *last_ms, samples, None));
+    Some(gauge_sample(delta))
 }
 
-fn histogram(mut made: Distribution) -> Sample {
-    made.compact();
-    Sample::Histogram(Arc::new(made.gauge()))
+fn gauge_sample(mut distribution: Distribution) -> Sample {
+    distribution.compact();
+    Sample::Histogram(Arc::new(distribution.gauge()))
 }
 
-/// `rate` or `increase` of numbers or histograms; `scale` is for the latter.
-fn counted(window: &Window<'_>, numbers: OfEnds, scale: f64) -> Option<Sample> {
-    let (of, first_ms, last_ms, samples, had) = match window.histograms {
+/// Evaluates `rate` or `increase`. Floats use `float_function`, and histograms are multiplied by
+/// `scale`.
+fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64) -> Option<Sample> {
+    let (mut total, first_ms, last_ms, samples, initial_count) = match window.histograms {
         [] if window.series.content() == Content::Floats || !window.floats.is_empty() => {
-            return numbers(&Ends::of(window.floats)?, window.span).map(Sample::Float);
+            return float_function(&Ends::of(window.floats)?, window.span).map(Sample::Float);
         }
         [] => {
             let added = window.series.increase(window.oldest_ms, window.span.to_ms)?;
-            let between = (added.last_ms - added.first_ms) as f64 / (added.samples - 1) as f64;
-            // The start is extended by a little more than the distance of two samples, at most.
+            let interval = (added.last_ms - added.first_ms) as f64 / (added.samples - 1) as f64;
+            // The start is extrapolated by little more than one sample interval, so a larger
+            // initial count makes no difference.
             let enough =
-                added.delta.count() * 1.2 * between / (added.last_ms - added.first_ms) as f64;
-            let had = window.series.values_at(added.first_ms, enough);
-            (added.delta, added.first_ms, added.last_ms, added.samples, had)
+                added.delta.count() * 1.2 * interval / (added.last_ms - added.first_ms) as f64;
+            let initial_count = window.series.values_at(added.first_ms, enough);
+            (added.delta, added.first_ms, added.last_ms, added.samples, initial_count)
         }
         all @ [(first_ms, first), .., (last_ms, _)] => {
-            (rise(window)?, *first_ms, *last_ms, all.len() as u64, first.count())
+            (histogram_increase(window)?, *first_ms, *last_ms, all.len() as u64, first.count())
         }
         _ => return None,
     };
-    let to_zero = (of.count() > 0.0 && !window.span.as_in_2).then_some(had / of.count());
-    let mut of = of;
-    of.scale(factor(window.span, (first_ms, last_ms), samples, to_zero) * scale);
-    Some(histogram(of))
+    let to_zero = (total.count() > 0.0 && !window.span.is_prometheus_2)
+        .then_some(initial_count / total.count());
+    total.scale(extrapolation_factor(window.span, first_ms, last_ms, samples, to_zero) * scale);
+    Some(gauge_sample(total))
 }
 
-/// By how much the window's histograms rose, over resets.
-fn rise(window: &Window<'_>) -> Option<Distribution> {
+/// Returns the increase of the window's histograms, accounting for resets.
+fn histogram_increase(window: &Window<'_>) -> Option<Distribution> {
     let all = window.histograms;
     let (first, last) = (&all.first()?.1, &all.last()?.1);
     if all.iter().any(|(_, one)| one.is_gauge()) {
         window.warn("this native histogram metric is not a counter:");
     }
     let is_reset = |at: &usize| all[*at].1.is_reset_of(&all[at - 1].1);
-    // What came before a first reset does not count at all, and need not have the same layout.
-    let mut rose =
+    // If the second sample is a reset, the first is ignored and may have a different layout.
+    let mut total =
         if is_reset(&1) { Distribution::clone(last) } else { window.difference(last, first)? };
     for at in 1..all.len() {
         if at > 1 && is_reset(&at) {
-            window.joined(rose.merge(&all[at - 1].1, 1.0), "addition")?;
+            window.check_fit(total.merge(&all[at - 1].1, 1.0), "addition")?;
         } else if std::mem::discriminant(all[at].1.layout())
-            != std::mem::discriminant(rose.layout())
+            != std::mem::discriminant(total.layout())
         {
-            window.joined(Fit::Impossible, "")?;
+            window.check_fit(Fit::Incompatible, "")?;
         }
     }
-    Some(rose)
+    Some(total)
 }
 
-/// The change extrapolated to the whole window, times `scale`.
+/// Returns the change extrapolated to the whole window, multiplied by `scale`.
 fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> {
     if ends.samples < 2 {
         return None;
@@ -97,32 +99,40 @@ fn change(ends: &Ends, span: Span, is_counter: bool, scale: f64) -> Option<f64> 
     let ((first_ms, first), (last_ms, last)) = (ends.first, ends.last);
     let mut change = last - first;
     if is_counter {
-        // A counter restarts at zero: what it had before each reset is added.
+        // A counter restarts at zero, so add back its value before each reset.
         change += ends.lost?;
     }
-    // A counter is not extrapolated to below zero.
+    // A counter must not be extrapolated below zero.
     let to_zero = (is_counter && change > 0.0 && first >= 0.0).then_some(first / change);
-    Some(change * factor(span, (first_ms, last_ms), ends.samples, to_zero) * scale)
+    Some(change * extrapolation_factor(span, first_ms, last_ms, ends.samples, to_zero) * scale)
 }
 
-/// The factor that extrapolates from the sampled time to the window. Each end is extended to the window's, if the gap
-/// is not much longer than that between samples, otherwise by half of such a gap; the start no further than where a
-/// counter was zero: `to_zero` times the sampled time before the first sample.
-fn factor(span: Span, (first, last): (i64, i64), samples: u64, to_zero: Option<f64>) -> f64 {
+/// Returns the factor that extrapolates from the sampled period to the whole window.
+///
+/// Each end is extended to the window's boundary if that is not much more than one sample interval
+/// away, and otherwise by half an interval. The start is not extended past the time at which a
+/// counter was zero, which is `to_zero` times the sampled period before the first sample.
+fn extrapolation_factor(
+    span: Span,
+    first: i64,
+    last: i64,
+    samples: u64,
+    to_zero: Option<f64>,
+) -> f64 {
     let seconds = |ms: i64| ms as f64 / 1000.0;
     let sampled = seconds(last - first);
-    let between = sampled / (samples - 1) as f64;
-    let gap = |gap: f64| if gap < between * 1.1 { gap } else { between / 2.0 };
+    let interval = sampled / (samples - 1) as f64;
+    let gap = |gap: f64| if gap < interval * 1.1 { gap } else { interval / 2.0 };
     let to_zero = to_zero.map_or(f64::INFINITY, |to_zero| sampled * to_zero);
     let to_start = seconds(first.saturating_sub(span.from_ms));
     let to_end = seconds(span.to_ms.saturating_sub(last));
-    // Prometheus 2 takes half of a gap even where the counter was zero later than that.
+    // Prometheus 2 extends by half an interval even if that passes the counter's zero.
     let to_start =
-        if span.as_in_2 { gap(to_start.min(to_zero)) } else { gap(to_start).min(to_zero) };
+        if span.is_prometheus_2 { gap(to_start.min(to_zero)) } else { gap(to_start).min(to_zero) };
     (sampled + to_start + gap(to_end)) / sampled
 }
 
-/// `irate` and `idelta`: of the last two samples, whatever they are.
+/// Evaluates `irate` and `idelta` from the last two samples of either type.
 pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sample> {
     let (floats, histograms) = window.latest(2);
     match (floats, histograms) {
@@ -144,7 +154,7 @@ pub(crate) fn between_last_two(window: &Window<'_>, is_rate: bool) -> Option<Sam
             if is_rate {
                 change.divide((last_ms - before_ms) as f64 / 1000.0);
             }
-            Some(histogram(change))
+            Some(gauge_sample(change))
         }
         ([_], [_]) => {
             window.warn("encountered a mix of histograms and floats for metric name");
@@ -164,16 +174,15 @@ pub(crate) fn predict_linear(window: &Window<'_>) -> Option<Sample> {
     Some(Sample::Float(slope * window.parameters[0] + now))
 }
 
-/// The straight line through samples by least squares: its slope by the second, and where it is at `at_ms`.
+/// Fits a line by least squares. Returns its slope per second and its value at `at_ms`.
 fn regression(samples: &[(i64, f64)], at_ms: i64) -> Option<(f64, f64)> {
     if samples.len() < 2 {
         return None;
     }
     let first = samples[0].1;
     if samples[1..].iter().all(|(_, value)| *value == first) {
-        // Exactly, whatever rounding would make of it.
-        let of = if first.is_infinite() { (f64::NAN, f64::NAN) } else { (0.0, first) };
-        return Some(of);
+        // Return an exact result for a constant series, without rounding error.
+        return Some(if first.is_infinite() { (f64::NAN, f64::NAN) } else { (0.0, first) });
     }
     if samples.iter().any(|(_, value)| !value.is_finite()) {
         return Some((f64::NAN, f64::NAN));

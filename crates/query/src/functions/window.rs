@@ -1,64 +1,64 @@
-//! What functions see of a series at one step: its samples in a window.
+//! The input of a range function: the samples of one series in one window.
 
 use super::super::distribution::{Distribution, Fit};
-use super::super::notes::Notebook;
+use super::super::notes::Annotations;
 use super::super::source::Series;
 use super::super::value::{Floats, Histograms};
 use std::sync::Arc;
 
-/// What a function sees of a series at one step: its samples without stale markers.
+/// The samples of one series at one step, without staleness markers.
 pub(crate) struct Window<'a> {
     pub(crate) floats: &'a [(i64, f64)],
-    /// Empty unless the function needs each.
+    /// Empty unless the function needs the individual histograms.
     pub(crate) histograms: &'a [(i64, Arc<Distribution>)],
     pub(crate) series: &'a dyn Series,
     pub(crate) span: Span,
-    /// The oldest time that belongs to it.
+    /// The oldest time that belongs to the window.
     pub(crate) oldest_ms: i64,
-    /// The moment of evaluation.
+    /// The evaluation time.
     pub(crate) time_ms: i64,
     /// The function's other arguments.
     pub(crate) parameters: [f64; 2],
-    /// Where the function stands in the query, for those who read notes.
-    pub(crate) place: &'a str,
-    pub(crate) notes: &'a Notebook,
+    /// The function's position in the query, formatted for annotations.
+    pub(crate) position: &'a str,
+    pub(crate) notes: &'a Annotations,
 }
 
 impl<'a> Window<'a> {
-    /// Warns of the metric.
-    pub(crate) fn warn(&self, what: &str) {
-        self.notes.warn(|| self.note("warning", what));
+    /// Adds a warning that names the metric.
+    pub(crate) fn warn(&self, message: &str) {
+        self.notes.warn(|| self.note("warning", message));
     }
 
-    pub(crate) fn inform(&self, what: &str) {
-        self.notes.inform(|| self.note("info", what));
+    pub(crate) fn inform(&self, message: &str) {
+        self.notes.inform(|| self.note("info", message));
     }
 
-    fn note(&self, kind: &str, what: &str) -> String {
+    fn note(&self, kind: &str, message: &str) -> String {
         let metric = self.series.labels().metric().unwrap_or_default();
-        format!("PromQL {kind}: {what} {metric:?}{}", self.place)
+        format!("PromQL {kind}: {message} {metric:?}{}", self.position)
     }
 
-    /// What `later` has more than `earlier`; `None` if they do not fit together.
+    /// Returns `later - earlier`, or `None` if their layouts are incompatible.
     pub(crate) fn difference(
         &self,
         later: &Distribution,
         earlier: &Distribution,
     ) -> Option<Distribution> {
         let mut difference = later.clone();
-        self.joined(difference.merge(earlier, -1.0), "subtraction")?;
+        self.check_fit(difference.merge(earlier, -1.0), "subtraction")?;
         Some(difference)
     }
 
-    /// Says how well histograms went together; `None` if they did not.
-    pub(crate) fn joined(&self, fit: Fit, how: &str) -> Option<()> {
+    /// Annotates the outcome of merging histograms. Returns `None` if they were incompatible.
+    pub(crate) fn check_fit(&self, fit: Fit, operation: &str) -> Option<()> {
         match fit {
-            Fit::Good => {}
+            Fit::Compatible => {}
             Fit::Reconciled => self.notes.inform(|| {
-                let what = "mismatched custom buckets were reconciled during";
-                format!("PromQL info: {what} {how}{}", self.place)
+                let message = "mismatched custom buckets were reconciled during";
+                format!("PromQL info: {message} {operation}{}", self.position)
             }),
-            Fit::Impossible => {
+            Fit::Incompatible => {
                 self.warn(
                     "vector contains a mix of histograms with exponential and custom buckets schemas for metric name",
                 );
@@ -68,16 +68,16 @@ impl<'a> Window<'a> {
         Some(())
     }
 
-    /// The last samples, `most` of both kinds together.
-    pub(crate) fn latest(&self, most: usize) -> (&'a Floats, &'a Histograms) {
+    /// Returns the last `limit` samples, counting floats and histograms together.
+    pub(crate) fn latest(&self, limit: usize) -> (&'a Floats, &'a Histograms) {
         let (mut float, mut histogram) = (self.floats.len(), self.histograms.len());
-        for _ in 0..most {
+        for _ in 0..limit {
             let time = |at: Option<i64>| at.unwrap_or(i64::MIN);
-            let of_float = float.checked_sub(1).map(|at| self.floats[at].0);
-            let of_histogram = histogram.checked_sub(1).map(|at| self.histograms[at].0);
-            if time(of_float) > time(of_histogram) {
+            let float_time = float.checked_sub(1).map(|at| self.floats[at].0);
+            let histogram_time = histogram.checked_sub(1).map(|at| self.histograms[at].0);
+            if time(float_time) > time(histogram_time) {
                 float -= 1;
-            } else if of_histogram.is_some() {
+            } else if histogram_time.is_some() {
                 histogram -= 1;
             }
         }
@@ -89,8 +89,8 @@ impl<'a> Window<'a> {
 pub(crate) struct Span {
     pub(crate) from_ms: i64,
     pub(crate) to_ms: i64,
-    /// It is extrapolated to as in Prometheus 2.
-    pub(crate) as_in_2: bool,
+    /// Whether to extrapolate as Prometheus 2 does.
+    pub(crate) is_prometheus_2: bool,
 }
 
 impl Span {

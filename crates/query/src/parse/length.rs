@@ -1,7 +1,8 @@
-//! Lengths of time: a duration, or arithmetic with some; in seconds until they are whole.
+//! Parses durations and arithmetic on them. Values are in seconds until the final conversion to
+//! milliseconds.
 
 use super::token::Kind;
-use super::{LONGEST_MS, POWER, Parser, checked};
+use super::{MAX_DURATION_MS, POW_PRECEDENCE, Parser, check_depth};
 use crate::duration;
 use crate::error::QueryError;
 use crate::plan::Op;
@@ -9,34 +10,34 @@ use crate::plan::Op;
 type Seconds = Result<f64, QueryError>;
 
 impl Parser<'_> {
-    /// What stands in brackets: at least a millisecond.
+    /// Parses a duration in brackets, which must be at least a millisecond.
     pub(super) fn range_ms(&mut self, what: &str) -> Result<i64, QueryError> {
-        let place = self.token();
-        let seconds = self.length(0, 0)?;
-        match self.whole(place.at, seconds)? {
+        let start = self.token();
+        let seconds = self.duration_expression(0, 0)?;
+        match self.checked_ms(start.at, seconds)? {
             ms @ 1.. => Ok(ms),
-            _ if self.is_timed && self.times.is_none() => Ok(1),
-            _ => Err(self.invalid(place, &format!("{what} must be at least a millisecond"))),
+            _ if self.uses_step_or_range && self.times.is_none() => Ok(1),
+            _ => Err(self.invalid(start, &format!("{what} must be at least a millisecond"))),
         }
     }
 
-    /// What stands behind `offset`: without operators, unless it is in parentheses.
+    /// Parses the duration after `offset`. Operators are only allowed inside parentheses.
     pub(super) fn offset_ms(&mut self) -> Result<i64, QueryError> {
-        let place = self.token();
+        let start = self.token();
         let mut sign = 1.0;
-        while place.kind == Kind::Sign && (self.token().is("-") || self.token().is("+")) {
-            sign = if self.take().is("-") { -sign } else { sign };
+        while start.kind == Kind::Symbol && (self.token().is("-") || self.token().is("+")) {
+            sign = if self.advance().is("-") { -sign } else { sign };
         }
-        let seconds = self.one_length(0)?;
-        self.whole(place.at, sign * seconds)
+        let seconds = self.duration_operand(0)?;
+        self.checked_ms(start.at, sign * seconds)
     }
 
-    fn whole(&self, at: usize, seconds: f64) -> Result<i64, QueryError> {
+    fn checked_ms(&self, at: usize, seconds: f64) -> Result<i64, QueryError> {
         let ms = (seconds * 1000.0).round();
-        if self.is_timed && self.times.is_none() {
+        if self.uses_step_or_range && self.times.is_none() {
             return Ok(ms as i64);
         }
-        if ms.abs() <= LONGEST_MS as f64 {
+        if ms.abs() <= MAX_DURATION_MS as f64 {
             return Ok(ms as i64);
         }
         Err(super::invalid(
@@ -46,34 +47,39 @@ impl Parser<'_> {
         ))
     }
 
-    /// Operators that bind at least as tightly as `least`, and their operands.
-    fn length(&mut self, least: u8, depth: usize) -> Seconds {
-        checked(depth)?;
-        let mut value = if self.takes("-") {
-            -self.length(POWER, depth + 1)?
-        } else if self.takes("+") {
-            self.length(POWER, depth + 1)?
+    /// Parses a duration expression whose operators have at least `min_precedence`.
+    fn duration_expression(&mut self, min_precedence: u8, depth: usize) -> Seconds {
+        check_depth(depth)?;
+        let mut value = if self.eat("-") {
+            -self.duration_expression(POW_PRECEDENCE, depth + 1)?
+        } else if self.eat("+") {
+            self.duration_expression(POW_PRECEDENCE, depth + 1)?
         } else {
-            self.one_length(depth)?
+            self.duration_operand(depth)?
         };
-        while let Some((op, binds)) =
-            Op::named(self.token().text).filter(|(_, binds)| *binds >= least)
+        while let Some((op, precedence)) =
+            Op::named(self.token().text).filter(|(_, precedence)| *precedence >= min_precedence)
         {
-            let place = self.take();
-            let other = self.length(if op == Op::Pow { binds } else { binds + 1 }, depth + 1)?;
+            let start = self.advance();
+            let other = self.duration_expression(
+                if op == Op::Pow { precedence } else { precedence + 1 },
+                depth + 1,
+            )?;
             value = match op {
                 Op::Add => value + other,
                 Op::Sub => value - other,
                 Op::Mul => value * other,
-                Op::Div | Op::Mod if other == 0.0 && (!self.is_timed || self.times.is_some()) => {
-                    return Err(self.invalid(place, "a duration cannot be divided by zero"));
+                Op::Div | Op::Mod
+                    if other == 0.0 && (!self.uses_step_or_range || self.times.is_some()) =>
+                {
+                    return Err(self.invalid(start, "a duration cannot be divided by zero"));
                 }
                 Op::Div => value / other,
                 Op::Mod => value % other,
                 Op::Pow => value.powf(other),
                 _ => {
                     return Err(self.invalid(
-                        place,
+                        start,
                         "duration expressions support only the operators + - * / % and ^",
                     ));
                 }
@@ -82,11 +88,11 @@ impl Parser<'_> {
         Ok(value)
     }
 
-    fn one_length(&mut self, depth: usize) -> Seconds {
-        checked(depth)?;
+    fn duration_operand(&mut self, depth: usize) -> Seconds {
+        check_depth(depth)?;
         let token = self.token();
         if token.kind == Kind::Number {
-            self.take();
+            self.advance();
             let ms = || duration::milliseconds(token.text).map(|ms| ms as f64 / 1000.0);
             return token.number().or_else(ms).ok_or_else(|| {
                 let reason = format!(
@@ -96,28 +102,29 @@ impl Parser<'_> {
                 self.invalid(token, &reason)
             });
         }
-        if self.takes("(") {
-            let value = self.length(0, depth + 1)?;
+        if self.eat("(") {
+            let value = self.duration_expression(0, depth + 1)?;
             self.expect(")")?;
             return Ok(value);
         }
         let (step, range) = self.times.unwrap_or((1.0, 1.0));
-        for (name, of) in [("step", step), ("range", range)] {
-            if self.takes(name) {
+        for (name, seconds) in [("step", step), ("range", range)] {
+            if self.eat(name) {
                 self.expect("(")?;
                 self.expect(")")?;
-                self.is_timed = true;
-                return Ok(of);
+                self.uses_step_or_range = true;
+                return Ok(seconds);
             }
         }
-        for (name, of) in [("min_of", f64::min as fn(f64, f64) -> f64), ("max_of", f64::max)] {
-            if self.takes(name) {
+        for (name, function) in [("min_of", f64::min as fn(f64, f64) -> f64), ("max_of", f64::max)]
+        {
+            if self.eat(name) {
                 self.expect("(")?;
-                let first = self.length(0, depth + 1)?;
+                let first = self.duration_expression(0, depth + 1)?;
                 self.expect(",")?;
-                let second = self.length(0, depth + 1)?;
+                let second = self.duration_expression(0, depth + 1)?;
                 self.expect(")")?;
-                return Ok(of(first, second));
+                return Ok(function(first, second));
             }
         }
         Err(self.expected("a duration such as 5m or 1h30m"))

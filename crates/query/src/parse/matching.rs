@@ -1,4 +1,5 @@
-//! What stands behind an operator between vectors: `on`, `group_left`, `fill` and their like.
+//! Parses the vector matching modifiers of a binary operator, such as `on`, `group_left` and
+//! `fill`.
 
 use super::Parser;
 use super::token::Kind;
@@ -6,18 +7,18 @@ use crate::error::QueryError;
 use crate::plan::{Grouping, ManySide, Matching};
 
 impl Parser<'_> {
-    /// `on`, `ignoring`, and what may follow them.
+    /// Parses an optional `on` or `ignoring` clause and the modifiers that can follow it.
     pub(super) fn matching(&mut self) -> Result<Matching, QueryError> {
         let labels = Grouping::Without(Vec::new());
         let mut matching =
             Matching { labels, side: ManySide::None, include: Vec::new(), fill: [None; 2] };
-        let is_on = self.takes("on");
-        if is_on || self.takes("ignoring") {
+        let is_on = self.eat("on");
+        if is_on || self.eat("ignoring") {
             let labels = self.labels()?;
             matching.labels =
                 if is_on { Grouping::Only(labels) } else { Grouping::Without(labels) };
             for (name, side) in [("group_left", ManySide::Left), ("group_right", ManySide::Right)] {
-                if self.takes(name) {
+                if self.eat(name) {
                     matching.side = side;
                     if self.token().is("(") {
                         matching.include = self.labels()?;
@@ -26,13 +27,13 @@ impl Parser<'_> {
             }
         }
         for (name, sides) in [("fill", 0..2), ("fill_left", 0..1), ("fill_right", 1..2)] {
-            let place = self.token();
-            // Not a metric by this name.
-            if !place.is(name) || !self.tokens[self.next + 1].is("(") {
+            let start = self.token();
+            // Without a parenthesis, the word is a metric name.
+            if !start.is(name) || !self.tokens[self.next + 1].is("(") {
                 continue;
             }
-            self.experimental(place, name)?;
-            self.take();
+            self.require_experimental(start, name)?;
+            self.advance();
             self.expect("(")?;
             let sign = if self.sign() < 0 { -1.0 } else { 1.0 };
             let value = self.number().ok_or_else(|| self.expected("a number"))?;
@@ -42,14 +43,14 @@ impl Parser<'_> {
         Ok(matching)
     }
 
-    /// Names of labels in parentheses.
+    /// Parses a list of label names in parentheses.
     pub(super) fn labels(&mut self) -> Result<Vec<String>, QueryError> {
         self.expect("(")?;
         let mut labels = Vec::new();
-        while !self.takes(")") {
+        while !self.eat(")") {
             let token = self.token();
             labels.push(match token.kind {
-                Kind::Word if !token.text.contains(':') => self.take().text.to_owned(),
+                Kind::Word if !token.text.contains(':') => self.advance().text.to_owned(),
                 Kind::Text => self.string()?,
                 _ => return Err(self.expected("a label name or \")\"")),
             });

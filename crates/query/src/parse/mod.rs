@@ -1,5 +1,5 @@
-//! From text to [`Node`]s: a parser by recursive descent, which checks types, resolves names and compiles regular expressions on
-//! its way.
+//! A recursive-descent parser that produces [`Node`]s. It also checks types, resolves names and
+//! compiles regular expressions.
 
 mod length;
 mod matching;
@@ -18,16 +18,16 @@ use tachometer_limits::MAX_QUERY_DEPTH;
 pub(crate) use token::position;
 use token::{Kind, Token, invalid, tokens};
 
-/// The longest duration, in milliseconds: a thousand years, so that sums of some of them are times.
-const LONGEST_MS: u64 = 32_000_000_000_000;
+/// The longest duration, in milliseconds. At about 1,000 years, sums of several cannot overflow.
+const MAX_DURATION_MS: u64 = 32_000_000_000_000;
 
-/// How tightly `^` binds its operands: tighter than a sign before it, which binds as `*`.
-const POWER: u8 = 6;
+/// The precedence of `^`. It binds tighter than a unary sign, which has the precedence of `*`.
+const POW_PRECEDENCE: u8 = 6;
 
-/// An expression, and how many others are within each other in it.
+/// An expression and the height of its tree.
 type Parsed = Result<(Node, usize), QueryError>;
 
-/// Words with a meaning of their own.
+/// The keywords that error messages suggest as corrections.
 const KEYWORDS: [&str; 18] = [
     "and",
     "or",
@@ -49,8 +49,10 @@ const KEYWORDS: [&str; 18] = [
     "inf",
 ];
 
-/// The expression, and whether one of its durations depends on `times`: step and range of the evaluation, in seconds. Where they are not
-/// known, such a duration is any.
+/// Parses a query. Also returns whether any duration uses `step()` or `range()`.
+///
+/// `times` holds the step and range of the evaluation, in seconds. If it is `None`, such durations
+/// get placeholder values.
 pub(crate) fn parse(
     text: &str,
     language: Language,
@@ -64,12 +66,12 @@ pub(crate) fn parse(
         regexes: 0,
         language,
         times,
-        is_timed: false,
+        uses_step_or_range: false,
         is_in_info: false,
     };
     let (node, _) = parser.expression(0, 0)?;
     match parser.token().kind {
-        Kind::End => Ok((node, parser.is_timed)),
+        Kind::End => Ok((node, parser.uses_step_or_range)),
         _ => Err(parser.expected("an operator or the end of the query")),
     }
 }
@@ -78,14 +80,14 @@ struct Parser<'a> {
     text: &'a str,
     tokens: Vec<Token<'a>>,
     next: usize,
-    /// Regular expressions so far.
+    /// The number of regular expressions parsed so far.
     regexes: usize,
     language: Language,
-    /// Step and range of the evaluation, in seconds.
+    /// The step and range of the evaluation, in seconds.
     times: Option<(f64, f64)>,
-    /// Something asked for them.
-    is_timed: bool,
-    /// Selectors are labels of others, and may take any series.
+    /// Whether a duration has used `times`.
+    uses_step_or_range: bool,
+    /// Whether the parser is in the arguments of `info()`, where a selector may match every series.
     is_in_info: bool,
 }
 
@@ -94,105 +96,106 @@ impl<'a> Parser<'a> {
         self.tokens[self.next]
     }
 
-    /// The next token, which is left behind; the end stays.
-    fn take(&mut self) -> Token<'a> {
+    /// Consumes and returns the next token. The end token is never consumed.
+    fn advance(&mut self) -> Token<'a> {
         let token = self.token();
         self.next = (self.next + 1).min(self.tokens.len() - 1);
         token
     }
 
-    /// Whether the next token is this sign or keyword, which is left behind then.
-    fn takes(&mut self, text: &str) -> bool {
-        let is_it = self.token().is(text);
-        if is_it {
-            self.take();
+    /// Consumes the next token if it is this symbol or keyword.
+    fn eat(&mut self, text: &str) -> bool {
+        let is_match = self.token().is(text);
+        if is_match {
+            self.advance();
         }
-        is_it
+        is_match
     }
 
-    fn expect(&mut self, sign: &str) -> Result<(), QueryError> {
-        if self.takes(sign) { Ok(()) } else { Err(self.expected(&format!("{sign:?}"))) }
+    fn expect(&mut self, symbol: &str) -> Result<(), QueryError> {
+        if self.eat(symbol) { Ok(()) } else { Err(self.expected(&format!("{symbol:?}"))) }
     }
 
-    /// An error that says what should stand in the place of the next token.
+    /// Returns an error stating that `what` was expected instead of the next token.
     fn expected(&self, what: &str) -> QueryError {
         let found = match self.token() {
             Token { kind: Kind::End, .. } => "the end".to_owned(),
             Token { kind: Kind::Word, text, .. } if !KEYWORDS.contains(&text) => {
-                // What was read as a metric before it may be a keyword with a mistake.
+                // The previous word may be a misspelled keyword that was parsed as a metric name.
                 let before = self.next.checked_sub(1).map_or("", |before| self.tokens[before].text);
-                let meant = match suggestion(text, KEYWORDS) {
+                let hint = match suggestion(text, KEYWORDS) {
                     none if none.is_empty() && !KEYWORDS.contains(&before) => {
                         suggestion(before, KEYWORDS)
                     }
-                    meant => meant,
+                    hint => hint,
                 };
-                format!("{text:?}{meant}")
+                format!("{text:?}{hint}")
             }
             Token { text, .. } => format!("{text:?}"),
         };
         self.invalid(self.token(), &format!("expected {what}, found {found}"))
     }
 
-    /// Refuses what Prometheus has behind a flag, unless it is switched on.
-    fn experimental(&self, place: Token<'_>, what: &str) -> Result<(), QueryError> {
+    /// Fails unless experimental features are enabled.
+    fn require_experimental(&self, start: Token<'_>, what: &str) -> Result<(), QueryError> {
         if self.language.experimental {
             return Ok(());
         }
         let reason = format!(
             "{what} is experimental and disabled: set `experimental = true` in [queries] to enable it"
         );
-        Err(self.invalid(place, &reason))
+        Err(self.invalid(start, &reason))
     }
 
-    fn invalid(&self, place: Token<'_>, reason: &str) -> QueryError {
-        invalid(self.text, place.at, reason)
+    fn invalid(&self, start: Token<'_>, reason: &str) -> QueryError {
+        invalid(self.text, start.at, reason)
     }
 
     fn expect_type(
         &self,
-        place: Token<'_>,
+        start: Token<'_>,
         node: &Node,
         types: &[Type],
-        of: &str,
+        context: &str,
     ) -> Result<(), QueryError> {
         let found = node.returns();
         if types.contains(&found) {
             return Ok(());
         }
-        let names: Vec<_> = types.iter().map(|wanted| wanted.name()).collect();
-        let reason = format!("expected {} in {of}, got {}", names.join(" or "), found.name());
-        Err(self.invalid(place, &reason))
+        let names: Vec<_> = types.iter().map(|expected_arg| expected_arg.name()).collect();
+        let reason = format!("expected {} in {context}, got {}", names.join(" or "), found.name());
+        Err(self.invalid(start, &reason))
     }
 
-    /// Operators that bind at least as tightly as `least`, and their operands; `depth` is that of the expression in the query.
-    fn expression(&mut self, least: u8, depth: usize) -> Parsed {
+    /// Parses an expression whose operators have at least `min_precedence`. `depth` is its nesting
+    /// depth in the query.
+    fn expression(&mut self, min_precedence: u8, depth: usize) -> Parsed {
         let (mut lhs, mut height) = self.signed(depth)?;
-        while let Some((op, binds)) =
-            Op::named(self.token().text).filter(|(_, binds)| *binds >= least)
+        while let Some((op, precedence)) =
+            Op::named(self.token().text).filter(|(_, precedence)| *precedence >= min_precedence)
         {
-            let place = self.take();
-            let return_bool = self.takes("bool");
+            let start = self.advance();
+            let return_bool = self.eat("bool");
             let matching = self.matching()?;
-            let (rhs, other) =
-                self.expression(if op == Op::Pow { binds } else { binds + 1 }, depth + 1)?;
-            height = checked(height.max(other) + 1)?;
-            let binary = Binary { op, lhs, rhs, return_bool, matching, at: place.at as u32 };
-            self.check(place, &binary)?;
+            let (rhs, other) = self
+                .expression(if op == Op::Pow { precedence } else { precedence + 1 }, depth + 1)?;
+            height = check_depth(height.max(other) + 1)?;
+            let binary = Binary { op, lhs, rhs, return_bool, matching, at: start.at as u32 };
+            self.check(start, &binary)?;
             lhs = Node::Binary(Box::new(binary));
         }
         Ok((lhs, height))
     }
 
-    fn check(&self, place: Token<'_>, binary: &Binary) -> Result<(), QueryError> {
+    fn check(&self, start: Token<'_>, binary: &Binary) -> Result<(), QueryError> {
         let Binary { op, lhs, rhs, return_bool, matching, .. } = binary;
         for side in [lhs, rhs] {
-            self.expect_type(place, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
+            self.expect_type(start, side, &[Type::Scalar, Type::Vector], "a binary expression")?;
         }
         let scalars = [lhs, rhs].iter().filter(|side| side.returns() == Type::Scalar).count();
         let (Grouping::Only(labels) | Grouping::Without(labels)) = &matching.labels;
         let is_on = matches!(matching.labels, Grouping::Only(_));
-        let twice = matching.include.iter().find(|label| is_on && labels.contains(label));
+        let repeated = matching.include.iter().find(|label| is_on && labels.contains(label));
         let reason = if *return_bool && !op.is_comparison() {
             "the bool modifier can only be used with comparison operators"
         } else if op.is_set() && scalars > 0 {
@@ -205,85 +208,88 @@ impl<'a> Parser<'a> {
             "set operators cannot be used with group_left, group_right or fill"
         } else if scalars > 0 && matching.fills() {
             "fill modifiers are only allowed between instant vectors"
-        } else if let Some(label) = twice {
+        } else if let Some(label) = repeated {
             return Err(
-                self.invalid(place, &format!("the label {label:?} must not occur in both on() and group_left() or group_right()"))
+                self.invalid(start, &format!("the label {label:?} must not occur in both on() and group_left() or group_right()"))
             );
         } else {
             return Ok(());
         };
-        Err(self.invalid(place, reason))
+        Err(self.invalid(start, reason))
     }
 
-    /// An operand, perhaps with a sign.
+    /// Parses an operand with an optional sign.
     fn signed(&mut self, depth: usize) -> Parsed {
-        checked(depth)?;
-        let place = self.token();
-        if !place.is("-") && !place.is("+") {
+        check_depth(depth)?;
+        let start = self.token();
+        if !start.is("-") && !start.is("+") {
             return self.operand(depth);
         }
-        self.take();
-        let (inner, height) = self.expression(POWER, depth + 1)?;
+        self.advance();
+        let (inner, height) = self.expression(POW_PRECEDENCE, depth + 1)?;
         self.expect_type(
-            place,
+            start,
             &inner,
             &[Type::Scalar, Type::Vector],
-            &format!("unary {}", place.text),
+            &format!("unary {}", start.text),
         )?;
         Ok(match inner {
-            inner if place.is("+") => (inner, height),
+            inner if start.is("+") => (inner, height),
             Node::Number(number) => (Node::Number(-number), height),
-            inner => (Node::Negate(Box::new(inner)), checked(height + 1)?),
+            inner => (Node::Negate(Box::new(inner)), check_depth(height + 1)?),
         })
     }
 
-    /// What stands between operators, with its range, `offset` and `@`.
+    /// Parses an operand with its range, `offset` and `@` modifiers.
     fn operand(&mut self, depth: usize) -> Parsed {
         let (mut node, mut height) = self.primary(depth)?;
         loop {
-            let place = self.token();
-            if self.takes("[") {
+            let start = self.token();
+            if self.eat("[") {
                 let range_ms = self.range_ms("a range")?;
-                if self.takes(":") {
-                    self.expect_type(place, &node, &[Type::Vector], "a subquery")?;
-                    let step_ms = match self.token().is("]") {
-                        true => None,
-                        false => Some(self.range_ms("a subquery's step")?),
+                if self.eat(":") {
+                    self.expect_type(start, &node, &[Type::Vector], "a subquery")?;
+                    let step_ms = if self.token().is("]") {
+                        None
+                    } else {
+                        Some(self.range_ms("a subquery's step")?)
                     };
                     let subquery =
                         Subquery { inner: node, range_ms, step_ms, shift: Shift::default() };
                     node = Node::Subquery(Box::new(subquery));
-                    height = checked(height + 1)?;
+                    height = check_depth(height + 1)?;
                 } else if let Node::Selector(selector) = node
                     && selector.shift.is_none()
                 {
                     node = Node::Matrix(selector, range_ms);
                 } else {
                     let reason = "a range must directly follow a selector, before `offset` and `@`; for a subquery, add a colon: [5m:]";
-                    return Err(self.invalid(place, reason));
+                    return Err(self.invalid(start, reason));
                 }
                 self.expect("]")?;
-            } else if place.is("offset") || place.is("@") {
-                self.take();
+            } else if start.is("offset") || start.is("@") {
+                self.advance();
                 let Some(shift) = node.shift_mut() else {
-                    let reason = format!("`{}` must follow a selector or a subquery", place.text);
-                    return Err(self.invalid(place, &reason));
+                    let reason = format!("`{}` must follow a selector or a subquery", start.text);
+                    return Err(self.invalid(start, &reason));
                 };
-                if if place.is("@") { shift.at.is_some() } else { shift.offset_ms != 0 } {
+                let is_repeated =
+                    if start.is("@") { shift.at.is_some() } else { shift.offset_ms != 0 };
+                if is_repeated {
                     return Err(
-                        self.invalid(place, &format!("`{}` cannot be specified twice", place.text))
+                        self.invalid(start, &format!("`{}` cannot be specified twice", start.text))
                     );
                 }
-                if place.is("@") {
+                if start.is("@") {
                     shift.at = Some(self.time()?);
                 } else {
                     shift.offset_ms = self.offset_ms()?;
                 }
             } else if let Some(ends) =
-                [Ends::Anchored, Ends::Smoothed].into_iter().find(|ends| place.is(ends.name()))
+                [Ends::Anchored, Ends::Smoothed].into_iter().find(|ends| start.is(ends.name()))
             {
-                self.experimental(place, ends.name())?;
-                self.take();
+                self.require_experimental(start, ends.name())?;
+                self.advance();
                 match &mut node {
                     Node::Matrix(selector, _) if selector.ends == Ends::Samples => {
                         selector.ends = ends
@@ -295,7 +301,7 @@ impl<'a> Parser<'a> {
                     }
                     _ => {
                         let reason = format!("`{}` must follow a range selector", ends.name());
-                        return Err(self.invalid(place, &reason));
+                        return Err(self.invalid(start, &reason));
                     }
                 }
             } else {
@@ -304,7 +310,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A number, or a duration in seconds.
+    /// Parses a number, or a duration as seconds.
     fn number(&mut self) -> Option<f64> {
         let token = self.token();
         let number = match token.kind {
@@ -315,7 +321,7 @@ impl<'a> Parser<'a> {
             _ if token.is("nan") => Some(f64::NAN),
             _ => None,
         }?;
-        self.take();
+        self.advance();
         Some(number)
     }
 
@@ -324,65 +330,66 @@ impl<'a> Parser<'a> {
         if token.kind != Kind::Text {
             return Err(self.expected("a quoted string"));
         }
-        self.take();
+        self.advance();
         let read = literal::quoted(token.text).map_err(|why| self.invalid(token, &why));
         Ok(read?.0)
     }
 
     fn primary(&mut self, depth: usize) -> Parsed {
-        let place = self.token();
+        let start = self.token();
         if let Some(number) = self.number() {
             return Ok((Node::Number(number), 0));
         }
-        if place.kind == Kind::Text {
+        if start.kind == Kind::Text {
             return Ok((Node::Text(self.string()?), 0));
         }
-        if place.is("{") {
+        if start.is("{") {
             return Ok((Node::Selector(self.selector(None)?), 0));
         }
-        if self.takes("(") {
+        if self.eat("(") {
             let (inner, height) = self.expression(0, depth + 1)?;
             self.expect(")")?;
-            return Ok((Node::Paren(Box::new(inner)), checked(height + 1)?));
+            return Ok((Node::Paren(Box::new(inner)), check_depth(height + 1)?));
         }
-        // Others can be a metric's name, too.
+        // All other keywords are also valid metric names.
         let keywords = ["bool", "on", "ignoring", "group_left", "group_right", "atan2"];
-        if place.kind != Kind::Word || keywords.iter().any(|keyword| place.is(keyword)) {
+        if start.kind != Kind::Word || keywords.iter().any(|keyword| start.is(keyword)) {
             return Err(self.expected("a metric, a function, a number, a string or \"(\""));
         }
-        self.take();
+        self.advance();
         let follows = self.token();
         let is_called = follows.is("(");
         if is_called || follows.is("by") || follows.is("without") {
-            let name = place.text.to_ascii_lowercase();
+            let name = start.text.to_ascii_lowercase();
             if let Some(op) = AggregateOp::named(&name) {
                 if op == AggregateOp::LimitRatio {
-                    self.experimental(place, "limit_ratio")?;
+                    self.require_experimental(start, "limit_ratio")?;
                 }
-                return self.aggregate(place, op, depth);
+                return self.aggregate(start, op, depth);
             }
         }
-        match is_called {
-            true => self.call(place, depth),
-            false => Ok((Node::Selector(self.selector(Some(place))?), 0)),
+        if is_called {
+            self.call(start, depth)
+        } else {
+            Ok((Node::Selector(self.selector(Some(start))?), 0))
         }
     }
 
-    /// Expressions in parentheses.
+    /// Parses a list of expressions in parentheses.
     fn arguments(&mut self, depth: usize) -> Result<(Vec<Node>, usize), QueryError> {
         self.expect("(")?;
         let (mut arguments, mut height) = (Vec::new(), 0);
-        if self.takes(")") {
+        if self.eat(")") {
             return Ok((arguments, height));
         }
         loop {
             let (argument, other) = self.expression(0, depth + 1)?;
             arguments.push(argument);
             height = height.max(other);
-            if self.takes(")") {
-                return Ok((arguments, checked(height + 1)?));
+            if self.eat(")") {
+                return Ok((arguments, check_depth(height + 1)?));
             }
-            if !self.takes(",") {
+            if !self.eat(",") {
                 return Err(self.expected("\",\" or \")\""));
             }
         }
@@ -396,49 +403,49 @@ impl<'a> Parser<'a> {
             return Err(self.invalid(name, &reason));
         };
         if function.is_experimental(name.text) {
-            self.experimental(name, &format!("{}()", name.text))?;
+            self.require_experimental(name, &format!("{}()", name.text))?;
         }
         let outer = std::mem::replace(&mut self.is_in_info, name.text == "info");
         let (arguments, height) = self.arguments(depth)?;
         self.is_in_info = outer;
-        function.check(name.text, &arguments).map_err(|error| self.placed(name, error))?;
-        let function = function.placed(name.at);
+        function.check(name.text, &arguments).map_err(|error| self.locate(name, error))?;
+        let function = function.with_position(name.at);
         Ok((Node::Call(name.text.to_owned(), function, arguments), height))
     }
 
-    /// The error with its place.
-    fn placed(&self, place: Token<'_>, error: QueryError) -> QueryError {
+    /// Adds a position to a syntax or type error.
+    fn locate(&self, start: Token<'_>, error: QueryError) -> QueryError {
         match error {
-            QueryError::Invalid { reason } => self.invalid(place, &reason),
+            QueryError::Invalid { reason } => self.invalid(start, &reason),
             other => other,
         }
     }
 
-    fn aggregate(&mut self, place: Token<'_>, op: AggregateOp, depth: usize) -> Parsed {
+    fn aggregate(&mut self, start: Token<'_>, op: AggregateOp, depth: usize) -> Parsed {
         let mut grouping = self.grouping()?;
         let (mut arguments, height) = self.arguments(depth)?;
         if grouping.is_none() {
             grouping = self.grouping()?;
         }
-        let wanted = if op.parameter().is_some() { 2 } else { 1 };
-        let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == wanted) else {
-            let reason = format!("{}() takes {wanted} argument(s)", op.name());
-            return Err(self.invalid(place, &reason));
+        let expected_arg = if op.parameter().is_some() { 2 } else { 1 };
+        let (Some(inner), true) = (arguments.pop(), arguments.len() + 1 == expected_arg) else {
+            let reason = format!("{}() takes {expected_arg} argument(s)", op.name());
+            return Err(self.invalid(start, &reason));
         };
-        self.expect_type(place, &inner, &[Type::Vector], "an aggregation")?;
+        self.expect_type(start, &inner, &[Type::Vector], "an aggregation")?;
         let param = arguments.pop();
-        if let (Some(param), Some(wanted)) = (&param, op.parameter()) {
-            self.expect_type(place, param, &[wanted], "an aggregation's parameter")?;
+        if let (Some(param), Some(expected_arg)) = (&param, op.parameter()) {
+            self.expect_type(start, param, &[expected_arg], "an aggregation's parameter")?;
         }
         let grouping = grouping.unwrap_or(Grouping::Only(Vec::new()));
-        let at = place.at as u32;
+        let at = start.at as u32;
         Ok((Node::Aggregate(Box::new(Aggregate { op, inner, param, grouping, at })), height))
     }
 
     fn grouping(&mut self) -> Result<Option<Grouping>, QueryError> {
-        Ok(if self.takes("by") {
+        Ok(if self.eat("by") {
             Some(Grouping::Only(self.labels()?))
-        } else if self.takes("without") {
+        } else if self.eat("without") {
             Some(Grouping::Without(self.labels()?))
         } else {
             None
@@ -446,8 +453,9 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// `depth`, unless it is too much: expressions are walked and dropped recursively.
-fn checked(depth: usize) -> Result<usize, QueryError> {
+/// Enforces the nesting limit, which is needed because expressions are evaluated and dropped
+/// recursively.
+fn check_depth(depth: usize) -> Result<usize, QueryError> {
     if depth > MAX_QUERY_DEPTH {
         return Err(QueryError::TooMany {
             what: "nested expressions",

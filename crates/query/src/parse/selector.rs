@@ -1,7 +1,7 @@
-//! Selectors: their matchers, and the `@` behind them.
+//! Parses selectors: their matchers and the `@` modifier.
 
 use super::token::{Kind, Token};
-use super::{LONGEST_MS, Parser};
+use super::{MAX_DURATION_MS, Parser};
 use crate::error::QueryError;
 use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
@@ -10,65 +10,65 @@ use std::sync::Arc;
 use tachometer_limits::MAX_QUERY_REGEXES;
 
 impl<'a> Parser<'a> {
-    /// Matchers in braces, after a metric's name or without one.
+    /// Parses the optional matchers in braces. `name` is the metric name before them, if any.
     pub(super) fn selector(&mut self, name: Option<Token<'a>>) -> Result<Selector, QueryError> {
-        let place = name.unwrap_or(self.token());
+        let start = name.unwrap_or(self.token());
         let named = name.map(|name| Matcher::new(METRIC_NAME, MatchOp::Equal, name.text));
         let named: Vec<_> = named.transpose()?.into_iter().collect();
         let (mut all, mut matchers): (Vec<Arc<[Matcher]>>, _) = (Vec::new(), named.clone());
-        if self.takes("{") {
-            while !self.takes("}") {
+        if self.eat("{") {
+            while !self.eat("}") {
                 matchers.push(self.matcher()?);
-                if self.takes("or") {
+                if self.eat("or") {
                     let one = std::mem::replace(&mut matchers, named.clone());
-                    all.push(self.checked(place, one, named.len())?);
-                } else if !self.token().is("}") && !self.takes(",") {
+                    all.push(self.validate_matchers(start, one, named.len())?);
+                } else if !self.token().is("}") && !self.eat(",") {
                     return Err(self.expected("\",\", \"or\" or \"}\""));
                 }
             }
         }
-        all.push(self.checked(place, matchers, named.len())?);
+        all.push(self.validate_matchers(start, matchers, named.len())?);
         let matchers = all.remove(0);
-        let (is_named, at) = (!named.is_empty(), place.at as u32);
+        let (is_named, at) = (!named.is_empty(), start.at as u32);
         let (shift, ends) = (Shift::default(), Ends::default());
         Ok(Selector { matchers, others: all, is_named, shift, ends, at })
     }
 
-    /// Refuses matchers that take every series, and two names.
-    fn checked(
+    /// Rejects matchers that select every series or that set the metric name twice.
+    fn validate_matchers(
         &self,
-        place: Token<'_>,
+        start: Token<'_>,
         matchers: Vec<Matcher>,
         names: usize,
     ) -> Result<Arc<[Matcher]>, QueryError> {
         let is_name = |matcher: &Matcher| matcher.name() == METRIC_NAME;
         if names > 0 && matchers[names..].iter().any(is_name) {
-            return Err(self.invalid(place, "the metric name is set twice"));
+            return Err(self.invalid(start, "the metric name is set twice"));
         }
         if !self.is_in_info && matchers.iter().all(|matcher| matcher.matches_value("")) {
             let reason = "a selector must have a metric name or at least one matcher that does not match the empty string";
-            return Err(self.invalid(place, reason));
+            return Err(self.invalid(start, reason));
         }
         Ok(matchers.into())
     }
 
     fn matcher(&mut self) -> Result<Matcher, QueryError> {
-        let place = self.token();
-        let name = match place.kind {
-            Kind::Word if !place.text.contains(':') => self.take().text.to_owned(),
+        let start = self.token();
+        let name = match start.kind {
+            Kind::Word if !start.text.contains(':') => self.advance().text.to_owned(),
             Kind::Text => self.string()?,
             _ => return Err(self.expected("a label name or \"}\"")),
         };
         let sign = self.token();
         let ops = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
         let Some(op) = ops.into_iter().find(|op| sign.is(op.as_str())) else {
-            // A name that is not of letters, as in {"http.requests"}.
-            return match place.kind {
+            // A quoted string without an operator is a metric name, as in {"http.requests"}.
+            return match start.kind {
                 Kind::Text => Matcher::new(METRIC_NAME, MatchOp::Equal, &name),
                 _ => Err(self.expected("=, !=, =~ or !~")),
             };
         };
-        self.take();
+        self.advance();
         self.regexes += usize::from(matches!(op, MatchOp::Regex | MatchOp::NotRegex));
         if self.regexes > MAX_QUERY_REGEXES {
             return Err(QueryError::TooMany {
@@ -77,39 +77,39 @@ impl<'a> Parser<'a> {
                 advice: "split it into several queries",
             });
         }
-        let place = self.token();
+        let start = self.token();
         let value = self.string()?;
-        Matcher::new(&name, op, &value).map_err(|error| self.placed(place, error))
+        Matcher::new(&name, op, &value).map_err(|error| self.locate(start, error))
     }
 
-    /// What follows `@`.
+    /// Parses the argument of `@`.
     pub(super) fn time(&mut self) -> Result<At, QueryError> {
         for (name, at) in [("start", At::Start), ("end", At::End)] {
-            if self.takes(name) {
+            if self.eat(name) {
                 self.expect("(")?;
                 self.expect(")")?;
                 return Ok(at);
             }
         }
         let sign = self.sign();
-        let place = self.token();
+        let start = self.token();
         let seconds = self
             .number()
             .ok_or_else(|| self.expected("a Unix timestamp in seconds, start() or end()"))?;
         let ms = (seconds * 1000.0).round();
-        if !(0.0..=LONGEST_MS as f64).contains(&ms) {
+        if !(0.0..=MAX_DURATION_MS as f64).contains(&ms) {
             return Err(
-                self.invalid(place, "the timestamp after `@` must be within 1,000 years of 1970")
+                self.invalid(start, "the timestamp after `@` must be within 1,000 years of 1970")
             );
         }
         Ok(At::Time(sign * ms as i64))
     }
 
     pub(super) fn sign(&mut self) -> i64 {
-        if self.takes("-") {
+        if self.eat("-") {
             return -1;
         }
-        self.takes("+");
+        self.eat("+");
         1
     }
 }

@@ -1,4 +1,4 @@
-//! Words, numbers, texts and signs of a query, and where they stand.
+//! Splits a query into tokens, and reports positions in it.
 
 use crate::error::QueryError;
 use tachometer_engine::declare::scan::{is_of_name, quoted};
@@ -6,13 +6,13 @@ use tachometer_limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A name, a keyword, or an operator of letters.
+    /// A name, a keyword, or an operator such as `and`.
     Word,
-    /// What begins with a digit: a number or a duration.
+    /// A number or a duration.
     Number,
-    /// A text, with its quotes.
+    /// A string literal, including its quotes.
     Text,
-    Sign,
+    Symbol,
     End,
 }
 
@@ -20,16 +20,17 @@ pub(super) enum Kind {
 pub(super) struct Token<'a> {
     pub(super) kind: Kind,
     pub(super) text: &'a str,
-    /// Its first byte in the query.
+    /// The token's byte offset in the query.
     pub(super) at: usize,
 }
 
-const SIGNS: [&str; 26] = [
+const SYMBOLS: [&str; 26] = [
     "</", ">/", "==", "!=", "<=", ">=", "=~", "!~", "=", "<", ">", "+", "-", "*", "/", "%", "^",
     "(", ")", "{", "}", "[", "]", ",", "@", ":",
 ];
 
-/// Refuses a text that is too long or has too many operations: what follows takes time and stack by their number.
+/// Splits a query into tokens. Its length and number of operations are limited, because they
+/// determine the time and stack space of later stages.
 pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
     if text.len() > MAX_QUERY_BYTES {
         return Err(QueryError::TooMany {
@@ -39,7 +40,8 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
         });
     }
     let (mut out, mut at, mut operations) = (Vec::new(), 0, 0);
-    // Between braces signs only compare; between brackets a colon is no part of a name.
+    // Symbols inside braces are matchers, not operations. Inside brackets, a colon does not start a
+    // name.
     let (mut in_braces, mut in_brackets) = (false, false);
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
@@ -54,12 +56,12 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             }
             '"' | '\'' | '`' => (Kind::Text, quoted(rest)),
             '0'..='9' | '.' => (Kind::Number, number_length(rest)),
-            ':' if in_brackets => (Kind::Sign, 1),
+            ':' if in_brackets => (Kind::Symbol, 1),
             _ if is_of_name(first) => {
                 (Kind::Word, rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()))
             }
-            _ => match SIGNS.iter().find(|sign| rest.starts_with(**sign)) {
-                Some(sign) => (Kind::Sign, sign.len()),
+            _ => match SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
+                Some(symbol) => (Kind::Symbol, symbol.len()),
                 None => return Err(invalid(text, at, &format!("unexpected character {first:?}"))),
             },
         };
@@ -69,12 +71,12 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
             "[" | "]" => in_brackets = token.text == "[",
             _ => {}
         }
-        let operates = match kind {
-            Kind::Sign => !in_braces && !matches!(token.text, ")" | "}" | "]" | "," | ":"),
+        let is_operation = match kind {
+            Kind::Symbol => !in_braces && !matches!(token.text, ")" | "}" | "]" | "," | ":"),
             Kind::Word => ["and", "or", "unless", "atan2", "offset"].iter().any(|op| token.is(op)),
             _ => false,
         };
-        operations += usize::from(operates);
+        operations += usize::from(is_operation);
         if operations > MAX_QUERY_OPERATIONS {
             return Err(QueryError::TooMany {
                 what: "operators, calls and parentheses in a query",
@@ -90,7 +92,8 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token<'_>>, QueryError> {
     Ok(out)
 }
 
-/// Letters are units, hexadecimal digits or an exponent, which alone may have a sign.
+/// Returns the length of a numeric token. It can contain units, hexadecimal digits or an exponent,
+/// and a sign only in the exponent.
 fn number_length(rest: &str) -> usize {
     let bytes = rest.as_bytes();
     let is_hex = matches!(bytes, [b'0', b'x' | b'X', ..]);
@@ -102,12 +105,12 @@ fn number_length(rest: &str) -> usize {
 }
 
 impl Token<'_> {
-    /// Whether it is this sign or keyword; keywords in any case.
+    /// Returns `true` if this is the given symbol or keyword. Keywords ignore case.
     pub(super) fn is(&self, text: &str) -> bool {
-        matches!(self.kind, Kind::Word | Kind::Sign) && self.text.eq_ignore_ascii_case(text)
+        matches!(self.kind, Kind::Word | Kind::Symbol) && self.text.eq_ignore_ascii_case(text)
     }
 
-    /// As Go reads numbers: `0x1F`, octal after a leading zero, `1e3`, `1_000`.
+    /// Parses a number as Go does: `0x1F`, `1e3`, `1_000`, or octal with a leading zero.
     pub(super) fn number(&self) -> Option<f64> {
         let digits = self.text.replace('_', "");
         if let Some(hex) = digits.strip_prefix("0x").or(digits.strip_prefix("0X")) {
@@ -118,14 +121,14 @@ impl Token<'_> {
     }
 }
 
-/// Line and column of a byte, from 1 on.
+/// Returns the one-based line and column of a byte offset.
 pub(crate) fn position(query: &str, at: usize) -> (usize, usize) {
     let before = query.get(..at).unwrap_or(query);
     let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     (before.matches('\n').count() + 1, column)
 }
 
-/// An error at a place in the query, in the form of Prometheus's, which editors mark in the text.
+/// Returns a parse error in the format of Prometheus, which editors use to mark the position.
 pub(super) fn invalid(query: &str, at: usize, reason: &str) -> QueryError {
     let (line, column) = position(query, at);
     QueryError::invalid(format!("{line}:{column}: parse error: {reason}"))

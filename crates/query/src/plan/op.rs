@@ -41,7 +41,7 @@ pub enum Op {
     Unless,
 }
 
-/// Operators as they are written, and how tightly they bind.
+/// The spelling and precedence of each operator.
 const OPS: [(&str, Op, u8); 18] = [
     ("or", Op::Or, 1),
     ("and", Op::And, 2),
@@ -64,10 +64,10 @@ const OPS: [(&str, Op, u8); 18] = [
 ];
 
 impl Op {
-    /// The operator that is written so, in any case, and how tightly it binds.
+    /// Looks up an operator and its precedence, ignoring case.
     pub(crate) fn named(text: &str) -> Option<(Op, u8)> {
         let found = OPS.iter().find(|(name, ..)| name.eq_ignore_ascii_case(text));
-        found.map(|(_, op, binds)| (*op, *binds))
+        found.map(|(_, op, precedence)| (*op, *precedence))
     }
 
     /// Returns the operator as it is written in PromQL.
@@ -80,7 +80,7 @@ impl Op {
         matches!(self, Equal | NotEqual | Greater | Less | GreaterEqual | LessEqual)
     }
 
-    /// A comparison as it is written, and with its sides swapped.
+    /// Returns the spelling of a comparison, and of its equivalent with the operands swapped.
     pub(super) fn comparison(self) -> Option<(&'static str, &'static str)> {
         let swapped = match self {
             Op::Equal | Op::NotEqual => self,

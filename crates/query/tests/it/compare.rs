@@ -1,4 +1,4 @@
-//! Two answers to one query, brought into one form and compared.
+//! Normalizes and compares the results of one query from the evaluator and from Prometheus.
 
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -6,11 +6,11 @@ use tachometer::query::{Answer, Distribution, Query, Sample, Settings};
 use test_support::promql::memory::Memory;
 use test_support::promql::remote::Connection;
 
-/// What a query is asked for.
+/// The time or time range of a query.
 #[derive(Clone, Copy, Debug)]
 pub enum When {
     At(i64),
-    /// From, to, step.
+    /// Start, end and step.
     Range(i64, i64, i64),
 }
 
@@ -21,13 +21,13 @@ enum Point {
     Histogram(f64, f64, Vec<[f64; 3]>),
 }
 
-/// A series' points by time, by the series' labels. Labels as JSON has them.
-type Form = BTreeMap<String, BTreeMap<i64, Point>>;
+/// The points of each series by time, keyed by the series' labels as JSON.
+type SeriesMap = BTreeMap<String, BTreeMap<i64, Point>>;
 
-/// An answer: its form, and of instant vectors the order.
-struct Reply {
+/// A normalized result. `order` holds the values of an instant vector in their original order.
+struct Normalized {
     kind: &'static str,
-    form: Form,
+    by_labels: SeriesMap,
     order: Vec<f64>,
 }
 
@@ -51,8 +51,8 @@ fn histogram(value: &Value) -> Point {
     Point::Histogram(number(&value["count"]), number(&value["sum"]), buckets)
 }
 
-fn theirs(data: &Value) -> Reply {
-    let mut form = Form::new();
+fn from_prometheus(data: &Value) -> Normalized {
+    let mut by_labels = SeriesMap::new();
     let mut order = Vec::new();
     let kind = match data["resultType"].as_str().unwrap() {
         "scalar" => "scalar",
@@ -63,16 +63,16 @@ fn theirs(data: &Value) -> Reply {
     if kind == "scalar" {
         let result = &data["result"];
         let point = (time(&result[0]), Point::Float(number(&result[1])));
-        form.entry(String::new()).or_default().extend([point]);
-        return Reply { kind, form, order };
+        by_labels.entry(String::new()).or_default().extend([point]);
+        return Normalized { kind, by_labels, order };
     }
     if kind == "string" {
-        form.insert(data["result"][1].as_str().unwrap().to_owned(), BTreeMap::new());
-        return Reply { kind, form, order };
+        by_labels.insert(data["result"][1].as_str().unwrap().to_owned(), BTreeMap::new());
+        return Normalized { kind, by_labels, order };
     }
     for series in data["result"].as_array().unwrap() {
         let labels: BTreeMap<_, _> = series["metric"].as_object().unwrap().iter().collect();
-        let points = form.entry(serde_json::to_string(&labels).unwrap()).or_default();
+        let points = by_labels.entry(serde_json::to_string(&labels).unwrap()).or_default();
         let list = |name: &str| series[name].as_array().cloned().unwrap_or_default();
         let mut floats = list("values");
         if let Some(value) = series.get("value") {
@@ -84,28 +84,28 @@ fn theirs(data: &Value) -> Reply {
         points.extend(floats.iter().map(|at| (time(&at[0]), Point::Float(number(&at[1])))));
         points.extend(histograms.iter().map(|at| (time(&at[0]), histogram(&at[1]))));
     }
-    Reply { kind, form, order }
+    Normalized { kind, by_labels, order }
 }
 
-fn of_distribution(distribution: &Distribution) -> Point {
+fn from_distribution(distribution: &Distribution) -> Point {
     let buckets = distribution.buckets().iter();
     let buckets = buckets.map(|bucket| [bucket.lower, bucket.upper, bucket.count]).collect();
     Point::Histogram(distribution.count(), distribution.sum(), buckets)
 }
 
-fn ours(answer: Answer) -> Reply {
-    let mut form = Form::new();
+fn from_evaluator(answer: Answer) -> Normalized {
+    let mut by_labels = SeriesMap::new();
     let mut order = Vec::new();
     let key = |labels: &tachometer::query::Labels| {
         serde_json::to_string(&labels.iter().collect::<BTreeMap<_, _>>()).unwrap()
     };
     let kind = match answer {
         Answer::Scalar { time_ms, value } => {
-            form.entry(String::new()).or_default().insert(time_ms, Point::Float(value));
+            by_labels.entry(String::new()).or_default().insert(time_ms, Point::Float(value));
             "scalar"
         }
         Answer::Text { value, .. } => {
-            form.insert(value, BTreeMap::new());
+            by_labels.insert(value, BTreeMap::new());
             "string"
         }
         Answer::Vector(samples) => {
@@ -113,10 +113,10 @@ fn ours(answer: Answer) -> Reply {
                 order.extend(sample.value.as_float());
                 let point = match &sample.value {
                     Sample::Float(value) => Point::Float(*value),
-                    Sample::Histogram(histogram) => of_distribution(histogram),
+                    Sample::Histogram(histogram) => from_distribution(histogram),
                 };
                 let before =
-                    form.entry(key(&sample.labels)).or_default().insert(sample.time_ms, point);
+                    by_labels.entry(key(&sample.labels)).or_default().insert(sample.time_ms, point);
                 assert!(before.is_none(), "{} comes twice", sample.labels);
             }
             "vector"
@@ -124,19 +124,20 @@ fn ours(answer: Answer) -> Reply {
         Answer::Matrix(ranges) => {
             assert!(ranges.is_sorted_by(|a, b| a.labels < b.labels));
             for range in ranges {
-                let points = form.entry(key(&range.labels)).or_default();
+                let points = by_labels.entry(key(&range.labels)).or_default();
                 points
                     .extend(range.floats.iter().map(|(time, value)| (*time, Point::Float(*value))));
-                points.extend(range.histograms.iter().map(|(time, h)| (*time, of_distribution(h))));
+                points
+                    .extend(range.histograms.iter().map(|(time, h)| (*time, from_distribution(h))));
             }
             "matrix"
         }
     };
-    Reply { kind, form, order }
+    Normalized { kind, by_labels, order }
 }
 
-/// Whether two numbers are the same but for rounding: relative 1e-9; absolute 1e-12 where sums of numbers of usual size come to
-/// nothing, and what is left is rounding.
+/// Returns `true` if two numbers are equal up to a relative error of 1e-9. An absolute error of
+/// 1e-12 covers sums that cancel out and leave only rounding error.
 pub fn near(a: f64, b: f64) -> bool {
     let allowed = (1e-9 * a.abs().max(b.abs())).max(1e-12);
     (a.is_nan() && b.is_nan()) || a == b || (a - b).abs() <= allowed
@@ -156,13 +157,15 @@ fn same(a: &Point, b: &Point) -> bool {
     }
 }
 
-/// How two replies differ.
-fn difference(ours: &Reply, theirs: &Reply, ordered: bool) -> Option<String> {
+/// Describes the first difference between two results.
+fn difference(ours: &Normalized, theirs: &Normalized, ordered: bool) -> Option<String> {
     if ours.kind != theirs.kind {
         return Some(format!("a {}, not a {}", ours.kind, theirs.kind));
     }
-    for (labels, points) in &theirs.form {
-        let Some(own) = ours.form.get(labels) else { return Some(format!("{labels} is missing")) };
+    for (labels, points) in &theirs.by_labels {
+        let Some(own) = ours.by_labels.get(labels) else {
+            return Some(format!("{labels} is missing"));
+        };
         for (time, point) in points {
             match own.get(time) {
                 Some(other) if same(other, point) => {}
@@ -173,25 +176,27 @@ fn difference(ours: &Reply, theirs: &Reply, ordered: bool) -> Option<String> {
             return Some(format!("{labels} at {time}: {point:?}, not nothing"));
         }
     }
-    if let Some(labels) = ours.form.keys().find(|labels| !theirs.form.contains_key(*labels)) {
-        return Some(format!("{labels} is there, and should not"));
+    if let Some(labels) =
+        ours.by_labels.keys().find(|labels| !theirs.by_labels.contains_key(*labels))
+    {
+        return Some(format!("{labels} is unexpected"));
     }
-    let alike = ours.order.iter().zip(&theirs.order).all(|(a, b)| near(*a, *b));
-    (ordered && !alike).then(|| format!("order {:?}, not {:?}", ours.order, theirs.order))
+    let is_same_order = ours.order.iter().zip(&theirs.order).all(|(a, b)| near(*a, *b));
+    (ordered && !is_same_order).then(|| format!("order {:?}, not {:?}", ours.order, theirs.order))
 }
 
-/// How a comparison ended, where the two agree.
+/// The outcome of a comparison in which both sides agree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// With something in the answers.
+    /// Both returned the same points.
     Points,
-    /// Both have nothing.
+    /// Both returned an empty result.
     Empty,
-    /// Both refuse.
+    /// Both returned an error.
     Error,
 }
 
-/// Asks both.
+/// Runs a query on the evaluator and on Prometheus, and compares the results.
 pub fn compare(
     connection: &mut Connection,
     memory: &Memory,
@@ -199,27 +204,29 @@ pub fn compare(
     when: When,
 ) -> Result<Agreement, String> {
     let seconds = |ms: i64| format!("{}.{:03}", ms.div_euclid(1000), ms.rem_euclid(1000));
-    // Its version is 2.
+    // The server is Prometheus 2.
     let settings = Settings { left_open: false, ..Settings::default() };
     let own = Query::parse(text).and_then(|query| match when {
         When::At(time) => query.instant(memory, time, &settings),
         When::Range(from, to, step) => query.range(memory, (from, to), step, &settings),
     });
-    let asked = ("query", text.to_owned());
+    let query_param = ("query", text.to_owned());
     let answer = match when {
-        When::At(time) => connection.query("/api/v1/query", &[asked, ("time", seconds(time))]),
+        When::At(time) => {
+            connection.query("/api/v1/query", &[query_param, ("time", seconds(time))])
+        }
         When::Range(from, to, step) => {
             let times = [("start", seconds(from)), ("end", seconds(to)), ("step", seconds(step))];
             let [start, end, step] = times;
-            connection.query("/api/v1/query_range", &[asked, start, end, step])
+            connection.query("/api/v1/query_range", &[query_param, start, end, step])
         }
     };
     match (own, answer) {
         (Ok(own), Ok(answer)) => {
-            let (own, answer) = (ours(own), theirs(&answer));
+            let (own, answer) = (from_evaluator(own), from_prometheus(&answer));
             let ordered = ["sort", "topk", "bottomk"].iter().any(|name| text.starts_with(name));
             match difference(&own, &answer, ordered) {
-                None if answer.form.is_empty() => Ok(Agreement::Empty),
+                None if answer.by_labels.is_empty() => Ok(Agreement::Empty),
                 None => Ok(Agreement::Points),
                 Some(difference) => Err(difference),
             }

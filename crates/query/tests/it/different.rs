@@ -1,28 +1,29 @@
-//! Where the evaluator and Prometheus 2.42 differ on purpose; the documentation of `tachometer::query` has the same list.
+//! Queries on which the evaluator deliberately differs from Prometheus 2.42. The documentation of
+//! `tachometer::query` has the same list.
 
-/// Queries, and why.
+/// Each query, and the reason for the difference.
 pub const DIFFERENT: &[(&str, &str)] = &[
     (
         "predict_linear(queue_length[10m] @ 1700005000, 60)",
-        "its window moves on with the steps, in spite of @",
+        "Prometheus moves the window with each step despite @",
     ),
-    ("(\"text\")", "it takes no parentheses around texts"),
+    ("(\"text\")", "Prometheus rejects parentheses around a string"),
     ("temperature[5]", "durations without a unit are seconds, as in Prometheus 3"),
-    ("ln(constant{kind=\"tiny\"})", "it has wrong logarithms of subnormal numbers"),
-    ("stddev by (room) (temperature)", "its deviation of a single NaN or infinity is 0"),
-    ("temperature atan2 3", "it keeps the name, other than after every other operator"),
+    ("ln(constant{kind=\"tiny\"})", "Prometheus computes wrong logarithms of subnormal numbers"),
+    ("stddev by (room) (temperature)", "Prometheus returns 0 for a single NaN or infinity"),
+    ("temperature atan2 3", "Prometheus keeps the name after this operator only"),
     (
         "last_over_time(native_seconds[10m])",
-        "it has no range functions of histograms but rate, increase and delta",
+        "the only range functions of histograms in Prometheus are rate, increase and delta",
     ),
     ("resets(native_seconds{job=\"db\"}[1h])", "as above"),
     ("sum_over_time(native_seconds[5m])", "as above"),
-    ("avg(native_seconds)", "it takes the first one"),
-    ("native_seconds * 2", "it takes histograms for the number 0"),
+    ("avg(native_seconds)", "Prometheus returns the first histogram"),
+    ("native_seconds * 2", "Prometheus treats a histogram as 0"),
     ("abs(native_seconds)", "as above"),
-    ("sum(native_seconds)", "it makes all buckets as coarse as the coarsest schema has them"),
-    ("day_of_week(temperature)", "it has days of NaN and infinity"),
-    ("count_values(\"not a label\", queue_length)", "labels have any names, as in Prometheus 3"),
+    ("sum(native_seconds)", "Prometheus converts all buckets to the coarsest schema"),
+    ("day_of_week(temperature)", "Prometheus returns a day for NaN and infinity"),
+    ("count_values(\"not a label\", queue_length)", "any label name is valid, as in Prometheus 3"),
     ("label_join(temperature, \"bad name\", \"\", \"room\")", "as above"),
-    ("{text=~\"ünï.*\"}", "in regular expressions its dot matches no line end"),
+    ("{text=~\"ünï.*\"}", "in Prometheus, a dot does not match a newline"),
 ];

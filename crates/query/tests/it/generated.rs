@@ -1,5 +1,8 @@
-//! Queries made at random from a grammar. What is discontinuous (rounding, comparisons, differences) is asked only of numbers
-//! that both sides have exactly: Prometheus adds series up in an order of its own, and the last digit may differ.
+//! Generates random queries from a grammar.
+//!
+//! Discontinuous operations (rounding, comparisons and differences) are only applied to values that
+//! are exact on both sides. Prometheus sums series in a different order, so the last digit of other
+//! values can differ.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -53,7 +56,7 @@ fn range() -> impl Strategy<Value = String> {
     prop_oneof![3 => plain, 1 => subquery]
 }
 
-/// Values that were stored, or counts of them.
+/// Generates stored values, or counts of them.
 fn exact() -> Union<BoxedStrategy<String>> {
     let functions = [
         "last_over_time",
@@ -101,8 +104,8 @@ fn matching() -> impl Strategy<Value = String> {
     .prop_map(str::to_owned)
 }
 
-/// Something that is discontinuous, of exact values.
-fn sharp() -> BoxedStrategy<String> {
+/// Generates a discontinuous operation on exact values.
+fn discontinuous() -> BoxedStrategy<String> {
     let rounding = select(vec!["floor", "ceil", "round", "sgn", "sin", "tan", "abs", "timestamp"]);
     let compare = select(vec!["==", "!=", ">", "<", ">=", "<=", "> bool", "== bool", "<= bool"]);
     let arithmetic = select(vec!["-", "%", "+", "*", "/", "atan2"]);
@@ -120,11 +123,11 @@ fn sharp() -> BoxedStrategy<String> {
     .boxed()
 }
 
-/// Any instant vector.
+/// Generates any instant vector.
 pub fn vector() -> BoxedStrategy<String> {
     let leaf = prop_oneof![
         2 => exact(),
-        2 => sharp(),
+        2 => discontinuous(),
         4 => (
             select(vec![
                 "rate", "increase", "delta", "irate", "idelta", "deriv", "avg_over_time", "sum_over_time",
@@ -135,7 +138,7 @@ pub fn vector() -> BoxedStrategy<String> {
             .prop_map(|(f, r)| format!("{f}({r})")),
         1 => (select(vec!["0.1", "0.5", "0.99"]), range())
             .prop_map(|(q, r)| format!("quantile_over_time({q}, {r})")),
-        // Not with `@`: see `different`.
+        // `@` is excluded because of a known difference; see `different`.
         1 => (range().prop_filter("@", |r| !r.contains('@')), select(vec!["60", "-600"])).prop_map(|(r, t)| format!("predict_linear({r}, {t})")),
         1 => range().prop_map(|r| format!("holt_winters({r}, 0.4, 0.2)")),
         1 => select(vec!["vector(1)", "vector(time())", "vector(pi())"]).prop_map(str::to_owned),

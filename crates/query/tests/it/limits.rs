@@ -1,4 +1,4 @@
-//! Queries at their limits: an error that says what to do, at once, and no panic.
+//! A query that exceeds a limit fails promptly with an error that gives advice, and does not panic.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +16,7 @@ fn memory() -> Memory {
     Memory::default().with(&[("__name__", "a")], &samples).with(&[("__name__", "b")], &samples)
 }
 
-fn ask(text: &str, settings: &Settings) -> Result<Answer, QueryError> {
+fn evaluate(text: &str, settings: &Settings) -> Result<Answer, QueryError> {
     Query::parse(text)?.instant(&memory(), 999_000, settings)
 }
 
@@ -32,18 +32,19 @@ fn limit_of(error: QueryError) -> u64 {
 }
 
 #[test]
-fn texts_are_bounded() {
+fn query_size_and_nesting_are_limited() {
     let settings = Settings::default();
-    let refused = |text: &str| limit_of(ask(text, &settings).unwrap_err());
+    let exceeded_limit = |text: &str| limit_of(evaluate(text, &settings).unwrap_err());
     assert_eq!(
-        refused(&format!("a{{b=\"{}\"}}", "x".repeat(MAX_QUERY_BYTES))),
+        exceeded_limit(&format!("a{{b=\"{}\"}}", "x".repeat(MAX_QUERY_BYTES))),
         MAX_QUERY_BYTES as u64
     );
-    assert_eq!(refused(&"-".repeat(MAX_QUERY_OPERATIONS + 1)), MAX_QUERY_OPERATIONS as u64);
-    assert_eq!(refused("a{b=~`\\w{100}`}"), MAX_QUERY_REGEX_BYTES as u64);
+    assert_eq!(exceeded_limit(&"-".repeat(MAX_QUERY_OPERATIONS + 1)), MAX_QUERY_OPERATIONS as u64);
+    assert_eq!(exceeded_limit("a{b=~`\\w{100}`}"), MAX_QUERY_REGEX_BYTES as u64);
     let many = vec!["b=~\"c\""; MAX_QUERY_REGEXES + 1].join(",");
-    assert_eq!(refused(&format!("a{{{many}}}")), MAX_QUERY_REGEXES as u64);
-    // At the limits, in any kind of nesting, they are evaluated or refused, on a test thread's small stack.
+    assert_eq!(exceeded_limit(&format!("a{{{many}}}")), MAX_QUERY_REGEXES as u64);
+    // Every kind of nesting is evaluated or rejected without overflowing a test thread's small
+    // stack.
     for (open, close) in [
         ("(", ")"),
         ("-", ""),
@@ -63,7 +64,7 @@ fn texts_are_bounded() {
     ] {
         let nested = |n: usize| format!("{}a{}", open.repeat(n), close.repeat(n));
         for n in [MAX_QUERY_DEPTH / 2 - 1, MAX_QUERY_DEPTH, MAX_QUERY_OPERATIONS / 4] {
-            match ask(&nested(n), &settings) {
+            match evaluate(&nested(n), &settings) {
                 Ok(_) | Err(QueryError::Invalid { .. }) => {
                     assert!(n <= MAX_QUERY_DEPTH, "{open} {n}")
                 }
@@ -74,7 +75,7 @@ fn texts_are_bounded() {
                 }
             }
         }
-        assert!(ask(&nested(MAX_QUERY_OPERATIONS), &settings).is_err());
+        assert!(evaluate(&nested(MAX_QUERY_OPERATIONS), &settings).is_err());
     }
     for bad in [
         "a[1e30]",
@@ -87,13 +88,13 @@ fn texts_are_bounded() {
     ] {
         assert!(matches!(Query::parse(bad), Err(QueryError::Invalid { .. })), "{bad}");
     }
-    // An escape that there is not.
+    // An invalid escape sequence.
     assert!(Query::parse("a{b=~\"\\\u{e9}\"}").is_err());
-    // Times far from all samples are no trouble.
+    // Times far from any sample do not overflow.
     for far in
         ["a offset 999y", "a offset -999y", "a @ 1e10", "rate(a[999y] offset 999y)", "a[900y]"]
     {
-        assert!(ask(far, &settings).is_ok(), "{far}");
+        assert!(evaluate(far, &settings).is_ok(), "{far}");
         for time in [i64::MIN, i64::MAX] {
             let query = Query::parse(far).unwrap();
             assert!(query.instant(&memory(), time, &settings).is_ok(), "{far} at {time}");
@@ -102,48 +103,55 @@ fn texts_are_bounded() {
 }
 
 #[test]
-fn evaluations_are_bounded() {
+fn samples_points_steps_and_labels_are_limited() {
     let few = Settings { max_samples: 1_500, max_points: 500, ..Settings::default() };
-    assert!(ask("sum_over_time(a[1h])", &few).is_ok());
-    assert_eq!(limit_of(ask("sum_over_time({__name__=~\"a|b\"}[1h])", &few).unwrap_err()), 1_500);
-    assert_eq!(limit_of(ask("a[1h]", &few).unwrap_err()), 500);
-    assert_eq!(limit_of(ask("max_over_time(a[10m:1s])", &few).unwrap_err()), 500);
-    assert_eq!(limit_of(ask("max_over_time(a[999d:1s])", &few).unwrap_err()), MAX_QUERY_SUBSTEPS);
+    assert!(evaluate("sum_over_time(a[1h])", &few).is_ok());
+    assert_eq!(
+        limit_of(evaluate("sum_over_time({__name__=~\"a|b\"}[1h])", &few).unwrap_err()),
+        1_500
+    );
+    assert_eq!(limit_of(evaluate("a[1h]", &few).unwrap_err()), 500);
+    assert_eq!(limit_of(evaluate("max_over_time(a[10m:1s])", &few).unwrap_err()), 500);
+    assert_eq!(
+        limit_of(evaluate("max_over_time(a[999d:1s])", &few).unwrap_err()),
+        MAX_QUERY_SUBSTEPS
+    );
     let query = Query::parse("a").unwrap();
     let range = |end| query.range(&memory(), (0, end), 1, &Settings::default());
     let last = MAX_QUERY_STEPS as i64 - 1;
     assert!(range(last).is_ok());
     assert_eq!(limit_of(range(last + 1).unwrap_err()), MAX_QUERY_STEPS);
-    // Labels do not double for ever.
+    // A label that doubles in each call reaches the length limit.
     let mut text = "label_replace(a, \"x\", \"0123456789\", \"\", \"\")".to_owned();
     for _ in 0..30 {
         text = format!("label_join({text}, \"x\", \"\", \"x\", \"x\")");
     }
     assert_eq!(
-        limit_of(ask(&text, &Settings::default()).unwrap_err()),
+        limit_of(evaluate(&text, &Settings::default()).unwrap_err()),
         MAX_LABEL_VALUE_BYTES as u64
     );
 }
 
-/// A clock that moves by a second each time that it is looked at.
+/// A clock that advances by one second each time it is read.
 #[derive(Debug, Default)]
-struct Hasty(AtomicU64);
+struct TickingClock(AtomicU64);
 
-impl Clock for Hasty {
+impl Clock for TickingClock {
     fn now(&self) -> Moment {
-        // Relaxed: one thread looks.
+        // Relaxed is enough because only one thread reads the clock.
         let elapsed = Duration::from_secs(self.0.fetch_add(1, Ordering::Relaxed));
         Moment { unix: elapsed, elapsed }
     }
 }
 
 #[test]
-fn time_is_bounded() {
+fn a_slow_query_times_out() {
     let time_limit = Duration::from_secs(5);
-    let settings = Settings { time_limit, clock: Arc::<Hasty>::default(), ..Settings::default() };
-    assert!(ask("sum(rate(a[5m]))", &settings).is_ok());
+    let settings =
+        Settings { time_limit, clock: Arc::<TickingClock>::default(), ..Settings::default() };
+    assert!(evaluate("sum(rate(a[5m]))", &settings).is_ok());
     let long = "max_over_time(rate(a[10m])[15m:1s]) ";
-    let error = ask(&[long; 5].join("+ "), &settings).unwrap_err();
+    let error = evaluate(&[long; 5].join("+ "), &settings).unwrap_err();
     assert_eq!(error, QueryError::TimedOut { limit_ms: 5_000 });
     assert_eq!(error.kind(), "timeout");
 }

@@ -1,4 +1,4 @@
-//! PromQL: the answers of the evaluator and those of a real Prometheus, given the same samples.
+//! PromQL tests, including comparisons with a real Prometheus that holds the same samples.
 
 mod compare;
 mod context;
@@ -29,16 +29,16 @@ fn prometheus() -> Prometheus {
     Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURES])
 }
 
-/// Moments and ranges at which all is asked.
-const WHENS: [When; 4] = [
+/// The times and ranges at which each query is evaluated.
+const QUERY_TIMES: [When; 4] = [
     When::At(START + 3_600_000),
     When::At(START + 2_718_281),
     When::Range(START + 1_200_000, START + 3_600_000, 60_000),
     When::Range(START - 100_000, START + SPAN + 400_000, 333_333),
 ];
 
-/// A Prometheus with all series, and the same for the evaluator.
-fn stand() -> (memory::Memory, Prometheus, Connection) {
+/// Loads the same series into an in-memory source and into a new Prometheus.
+fn set_up() -> (memory::Memory, Prometheus, Connection) {
     let sent = data::series();
     let prometheus = prometheus();
     let mut connection = Connection::new(prometheus.address());
@@ -46,9 +46,10 @@ fn stand() -> (memory::Memory, Prometheus, Connection) {
     (data::memory(&sent), prometheus, connection)
 }
 
-/// Asks everything, and fails with the first differences of all.
-fn agree(queries: &[(String, When)]) -> [usize; 3] {
-    let (memory, _prometheus, mut connection) = stand();
+/// Runs all queries and fails with the first 60 differences. Returns the count of each
+/// [`Agreement`].
+fn assert_agreement(queries: &[(String, When)]) -> [usize; 3] {
+    let (memory, _prometheus, mut connection) = set_up();
     let (mut counts, mut differences) = ([0; 3], Vec::new());
     for (query, when) in queries {
         match compare(&mut connection, &memory, query, *when) {
@@ -65,28 +66,29 @@ fn agree(queries: &[(String, When)]) -> [usize; 3] {
 #[ignore = "needs Prometheus"]
 fn written_queries_are_answered_as_by_prometheus() {
     let queries = written::queries();
-    let all: Vec<_> = queries.iter().flat_map(|q| WHENS.map(|when| (q.clone(), when))).collect();
-    let counts = agree(&all);
+    let all: Vec<_> =
+        queries.iter().flat_map(|q| QUERY_TIMES.map(|when| (q.clone(), when))).collect();
+    let counts = assert_agreement(&all);
     let points = counts[Agreement::Points as usize];
     assert!(points > 4_000 && points > all.len() / 2, "{counts:?} of {}", all.len());
 }
 
-/// The list of differences has no entry that is none.
+/// Every entry in the list of known differences still differs.
 #[test]
 #[ignore = "needs Prometheus"]
 fn known_differences_are_still_there() {
-    let (memory, _prometheus, mut connection) = stand();
+    let (memory, _prometheus, mut connection) = set_up();
     for (query, why) in different::DIFFERENT {
         let mut differs = |when: &When| compare(&mut connection, &memory, query, *when).is_err();
-        assert!(WHENS.iter().any(&mut differs), "{query} does not differ; {why}");
+        assert!(QUERY_TIMES.iter().any(&mut differs), "{query} does not differ; {why}");
     }
 }
 
-/// `TACHOMETER_PROMQL_QUERIES` says how many; 2,000.
+/// `TACHOMETER_PROMQL_QUERIES` sets the number of queries. The default is 2,000.
 #[test]
 #[ignore = "needs Prometheus"]
 fn generated_queries_are_answered_as_by_prometheus() {
-    // The same queries each time.
+    // A fixed seed generates the same queries in every run.
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let mut runner = TestRunner::new_with_rng(Config::default(), rng);
     let strategy = generated::vector();
@@ -94,10 +96,10 @@ fn generated_queries_are_answered_as_by_prometheus() {
     let count = count.map_or(2_000, |count| count.parse().expect("a number of queries"));
     let queries = (0..count).map(|index| {
         let query = strategy.new_tree(&mut runner).expect("nothing is filtered").current();
-        (query, WHENS[index % WHENS.len()])
+        (query, QUERY_TIMES[index % QUERY_TIMES.len()])
     });
     let queries: Vec<_> = queries.collect();
-    let counts = agree(&queries);
+    let counts = assert_agreement(&queries);
     let points = counts[Agreement::Points as usize];
     assert!(
         points > queries.len() * 2 / 5,

@@ -1,37 +1,36 @@
-//! Queries with a mistake: each error says where it is.
+//! Parse errors give the position of the mistake and suggest a correction.
 
 use tachometer::query::{Language, Query};
 use test_support::own_process;
 
-/// Stands in `misspelt.promql` before the place that the error has to name.
+/// In `misspelt.promql`, this precedes the position that the error must report.
 const MARK: char = '¦';
 
 #[test]
-fn every_error_says_where() {
+fn every_parse_error_reports_its_position() {
     let queries = include_str!("misspelt.promql");
-    let (mut wrong, mut count) = (Vec::new(), 0);
+    let (mut failures, mut count) = (Vec::new(), 0);
     for line in queries.lines() {
         let column = line.chars().position(|letter| letter == MARK).expect(line) + 1;
         let query: String = line.chars().filter(|letter| *letter != MARK).collect();
         count += 1;
         match Query::parse(&query) {
-            Ok(_) => wrong.push(format!("{query}: no error")),
+            Ok(_) => failures.push(format!("{query}: no error")),
             Err(error) => {
                 let error = error.to_string();
                 if !error.starts_with(&format!("invalid query: 1:{column}: parse error: ")) {
-                    wrong.push(format!("{line}: {error}"));
+                    failures.push(format!("{line}: {error}"));
                 }
             }
         }
     }
     assert!(count >= 100, "{count}");
-    assert!(wrong.is_empty(), "{} of {count}:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(failures.is_empty(), "{} of {count}:\n{}", failures.len(), failures.join("\n"));
 }
 
-/// Names that are nearly those of functions, keywords and metrics lead to them.
 #[test]
-fn errors_say_what_was_probably_meant() {
-    for (query, meant) in [
+fn errors_suggest_similar_names() {
+    for (query, suggestion) in [
         ("summ(x)", "did you mean sum?"),
         ("histogram_quantil(0.9, x)", "did you mean histogram_quantile?"),
         ("sum(x) bye (y)", "did you mean by?"),
@@ -39,13 +38,13 @@ fn errors_say_what_was_probably_meant() {
         ("ofset(x)", "unknown function ofset()"),
     ] {
         let error = Query::parse(query).unwrap_err().to_string();
-        assert!(error.contains(meant), "{query}: {error}");
+        assert!(error.contains(suggestion), "{query}: {error}");
     }
 }
 
-/// The manual has every function, and none that is not there.
+/// The manual lists exactly the functions that exist.
 #[test]
-fn the_manual_has_all_functions() {
+fn the_manual_lists_all_functions() {
     own_process(|| {
         Language { experimental: true, ..Language::default() }.apply();
         let manual = include_str!("../../../../docs/promql.md");
@@ -61,14 +60,14 @@ fn the_manual_has_all_functions() {
             let error = error.map_or_else(|error| error.to_string(), |()| String::new());
             assert!(!error.contains("unknown function"), "{name}: {error}");
         }
-        // What nearly is a name is answered with it, so none is missing from the manual if each answer is in it.
+        // A misspelled name produces a suggestion, so every suggestion must be in the manual.
         for letter in 'a'..='z' {
             for name in names.iter().map(|name| format!("{name}{letter}")) {
                 let Err(error) = Query::parse(&format!("{name}(x)")) else { continue };
                 let error = error.to_string();
-                let Some((_, meant)) = error.split_once("did you mean ") else { continue };
-                let meant = meant.trim_end_matches('?');
-                assert!(manual.contains(&format!("`{meant}`")), "{meant}");
+                let Some((_, suggestion)) = error.split_once("did you mean ") else { continue };
+                let suggestion = suggestion.trim_end_matches('?');
+                assert!(manual.contains(&format!("`{suggestion}`")), "{suggestion}");
             }
         }
     });

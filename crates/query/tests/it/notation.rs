@@ -1,40 +1,41 @@
-//! Reads questions to an evaluator, with their data and answers, in the notation of Prometheus's own PromQL tests.
+//! Parses test files in the notation of Prometheus's PromQL tests: data, queries and expected
+//! results.
 
 use std::time::Duration;
 use tachometer::query::{Distribution, Labels, MatchOp, Query, STALE, Sample};
 use tachometer_query::duration;
 use tachometer_query::syntax::Inspect;
 
-/// A step of a file.
-pub enum Step {
-    /// Series with samples this far apart, from time 0 on.
+/// A command in a test file.
+pub enum Command {
+    /// Loads series whose samples are `every_ms` apart, starting at time 0.
     Load {
         every_ms: i64,
         series: Vec<(Labels, Vec<Option<Sample>>)>,
         with_native: bool,
     },
     Clear,
-    Ask(Question),
+    Eval(TestCase),
 }
 
-/// At a moment, or from, to, and by steps of some milliseconds.
+/// An instant, or a start, end and step, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub enum Times {
     At(i64),
     Range(i64, i64, i64),
 }
 
-pub struct Question {
+pub struct TestCase {
     pub line: usize,
     pub text: String,
     pub times: Times,
     pub fails: bool,
     pub is_ordered: bool,
-    /// The times of the values, if they are not those of the question.
+    /// The times of the expected values, if they differ from the evaluation times.
     pub range: Option<(i64, i64, i64)>,
-    /// Notes that must be there or must not, by kind, with the text of some.
+    /// The annotations that must be present or absent, optionally with their text.
     pub notes: Vec<(Note, Option<String>)>,
-    /// A number, or series with their values.
+    /// The expected result is a scalar, a string or a list of series.
     pub number: Option<f64>,
     pub text_value: Option<String>,
     pub series: Vec<(Labels, Vec<Option<Sample>>)>,
@@ -48,7 +49,7 @@ pub enum Note {
     NoInfo,
 }
 
-fn ms(text: &str) -> i64 {
+fn parse_ms(text: &str) -> i64 {
     match text.parse::<f64>() {
         Ok(seconds) => (seconds * 1000.0) as i64,
         Err(_) => {
@@ -58,8 +59,8 @@ fn ms(text: &str) -> i64 {
     }
 }
 
-/// Reads a file. Lines that are indented, or anything else than a command, belong to the command before.
-pub fn read(text: &str) -> Vec<Step> {
+/// Parses a file. Any line that is not a command belongs to the preceding command.
+pub fn read(text: &str) -> Vec<Command> {
     let mut steps = Vec::new();
     for (index, line) in text.lines().enumerate() {
         let line = line.trim();
@@ -67,18 +68,18 @@ pub fn read(text: &str) -> Vec<Step> {
         match command {
             "" => {}
             _ if line.starts_with('#') => {}
-            "clear" => steps.push(Step::Clear),
-            "load" | "load_with_nhcb" => steps.push(Step::Load {
-                every_ms: ms(rest.trim()),
+            "clear" => steps.push(Command::Clear),
+            "load" | "load_with_nhcb" => steps.push(Command::Load {
+                every_ms: parse_ms(rest.trim()),
                 series: Vec::new(),
                 with_native: command != "load",
             }),
             _ if command.starts_with("eval") => {
-                steps.push(Step::Ask(question(index + 1, command, rest.trim())));
+                steps.push(Command::Eval(parse_case(index + 1, command, rest.trim())));
             }
             _ => match steps.last_mut() {
-                Some(Step::Load { series, .. }) => series.push(one_series(line)),
-                Some(Step::Ask(question)) => question.expect(line),
+                Some(Command::Load { series, .. }) => series.push(parse_series(line)),
+                Some(Command::Eval(case)) => case.expect(line),
                 _ => panic!("line {}: {line}", index + 1),
             },
         }
@@ -86,7 +87,7 @@ pub fn read(text: &str) -> Vec<Step> {
     steps
 }
 
-fn question(line: usize, command: &str, rest: &str) -> Question {
+fn parse_case(line: usize, command: &str, rest: &str) -> TestCase {
     let word = |text: &str| {
         let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         (word.to_owned(), rest.trim_start().to_owned())
@@ -94,13 +95,13 @@ fn question(line: usize, command: &str, rest: &str) -> Question {
     let (times, text) = match rest.strip_prefix("instant at ") {
         Some(rest) => {
             let (at, text) = word(rest);
-            (Times::At(ms(&at)), text)
+            (Times::At(parse_ms(&at)), text)
         }
         None => {
             let (from, rest) = word(rest.strip_prefix("range from ").expect("instant or range"));
             let (to, rest) = word(rest.strip_prefix("to ").expect("to"));
             let (step, text) = word(rest.strip_prefix("step ").expect("step"));
-            (Times::Range(ms(&from), ms(&to), ms(&step)), text)
+            (Times::Range(parse_ms(&from), parse_ms(&to), parse_ms(&step)), text)
         }
     };
     let notes = match command {
@@ -108,7 +109,7 @@ fn question(line: usize, command: &str, rest: &str) -> Question {
         "eval_info" => vec![(Note::Info, None)],
         _ => Vec::new(),
     };
-    Question {
+    TestCase {
         line,
         text,
         times,
@@ -122,13 +123,13 @@ fn question(line: usize, command: &str, rest: &str) -> Question {
     }
 }
 
-impl Question {
+impl TestCase {
     fn expect(&mut self, line: &str) {
         let Some(expected) = line.strip_prefix("expect ") else {
             match line.parse::<f64>() {
                 Ok(number) => self.number = Some(number),
                 Err(_) if line.starts_with("expected_fail") => {}
-                Err(_) => self.series.push(one_series(line)),
+                Err(_) => self.series.push(parse_series(line)),
             }
             return;
         };
@@ -147,15 +148,15 @@ impl Question {
                 let ["vector", "from", from, "to", to, "step", step] = words[..] else {
                     panic!("{rest}")
                 };
-                self.range = Some((ms(from), ms(to), ms(step)));
+                self.range = Some((parse_ms(from), parse_ms(to), parse_ms(step)));
             }
             other => panic!("expect {other}"),
         }
     }
 }
 
-/// A series' name and labels, and its samples.
-fn one_series(line: &str) -> (Labels, Vec<Option<Sample>>) {
+/// Parses a series: its name, labels and samples.
+fn parse_series(line: &str) -> (Labels, Vec<Option<Sample>>) {
     let mut quote = None;
     let mut depth = 0;
     let end = line.char_indices().find(|&(_, c)| {
@@ -178,11 +179,11 @@ fn one_series(line: &str) -> (Labels, Vec<Option<Sample>>) {
             Labels::new(matchers.iter().map(|matcher| (matcher.name(), matcher.value())))
         }
     };
-    (labels, values(samples))
+    (labels, parse_values(samples))
 }
 
-/// `1 _ 2+3x4 stale {{count:1}}`
-fn values(text: &str) -> Vec<Option<Sample>> {
+/// Parses a list of samples, such as `1 _ 2+3x4 stale {{count:1}}`.
+fn parse_values(text: &str) -> Vec<Option<Sample>> {
     let (mut rest, mut values) = (text.trim(), Vec::new());
     while !rest.is_empty() {
         let mut depth = 0;
@@ -191,13 +192,13 @@ fn values(text: &str) -> Vec<Option<Sample>> {
             depth == 0 && c.is_whitespace()
         });
         let (one, more) = rest.split_at(end.unwrap_or(rest.len()));
-        series_of(one, &mut values);
+        expand_term(one, &mut values);
         rest = more.trim_start();
     }
     values
 }
 
-fn series_of(text: &str, out: &mut Vec<Option<Sample>>) {
+fn expand_term(text: &str, out: &mut Vec<Option<Sample>>) {
     let (value, times) = match text.rsplit_once('x') {
         Some((value, times)) if times.parse::<usize>().is_ok() => (value, times.parse().unwrap()),
         _ => (text, 0),
@@ -208,11 +209,11 @@ fn series_of(text: &str, out: &mut Vec<Option<Sample>>) {
         out.push(Some(Sample::Float(STALE)));
     } else if value.starts_with("{{") {
         let (first, step) = value.split_once("}}").unwrap();
-        let mut histogram = of(first.trim_start_matches("{{"));
+        let mut histogram = parse_histogram(first.trim_start_matches("{{"));
         out.push(Some(Sample::Histogram(histogram.clone().into())));
         let adds = step.starts_with('+');
         let step = (!step.is_empty())
-            .then(|| of(step[1..].trim_start_matches("{{").trim_end_matches("}}")));
+            .then(|| parse_histogram(step[1..].trim_start_matches("{{").trim_end_matches("}}")));
         for _ in 0..times {
             match &step {
                 Some(step) if adds => histogram.add(step),
@@ -235,8 +236,8 @@ fn series_of(text: &str, out: &mut Vec<Option<Sample>>) {
     }
 }
 
-/// `schema:0 count:4 sum:5 buckets:[1 2 1] offset:1`
-fn of(text: &str) -> Distribution {
+/// Parses a histogram, such as `schema:0 count:4 sum:5 buckets:[1 2 1] offset:1`.
+fn parse_histogram(text: &str) -> Distribution {
     let (mut rest, mut fields) = (text.trim(), Vec::new());
     while let Some((name, more)) = rest.split_once(':') {
         let end = if more.starts_with('[') { more.find(']').unwrap() + 1 } else { 0 };
@@ -251,26 +252,26 @@ fn of(text: &str) -> Distribution {
         let text = field(name).unwrap_or("[]").trim_matches(['[', ']']);
         text.split_ascii_whitespace().map(|number| number.parse().unwrap()).collect()
     };
-    let placed = |name: &str, offset: &str| {
+    let indexed = |name: &str, offset: &str| {
         let first = number(offset) as i32;
         list(name).into_iter().enumerate().map(move |(at, count)| (first + at as i32, count))
     };
     let (count, sum) = (number("count"), number("sum"));
-    let made = if number("schema") == -53.0 {
+    let histogram = if number("schema") == -53.0 {
         let counts = std::iter::repeat_n(0.0, number("offset") as usize).chain(list("buckets"));
         Distribution::custom(count, sum, list("custom_values"), counts)
     } else {
         let zero = (number("z_bucket_w"), number("z_bucket"));
-        let (positive, negative) = (placed("buckets", "offset"), placed("n_buckets", "n_offset"));
+        let (positive, negative) = (indexed("buckets", "offset"), indexed("n_buckets", "n_offset"));
         Distribution::exponential(count, sum, number("schema") as i32, zero, positive, negative)
     };
-    if field("counter_reset_hint") == Some("gauge") { made.gauge() } else { made }
+    if field("counter_reset_hint") == Some("gauge") { histogram.gauge() } else { histogram }
 }
 
-/// The moments of a load's samples.
-pub fn at(every_ms: i64, index: usize) -> i64 {
+/// Returns the time of the sample at `index` in a `load` command.
+pub fn sample_time(every_ms: i64, index: usize) -> i64 {
     every_ms * index as i64
 }
 
-/// Prometheus's look-back.
+/// The default lookback period of Prometheus.
 pub const LOOKBACK: Duration = Duration::from_secs(300);

@@ -1,4 +1,4 @@
-//! What queries are made of, each by itself: labels, matchers, distributions, texts, times.
+//! Tests of the building blocks of queries: labels, matchers, distributions, strings and times.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use tachometer_query::{
 };
 
 #[test]
-fn a_shared_source_is_one() {
-    /// Answers by itself, as a server does.
-    struct Elsewhere;
-    impl Source for Elsewhere {
+fn arc_forwards_source_methods() {
+    /// A source that evaluates queries itself, like a remote server.
+    struct RemoteSource;
+    impl Source for RemoteSource {
         fn select(
             &self,
             _: &[Matcher],
@@ -40,7 +40,7 @@ fn a_shared_source_is_one() {
             true
         }
     }
-    let one = Arc::new(Elsewhere);
+    let one = Arc::new(RemoteSource);
     let any: Arc<dyn Source> = one.clone();
     let query = Query::parse("up").unwrap();
     for source in [&one as &dyn Source, &any] {
@@ -62,7 +62,7 @@ fn labels_are_sorted_unique_and_not_empty() {
 }
 
 #[test]
-fn braces_are_as_in_go() {
+fn regex_braces_are_literal_as_in_go() {
     for (pattern, value) in
         [("a{b}c", "a{b}c"), ("a{2}{b", "aa{b"), ("{,2}", "{,2}"), ("\\{{x", "{{x")]
     {
@@ -74,7 +74,7 @@ fn braces_are_as_in_go() {
     }
 }
 
-fn of(buckets: &[(f64, f64, f64)]) -> Distribution {
+fn distribution(buckets: &[(f64, f64, f64)]) -> Distribution {
     let count = buckets.iter().map(|b| b.2).sum();
     let sum = buckets.iter().map(|b| b.1 * b.2).sum();
     let buckets = buckets.iter();
@@ -82,38 +82,43 @@ fn of(buckets: &[(f64, f64, f64)]) -> Distribution {
     Distribution::new(count, sum, buckets.collect())
 }
 
-fn bounds(of: &Distribution) -> Vec<(f64, f64, f64)> {
-    of.buckets().iter().map(|b| (b.lower, b.upper, b.count)).collect()
+fn bounds(histogram: &Distribution) -> Vec<(f64, f64, f64)> {
+    histogram.buckets().iter().map(|b| (b.lower, b.upper, b.count)).collect()
 }
 
 #[test]
-fn nested_layouts_add_up_to_the_coarser() {
-    let mut fine = of(&[(1.0, 1.5, 3.0), (1.5, 2.0, 1.0), (2.0, 2.5, 4.0)]);
-    fine.add(&of(&[(0.5, 1.0, 1.0), (1.0, 2.0, 10.0)]));
+fn adding_nested_layouts_yields_the_coarser_one() {
+    let mut fine = distribution(&[(1.0, 1.5, 3.0), (1.5, 2.0, 1.0), (2.0, 2.5, 4.0)]);
+    fine.add(&distribution(&[(0.5, 1.0, 1.0), (1.0, 2.0, 10.0)]));
     assert_eq!(bounds(&fine), [(0.5, 1.0, 1.0), (1.0, 2.0, 14.0), (2.0, 2.5, 4.0)]);
     assert_eq!(fine.count(), 19.0);
-    fine.sub(&of(&[(2.0, 2.5, 4.0)]));
+    fine.sub(&distribution(&[(2.0, 2.5, 4.0)]));
     fine.compact();
     assert_eq!(bounds(&fine), [(0.5, 1.0, 1.0), (1.0, 2.0, 14.0)]);
-    // Single values, as HDR has them at the bottom.
-    let mut exact = of(&[(64.0, 64.0, 1.0), (65.0, 65.0, 1.0), (127.0, 127.0, 1.0)]);
-    exact.add(&of(&[(64.0, 127.0, 5.0)]));
+    // Single-value buckets, like the lowest ones of an HDR histogram.
+    let mut exact = distribution(&[(64.0, 64.0, 1.0), (65.0, 65.0, 1.0), (127.0, 127.0, 1.0)]);
+    exact.add(&distribution(&[(64.0, 127.0, 5.0)]));
     assert_eq!(bounds(&exact), [(64.0, 127.0, 8.0)]);
 }
 
 #[test]
-fn resets_are_seen_in_any_bucket() {
-    let before = of(&[(0.0, 1.0, 2.0), (1.0, 2.0, 3.0)]);
-    assert!(!of(&[(0.0, 1.0, 2.0), (1.0, 2.0, 3.0), (4.0, 8.0, 1.0)]).is_reset_of(&before));
-    assert!(of(&[(0.0, 1.0, 9.0), (1.0, 2.0, 2.0)]).is_reset_of(&before));
-    assert!(of(&[(0.0, 1.0, 9.0)]).is_reset_of(&before));
-    assert!(of(&[(0.0, 1.0, 1.0), (1.0, 2.0, 3.0)]).is_reset_of(&before));
-    assert!(!of(&[(0.0, 2.0, 5.0)]).is_reset_of(&before), "a coarser layout lost nothing");
+fn a_decrease_in_any_bucket_is_a_reset() {
+    let before = distribution(&[(0.0, 1.0, 2.0), (1.0, 2.0, 3.0)]);
+    assert!(
+        !distribution(&[(0.0, 1.0, 2.0), (1.0, 2.0, 3.0), (4.0, 8.0, 1.0)]).is_reset_of(&before)
+    );
+    assert!(distribution(&[(0.0, 1.0, 9.0), (1.0, 2.0, 2.0)]).is_reset_of(&before));
+    assert!(distribution(&[(0.0, 1.0, 9.0)]).is_reset_of(&before));
+    assert!(distribution(&[(0.0, 1.0, 1.0), (1.0, 2.0, 3.0)]).is_reset_of(&before));
+    assert!(
+        !distribution(&[(0.0, 2.0, 5.0)]).is_reset_of(&before),
+        "a coarser layout lost nothing"
+    );
 }
 
 #[test]
-fn quantiles_lie_on_lines() {
-    let some = of(&[(0.0, 1.0, 2.0), (1.0, 2.0, 2.0)]);
+fn quantiles_are_interpolated_linearly() {
+    let some = distribution(&[(0.0, 1.0, 2.0), (1.0, 2.0, 2.0)]);
     assert_eq!(some.quantile(0.0), 0.0);
     assert_eq!(some.quantile(0.25), 0.5);
     assert_eq!(some.quantile(1.0), 2.0);
@@ -122,7 +127,7 @@ fn quantiles_lie_on_lines() {
     assert_eq!(some.fraction(0.5, 1.5), 0.5);
     assert_eq!(some.fraction(f64::NEG_INFINITY, f64::INFINITY), 1.0);
     // A zero bucket is one-sided where no value can be negative.
-    assert_eq!(of(&[(-1.0, 1.0, 2.0), (1.0, 2.0, 2.0)]).quantile(0.25), 0.5);
+    assert_eq!(distribution(&[(-1.0, 1.0, 2.0), (1.0, 2.0, 2.0)]).quantile(0.25), 0.5);
 }
 
 #[test]
@@ -143,20 +148,20 @@ fn a_snapshot_keeps_every_count() {
 }
 
 #[test]
-fn the_threshold_is_what_values_are_compared_with() {
-    let of = |text: &str| Query::parse(text).unwrap().threshold();
-    assert_eq!(of("a > 0.25"), Some((">", 0.25)));
-    assert_eq!(of("(sum(rate(a[1m]))) <= -5"), Some(("<=", -5.0)));
-    assert_eq!(of("5 < a"), Some((">", 5.0)), "the values are above five");
-    assert_eq!(of("a == 0 and on() b > 3"), Some(("==", 0.0)));
-    assert_eq!(of("a != 1 unless b"), Some(("!=", 1.0)));
+fn threshold_returns_the_comparison_operand() {
+    let threshold = |text: &str| Query::parse(text).unwrap().threshold();
+    assert_eq!(threshold("a > 0.25"), Some((">", 0.25)));
+    assert_eq!(threshold("(sum(rate(a[1m]))) <= -5"), Some(("<=", -5.0)));
+    assert_eq!(threshold("5 < a"), Some((">", 5.0)), "the values are above five");
+    assert_eq!(threshold("a == 0 and on() b > 3"), Some(("==", 0.0)));
+    assert_eq!(threshold("a != 1 unless b"), Some(("!=", 1.0)));
     for text in ["a", "a > b", "a > bool 5", "a > 1 or b > 2", "a + 5", "1 > bool 2", "absent(a)"] {
-        assert_eq!(of(text), None, "{text}");
+        assert_eq!(threshold(text), None, "{text}");
     }
 }
 
 #[test]
-fn errors_say_where() {
+fn parse_errors_report_line_and_column() {
     for (text, place) in [
         ("", "1:1"),
         ("sum(rate(x[5m])", "1:16"),
@@ -183,7 +188,7 @@ fn errors_say_where() {
 }
 
 #[test]
-fn expressions_are_written_as_prometheus_writes_them() {
+fn expressions_are_formatted_as_in_prometheus() {
     for (text, formatted) in [
         ("sum(x)by(a, b)", "sum by (a, b) (x)"),
         ("TOPK WITHOUT () (3, -x)", "topk without () (3, -x)"),
@@ -205,7 +210,7 @@ fn expressions_are_written_as_prometheus_writes_them() {
 }
 
 #[test]
-fn durations_are_written_as_they_are_read() {
+fn durations_round_trip() {
     for (text, millis) in [
         ("0s", 0),
         ("1ms", 1),
@@ -222,7 +227,7 @@ fn durations_are_written_as_they_are_read() {
 }
 
 #[test]
-fn durations_are_read() {
+fn only_valid_durations_are_parsed() {
     for (text, millis) in [("0", 0), ("5m", 300_000), ("1h30m", 5_400_000), ("1d1ms", 86_400_001)] {
         assert_eq!(parse(text), Ok(Duration::from_millis(millis)), "{text}");
     }
@@ -234,7 +239,7 @@ fn durations_are_read() {
 }
 
 #[test]
-fn texts_are_read_as_go_reads_them() {
+fn string_literals_are_parsed_as_in_go() {
     for (written, read) in [
         (r#""a'b" rest"#, "a'b"),
         (r#"'a"b\'' rest"#, "a\"b'"),
@@ -269,7 +274,7 @@ fn texts_are_read_as_go_reads_them() {
 }
 
 #[test]
-fn days_have_their_dates() {
+fn dates_are_correct_across_the_calendar() {
     for (day, date) in [
         (0, "1970-01-01"),
         (-1, "1969-12-31"),
@@ -321,7 +326,7 @@ fn only_rfc_3339_is_parsed() {
 }
 
 #[test]
-fn times_are_written_and_read_back() {
+fn timestamps_round_trip() {
     for (time_ms, text) in [
         (0, "1970-01-01T00:00:00.000Z"),
         (-1, "1969-12-31T23:59:59.999Z"),
@@ -337,7 +342,7 @@ fn times_are_written_and_read_back() {
 }
 
 #[test]
-fn numbers_are_written_as_go_does() {
+fn numbers_are_formatted_as_in_go() {
     let texts = [0.1, 1e21, -0.0, 1e-7, f64::INFINITY, f64::NAN].map(number_text);
     assert_eq!(texts, ["0.1", "1000000000000000000000", "-0", "0.0000001", "+Inf", "NaN"]);
     let texts = [0.0, -3.0, 9_007_199_254_740_991.0, 1e16, -1e300].map(number_text);
@@ -353,17 +358,17 @@ fn quantiles_lie_between_values() {
     assert_eq!(quantile_of_sorted(1.5, &[1.0]), f64::INFINITY);
 }
 
-/// Of whole numbers, too: each has a bucket of its own.
+/// This also holds when each integer has a bucket of its own.
 #[test]
 fn the_median_of_a_hundred_values_is_the_fiftieth() {
     let buckets: Vec<_> =
         (1..=100).map(|value| (f64::from(value), f64::from(value), 1.0)).collect();
-    assert_eq!(of(&buckets).quantile(0.5), 50.0);
-    assert_eq!(of(&buckets).quantile(0.99), 99.0);
+    assert_eq!(distribution(&buckets).quantile(0.5), 50.0);
+    assert_eq!(distribution(&buckets).quantile(0.99), 99.0);
 }
 
 #[test]
-fn labels_are_in_the_order_of_their_texts_whoever_shares_them() {
+fn label_order_does_not_depend_on_shared_strings() {
     let texts: Vec<Arc<str>> = ["", "a", "b", "ab"].map(Arc::from).to_vec();
     let mut all = vec![Labels::empty()];
     for name in &texts {
@@ -383,23 +388,23 @@ fn labels_are_in_the_order_of_their_texts_whoever_shares_them() {
 }
 
 #[test]
-fn grouping_takes_away_any_labels() {
+fn without_removes_any_subset_of_labels() {
     let names = ["a", "b", "c", "d", "e"];
     let labels = Labels::new(names.map(|name| (name, "1")).into_iter().chain([(METRIC_NAME, "x")]));
-    let source = Fixed(vec![InstantSample { labels, time_ms: 0, value: Sample::Float(1.0) }]);
+    let source = FixedSource(vec![InstantSample { labels, time_ms: 0, value: Sample::Float(1.0) }]);
     for left_out in 0..1 << names.len() {
-        let (gone, kept): (Vec<_>, Vec<_>) =
+        let (dropped, kept): (Vec<_>, Vec<_>) =
             (0..names.len()).partition(|at| left_out >> at & 1 == 1);
-        let gone: Vec<_> = gone.into_iter().map(|at| names[at]).collect();
-        let samples = source.answer(&format!("sum without ({}) (x)", gone.join(",")));
+        let dropped: Vec<_> = dropped.into_iter().map(|at| names[at]).collect();
+        let samples = source.instant_vector(&format!("sum without ({}) (x)", dropped.join(",")));
         assert_eq!(samples[0].labels, Labels::new(kept.into_iter().map(|at| (names[at], "1"))));
     }
 }
 
-/// Whatever it is asked for has these samples, but for one metric that must not be looked at.
-struct Fixed(Vec<InstantSample>);
+/// Returns the same samples for every selector, and panics if the metric `hidden` is selected.
+struct FixedSource(Vec<InstantSample>);
 
-impl Source for Fixed {
+impl Source for FixedSource {
     fn select(&self, _: &[Matcher], _: i64, _: i64) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         unreachable!("the latest samples are known")
     }
@@ -415,8 +420,8 @@ impl Source for Fixed {
     }
 }
 
-impl Fixed {
-    fn answer(&self, query: &str) -> Vec<InstantSample> {
+impl FixedSource {
+    fn instant_vector(&self, query: &str) -> Vec<InstantSample> {
         let answer = Query::parse(query).unwrap().instant(self, 0, &Settings::default()).unwrap();
         let Answer::Vector(samples) = answer else { unreachable!() };
         samples
@@ -424,7 +429,7 @@ impl Fixed {
 }
 
 #[test]
-fn few_groups_and_many_are_told_apart() {
+fn grouping_is_correct_for_few_and_many_groups() {
     for groups in [1, 15, 16, 17, 40] {
         let sample = |at: usize| {
             let (group, each) = ((at % groups).to_string(), at.to_string());
@@ -432,29 +437,29 @@ fn few_groups_and_many_are_told_apart() {
             let value = Sample::Float((at % groups) as f64);
             InstantSample { labels: Labels::new(labels), time_ms: 0, value }
         };
-        let source = Fixed((0..3 * groups).map(sample).collect());
-        let sums = source.answer("sum by (group) (x)");
+        let source = FixedSource((0..3 * groups).map(sample).collect());
+        let sums = source.instant_vector("sum by (group) (x)");
         assert_eq!(sums.len(), groups);
         for sum in sums {
             let group: f64 = sum.labels.get("group").unwrap().parse().unwrap();
             assert_eq!(sum.value.as_float(), Some(3.0 * group));
         }
         assert_eq!(
-            source.answer("x and on (group) sum by (group) (x) > 3").len(),
+            source.instant_vector("x and on (group) sum by (group) (x) > 3").len(),
             3 * groups.saturating_sub(2)
         );
     }
 }
 
 #[test]
-fn where_nothing_is_left_the_other_side_is_not_looked_at() {
+fn an_empty_left_side_skips_the_right_side() {
     let labels = Labels::new([(METRIC_NAME, "x")]);
-    let source = Fixed(vec![InstantSample { labels, time_ms: 0, value: Sample::Float(1.0) }]);
+    let source = FixedSource(vec![InstantSample { labels, time_ms: 0, value: Sample::Float(1.0) }]);
     for other in ["hidden", "sum(hidden) == 0", "-1 * (max by (a) (hidden))"] {
-        assert!(source.answer(&format!("x > 1 unless {other}")).is_empty());
-        assert!(source.answer(&format!("x > 1 and {other}")).is_empty());
+        assert!(source.instant_vector(&format!("x > 1 unless {other}")).is_empty());
+        assert!(source.instant_vector(&format!("x > 1 and {other}")).is_empty());
     }
-    assert_eq!(source.answer("x > 0 or x > 1").len(), 1);
-    assert_eq!(source.answer("x > 0 unless x > 1").len(), 1);
-    assert!(source.answer("x > 0 and x > 1").is_empty());
+    assert_eq!(source.instant_vector("x > 0 or x > 1").len(), 1);
+    assert_eq!(source.instant_vector("x > 0 unless x > 1").len(), 1);
+    assert!(source.instant_vector("x > 0 and x > 1").is_empty());
 }

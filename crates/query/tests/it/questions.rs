@@ -1,7 +1,8 @@
-//! Test cases in the notation of Prometheus's own PromQL tests: ours in `questions/`, and on request those of Prometheus itself.
+//! Runs test cases in the notation of Prometheus's PromQL tests: those in `questions/`, and
+//! optionally Prometheus's own suite.
 
 use crate::compare::near;
-use crate::notation::{LOOKBACK, Note, Question, Step, Times, at, read};
+use crate::notation::{Command, LOOKBACK, Note, TestCase, Times, read, sample_time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer::query::{
@@ -12,7 +13,7 @@ use test_support::promql::memory::{Memory, Stored};
 
 type Points = BTreeMap<i64, Sample>;
 
-/// Adds what a load has to the series of those before.
+/// Adds the samples of a `load` command to those already loaded.
 fn load(
     memory: &mut BTreeMap<Labels, Points>,
     every_ms: i64,
@@ -20,19 +21,19 @@ fn load(
 ) {
     for (labels, values) in series {
         let points = memory.entry(labels.clone()).or_default();
-        let there = values
+        let present = values
             .iter()
             .enumerate()
-            .filter_map(|(index, value)| Some((at(every_ms, index), value.clone()?)));
-        points.extend(there);
+            .filter_map(|(index, value)| Some((sample_time(every_ms, index), value.clone()?)));
+        points.extend(present);
     }
 }
 
-/// The count of a bucket up to a bound, at each time.
+/// The upper bound of a classic bucket, and its cumulative count at each time.
 type Bucket<'a> = (f64, &'a Vec<Option<Sample>>);
 
-/// The native histograms, with the same bounds, of classic ones.
-fn native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Option<Sample>>)> {
+/// Converts classic histograms to native histograms with the same bounds.
+fn to_native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Option<Sample>>)> {
     let mut all: BTreeMap<Labels, Vec<Bucket<'_>>> = BTreeMap::new();
     for (labels, values) in series {
         let Some(name) = labels.metric().and_then(|name| name.strip_suffix("_bucket")) else {
@@ -51,7 +52,7 @@ fn native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Option<S
         let found = series.iter().find(|(labels, _)| *labels == named)?;
         found.1.get(index)?.as_ref()?.as_float()
     };
-    let made = all.into_iter().map(|(labels, mut buckets)| {
+    let converted = all.into_iter().map(|(labels, mut buckets)| {
         buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
         buckets.dedup_by_key(|(bound, _)| *bound);
         let bounds: Vec<f64> =
@@ -67,13 +68,13 @@ fn native(series: &[(Labels, Vec<Option<Sample>>)]) -> Vec<(Labels, Vec<Option<S
             });
             let (total, counts): (f64, Vec<f64>) = (*below.last()?, counts.collect());
             let sum = sum(&labels, index).unwrap_or(0.0);
-            let made = Distribution::custom(total, sum, bounds.clone(), counts);
-            Some(Sample::Histogram(made.into()))
+            let converted = Distribution::custom(total, sum, bounds.clone(), counts);
+            Some(Sample::Histogram(converted.into()))
         });
         let values = values.collect();
         (labels, values)
     });
-    made.collect()
+    converted.collect()
 }
 
 fn stored(series: &BTreeMap<Labels, Points>) -> Memory {
@@ -94,14 +95,14 @@ fn close(a: f64, b: f64) -> bool {
     near(a, b) || (a - b).abs() <= 1e-6 * a.abs().max(b.abs())
 }
 
-/// What counts of two histograms: as Prometheus compares them, empty buckets left out.
+/// Compares samples as Prometheus's tests do, ignoring empty buckets.
 fn same(a: &Sample, b: &Sample) -> bool {
     match (a, b) {
         (Sample::Float(a), Sample::Float(b)) => close(*a, *b),
         (Sample::Histogram(a), Sample::Histogram(b)) => {
-            let alike = a.buckets().len() == b.buckets().len();
+            let is_same = a.buckets().len() == b.buckets().len();
             let buckets = a.buckets().iter().zip(b.buckets());
-            alike
+            is_same
                 && close(a.count(), b.count())
                 && close(a.sum(), b.sum())
                 && buckets.into_iter().all(|(a, b)| {
@@ -112,15 +113,15 @@ fn same(a: &Sample, b: &Sample) -> bool {
     }
 }
 
-fn asked(question: &Question, memory: &Memory, settings: &Settings) -> Result<Answer, QueryError> {
-    let query = Query::parse(&question.text)?;
-    match question.times {
+fn evaluate(case: &TestCase, memory: &Memory, settings: &Settings) -> Result<Answer, QueryError> {
+    let query = Query::parse(&case.text)?;
+    match case.times {
         Times::At(time) => query.instant(memory, time, settings),
         Times::Range(from, to, step) => query.range(memory, (from, to), step, settings),
     }
 }
 
-/// The answer as series with points, in its order.
+/// Converts a result to a list of series, preserving their order.
 fn series(answer: Answer) -> Vec<(Labels, Points)> {
     match answer {
         Answer::Vector(samples) => {
@@ -142,27 +143,27 @@ fn series(answer: Answer) -> Vec<(Labels, Points)> {
     }
 }
 
-fn check(question: &Question, memory: &Memory) -> Result<(), String> {
+fn check(case: &TestCase, memory: &Memory) -> Result<(), String> {
     let settings = Settings { lookback: LOOKBACK, ..Settings::default() };
-    let (answer, notes) = noted(|| asked(question, memory, &settings));
+    let (answer, notes) = noted(|| evaluate(case, memory, &settings));
     let answer = match answer {
-        Err(_) if question.fails => return Ok(()),
+        Err(_) if case.fails => return Ok(()),
         Err(error) => return Err(error.to_string()),
-        Ok(answer) if question.fails => return Err(format!("no error, but {answer:?}")),
+        Ok(answer) if case.fails => return Err(format!("no error, but {answer:?}")),
         Ok(answer) => answer,
     };
-    for (note, text) in &question.notes {
-        let of = |all: &[String]| -> Vec<String> {
+    for (note, text) in &case.notes {
+        let prometheus_notes = |all: &[String]| -> Vec<String> {
             let theirs = all.iter().filter(|one| one.starts_with("PromQL "));
             theirs
                 .map(|one| one.rsplit_once(" (").map_or(one.clone(), |(one, _)| one.to_owned()))
                 .collect()
         };
         let (all, wanted) = match note {
-            Note::Warning => (of(&notes.warnings), true),
-            Note::NoWarning => (of(&notes.warnings), false),
-            Note::Info => (of(&notes.infos), true),
-            Note::NoInfo => (of(&notes.infos), false),
+            Note::Warning => (prometheus_notes(&notes.warnings), true),
+            Note::NoWarning => (prometheus_notes(&notes.warnings), false),
+            Note::Info => (prometheus_notes(&notes.infos), true),
+            Note::NoInfo => (prometheus_notes(&notes.infos), false),
         };
         let text =
             text.as_ref().map(|text| text.rsplit_once(" (1:").map_or(&**text, |(text, _)| text));
@@ -171,7 +172,7 @@ fn check(question: &Question, memory: &Memory) -> Result<(), String> {
             return Err(format!("{note:?} {text:?}, not {all:?}"));
         }
     }
-    if let Some(text) = &question.text_value {
+    if let Some(text) = &case.text_value {
         return match answer {
             Answer::Text { value, .. } if value == *text => Ok(()),
             other => Err(format!("{text:?}, not {other:?}")),
@@ -180,26 +181,22 @@ fn check(question: &Question, memory: &Memory) -> Result<(), String> {
     let answer = series(answer);
     let steps =
         |(from, to, step)| (0..).map(move |n| from + n * step).take_while(move |at| *at <= to);
-    let times: Vec<i64> = match (question.range, question.times) {
+    let times: Vec<i64> = match (case.range, case.times) {
         (None, Times::At(time)) => vec![time],
         (Some(range), _) => steps(range).collect(),
         (None, Times::Range(from, to, step)) => steps((from, to, step)).collect(),
     };
-    let expected: Vec<(Labels, Points)> = match question.number {
+    let expected: Vec<(Labels, Points)> = match case.number {
         Some(number) => {
             let points = times.iter().map(|time| (*time, Sample::Float(number))).collect();
             vec![(Labels::empty(), points)]
         }
         None => {
             let points = |values: &Vec<Option<Sample>>| {
-                let there = times.iter().zip(values);
-                there.filter_map(|(time, value)| Some((*time, value.clone()?))).collect()
+                let present = times.iter().zip(values);
+                present.filter_map(|(time, value)| Some((*time, value.clone()?))).collect()
             };
-            question
-                .series
-                .iter()
-                .map(|(labels, values)| (labels.clone(), points(values)))
-                .collect()
+            case.series.iter().map(|(labels, values)| (labels.clone(), points(values))).collect()
         }
     };
     let differs = || {
@@ -219,48 +216,46 @@ fn check(question: &Question, memory: &Memory) -> Result<(), String> {
         return differs();
     }
     for (index, (labels, points)) in expected.iter().enumerate() {
-        let found = match question.is_ordered {
-            true => Some(&answer[index]).filter(|(other, _)| other == labels),
-            false => answer.iter().find(|(other, _)| other == labels),
+        let found = if case.is_ordered {
+            Some(&answer[index]).filter(|(other, _)| other == labels)
+        } else {
+            answer.iter().find(|(other, _)| other == labels)
         };
         let Some((_, found)) = found else { return differs() };
-        let alike = found.len() == points.len()
+        let is_same = found.len() == points.len()
             && found.iter().zip(points).all(|((a, one), (b, other))| a == b && same(one, other));
-        if !alike {
+        if !is_same {
             return differs();
         }
     }
     Ok(())
 }
 
-/// How many questions there are in a file, and what is wrong with the answers to some.
-fn ask(text: &str) -> (usize, Vec<String>) {
-    let (mut series, mut memory, mut count, mut wrong) =
+/// Runs a test file. Returns the number of cases and a description of each failure.
+fn run_file(text: &str) -> (usize, Vec<String>) {
+    let (mut series, mut memory, mut count, mut failures) =
         (BTreeMap::new(), Memory::default(), 0, Vec::new());
     for step in read(text) {
         match step {
-            Step::Clear => series.clear(),
-            Step::Load { every_ms, series: more, with_native } => {
+            Command::Clear => series.clear(),
+            Command::Load { every_ms, series: more, with_native } => {
                 load(&mut series, every_ms, &more);
                 if with_native {
-                    load(&mut series, every_ms, &native(&more));
+                    load(&mut series, every_ms, &to_native(&more));
                 }
             }
-            Step::Ask(question) => {
+            Command::Eval(case) => {
                 count += 1;
-                if let Err(why) = check(&question, &memory) {
-                    let times = question.times;
-                    wrong.push(format!(
-                        "{}: {} {times:?}\n      {why}",
-                        question.line, question.text
-                    ));
+                if let Err(why) = check(&case, &memory) {
+                    let times = case.times;
+                    failures.push(format!("{}: {} {times:?}\n      {why}", case.line, case.text));
                 }
                 continue;
             }
         }
         memory = stored(&series);
     }
-    (count, wrong)
+    (count, failures)
 }
 
 #[test]
@@ -275,9 +270,14 @@ fn questions_are_answered_as_by_prometheus_3() {
             ("language", include_str!("questions/language.test")),
         ];
         for (name, text) in own {
-            let (count, wrong) = ask(text);
+            let (count, failures) = run_file(text);
             assert!(count > 20, "{name} has {count} questions");
-            assert!(wrong.is_empty(), "{name}, {} of {count}:\n{}", wrong.len(), wrong.join("\n"));
+            assert!(
+                failures.is_empty(),
+                "{name}, {} of {count}:\n{}",
+                failures.len(),
+                failures.join("\n")
+            );
         }
     });
 }
@@ -286,12 +286,13 @@ fn questions_are_answered_as_by_prometheus_3() {
 fn a_wrong_expectation_is_reported() {
     let case =
         |value| format!("load 1m\n  level 1 2\n\neval instant at 1m level\n  level {value}\n");
-    assert_eq!(ask(&case(2)), (1, Vec::new()));
-    assert_eq!(ask(&case(3)).1.len(), 1);
+    assert_eq!(run_file(&case(2)), (1, Vec::new()));
+    assert_eq!(run_file(&case(3)).1.len(), 1);
 }
 
-/// Runs `promql/promqltest/testdata` of Prometheus v3.14.0, from the directory that `PROMQL_SUITE` names. Exactly the cases
-/// listed in `questions/known_failures.txt` must fail, so both a regression and a fix fail this test.
+/// Runs `promql/promqltest/testdata` of Prometheus v3.14.0, from the directory that `PROMQL_SUITE`
+/// names. Exactly the cases listed in `questions/known_failures.txt` must fail, so both a
+/// regression and a fix fail this test.
 #[test]
 #[ignore = "needs the test files of Prometheus v3.14.0"]
 fn the_prometheus_suite_passes_except_for_known_failures() {
@@ -305,9 +306,11 @@ fn the_prometheus_suite_passes_except_for_known_failures() {
         let run = |expected: &&str| {
             let (name, _) = expected.split_once(' ').unwrap();
             let path = std::path::Path::new(&folder).join(name);
-            let (count, wrong) = ask(&std::fs::read_to_string(path).expect(name));
-            wrong.iter().for_each(|one| eprintln!("{name}:{one:.900}"));
-            let lines = wrong.iter().map(|one| format!(" {}", one.split_once(':').unwrap().0));
+            let (count, failures) = run_file(&std::fs::read_to_string(path).expect(name));
+            for one in failures.iter() {
+                eprintln!("{name}:{one:.900}");
+            }
+            let lines = failures.iter().map(|one| format!(" {}", one.split_once(':').unwrap().0));
             format!("{name} {count}:{}", lines.collect::<String>())
         };
         assert_eq!(known.iter().map(run).collect::<Vec<_>>(), known);

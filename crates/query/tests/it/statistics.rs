@@ -1,12 +1,12 @@
-//! Statistics of samples, against what is known of them.
+//! Checks the statistics functions against known results.
 
 use tachometer::query::statistics::{
     correlation, exponential_moving_average, simple_moving_average, z_scores,
 };
 
 #[test]
-fn moving_averages_forget() {
-    // What goes in and comes out again leaves nothing behind, however often: the sum's own last digit is 0.002.
+fn moving_averages_recover_from_old_values() {
+    // Values that leave the window leave no accumulated error. The sum's resolution is 0.002.
     let samples: Vec<_> = (0..10_000i64).map(|i| (i * 1_000, 1e12 + (i % 97) as f64)).collect();
     for (index, (_, mean)) in simple_moving_average(&samples, 10_000).into_iter().enumerate() {
         let window = &samples[index.saturating_sub(9)..=index];
@@ -14,7 +14,7 @@ fn moving_averages_forget() {
         let wanted = 1e12 + sum / window.len() as f64;
         assert!((mean - wanted).abs() < 0.001, "{index}: {mean}, not {wanted}");
     }
-    // An infinite value is in the windows that have it, and in no later one.
+    // An infinite value affects only the windows that contain it.
     let samples = [(0, 1.0), (1, f64::INFINITY), (2, 1.0), (3, 3.0)];
     let means: Vec<_> = simple_moving_average(&samples, 2).into_iter().map(|(_, m)| m).collect();
     assert_eq!(means, [1.0, f64::INFINITY, f64::INFINITY, 2.0]);
@@ -27,7 +27,7 @@ fn moving_averages_forget() {
 }
 
 #[test]
-fn correlations_have_signs() {
+fn correlation_has_the_expected_sign() {
     let up: Vec<_> = (0..50i64).map(|i| (i, i as f64)).collect();
     let down: Vec<_> = (0..50i64).map(|i| (i, 1e9 - 3.0 * i as f64)).collect();
     assert!((correlation(&up, &down).unwrap() + 1.0).abs() < 1e-12);

@@ -1,6 +1,7 @@
-//! Queries written by hand: every function, operator, aggregation, matcher and edge, over the series of `data`.
+//! A fixed list of queries over the series of `data`, covering every function, operator,
+//! aggregation, matcher and edge case.
 
-/// All of them; most are families over lists of functions, selectors or operators.
+/// Returns all queries. Most are combinations of lists of functions, selectors and operators.
 pub fn queries() -> Vec<String> {
     let single = include_str!("written.promql");
     let mut all: Vec<String> = single.lines().map(str::to_owned).collect();
@@ -102,7 +103,7 @@ fn families(all: &mut Vec<String>) {
         "sort_desc",
     ];
     for vector in vectors {
-        // For logarithms of numbers next to zero see `different`.
+        // Logarithms of subnormal numbers are a known difference; see `different`.
         let exact = |function: &&str| vector != "constant" || !["ln", "log10"].contains(function);
         let maths = maths.into_iter().filter(exact);
         all.extend(maths.map(|function| format!("{function}({vector})")));
@@ -171,7 +172,8 @@ fn aggregations(all: &mut Vec<String>) {
     for grouping in groupings {
         for inner in inner {
             for op in ["sum", "avg", "min", "max", "count", "group", "stddev", "stdvar"] {
-                // Squares of 1e300 are infinite in one order and not in another; for NaN see `different`.
+                // Whether squares of 1e300 overflow depends on the summation order. For NaN, see
+                // `different`.
                 if !["constant", "temperature"].contains(&inner) || !op.starts_with("std") {
                     all.push(format!("{op} {grouping} ({inner})"));
                 }
@@ -180,7 +182,7 @@ fn aggregations(all: &mut Vec<String>) {
                 all.push(format!("quantile {grouping} ({q}, {inner})"));
             }
         }
-        // Of numbers that differ: which of equals is taken is nobody's promise.
+        // The values must be distinct, because the winner of a tie is unspecified.
         for k in ["1", "3", "0", "-1", "100", "2.9", "NaN", "1e300", "scalar(vector(2))"] {
             all.push(format!("topk {grouping} ({k}, temperature{{room!~\"none|attic|hall\"}})"));
             all.push(format!("bottomk {grouping} ({k}, temperature{{room!~\"none|attic|hall\"}})"));
@@ -209,7 +211,7 @@ fn operators(all: &mut Vec<String>) {
         ] {
             all.push(format!("{a} {op} {b}"));
         }
-        // For names after `atan2` see `different`.
+        // The metric name after `atan2` is a known difference; see `different`.
         let [temperature, constant, requests] = ["temperature", "constant", "http_requests_total"]
             .map(|name| match op {
                 "atan2" => format!("(0 + {name})"),

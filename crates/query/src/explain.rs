@@ -1,4 +1,4 @@
-//! Why an answer is empty: which part of the query found nothing, and what was probably meant.
+//! Explains an empty result: which selector matched nothing, and which name was probably intended.
 
 use super::error::Result;
 use super::eval::Evaluation;
@@ -8,27 +8,28 @@ use super::plan::Node;
 use super::source::{Content, Series};
 use super::spelling::nearest;
 
-/// The most selectors that are looked into.
-const SELECTORS: usize = 8;
+/// The maximum number of selectors to examine.
+const MAX_SELECTORS: usize = 8;
 
-/// Explains an empty answer to whoever reads notes. It is no part of the answer, so a source that fails here does no harm.
-pub(crate) fn is_empty(evaluation: &mut Evaluation<'_>, root: &Node) {
+/// Adds annotations that explain an empty result. Errors from the source are ignored, because the
+/// result itself is already complete.
+pub(crate) fn empty_result(evaluation: &mut Evaluation<'_>, root: &Node) {
     if !evaluation.notes.is_open() {
         return;
     }
     let mut selectors: Vec<(Vec<Matcher>, i64)> = Vec::new();
     root.any_selector(0, &mut |matchers, back_ms| {
         selectors.push((matchers.to_vec(), back_ms));
-        selectors.len() == SELECTORS
+        selectors.len() == MAX_SELECTORS
     });
     for (matchers, back_ms) in selectors {
-        if let Ok(Some(reason)) = found_nothing(evaluation, &matchers, back_ms) {
+        if let Ok(Some(reason)) = explain_selector(evaluation, &matchers, back_ms) {
             evaluation.notes.inform(|| reason);
         }
     }
 }
 
-fn found_nothing(
+fn explain_selector(
     evaluation: &Evaluation<'_>,
     matchers: &[Matcher],
     back_ms: i64,
@@ -41,8 +42,8 @@ fn found_nothing(
         format!("{{{}}}", all.join(","))
     };
     let found = source.select(matchers, from, to)?;
-    if let Some(one) = found.first() {
-        let name = one.labels().metric().unwrap_or_default();
+    if let Some(first) = found.first() {
+        let name = first.labels().metric().unwrap_or_default();
         if !found.iter().any(|series| has_samples(&**series, from, to)) {
             return Ok(Some(format!("{name} has no samples in this time range")));
         }
@@ -70,7 +71,7 @@ fn found_nothing(
         Some(near) => {
             format!("no series named {metric} exists in this time range; did you mean {near}?")
         }
-        // One that is registered has no series before its first record.
+        // The metric may still be registered: it has no series until its first update.
         None => format!("no series named {metric} exists in this time range"),
     }))
 }
