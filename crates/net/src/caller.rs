@@ -1,17 +1,17 @@
-//! A thread that calls a host's code again and again: the polls of a source, a health check.
+//! A thread that repeatedly calls application code, such as a source's poll or a health check.
 //!
-//! Such code may take long or never return. As each has its own thread it holds up no other, and its owner leaves it alone
-//! when it goes.
+//! That code may be slow or never return. With its own thread it blocks no other call, and the
+//! owner detaches the thread instead of waiting for it.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
 use tachometer_engine::runtime::OwnThread;
 
-/// Longer than anybody waits, and a time that the clock still has.
-const LONGEST: Duration = Duration::from_secs(1 << 31);
+/// A delay that is effectively infinite but cannot overflow an `Instant`.
+const MAX_DELAY: Duration = Duration::from_secs(1 << 31);
 
-/// The owner of such a thread. Dropping it [ends](Caller::end) the calls.
+/// The handle of a calling thread. Dropping it [ends](Caller::end) the calls.
 #[derive(Debug)]
 pub struct Caller {
     thread: OwnThread,
@@ -28,32 +28,36 @@ struct Control {
 struct State {
     is_calling: bool,
     has_ended: bool,
-    /// When the next call begins; during a call, the latest that somebody asked for.
+    /// When the next call is due. During a call, this is the earliest deadline requested since it
+    /// began.
     due: Option<Instant>,
 }
 
 impl Caller {
-    /// Starts a thread that calls `call`, and again after the pause that it returns, until it returns `None`. `attempt` is for
-    /// the error if the system gives no thread: "start the thread that …".
+    /// Starts a thread that calls `call`, waits for the delay that it returns, and repeats until it
+    /// returns `None`.
+    ///
+    /// `attempt` describes the operation if the thread cannot be spawned: "start the thread that
+    /// …".
     pub fn start(
         name: &str,
         attempt: &str,
         mut call: impl FnMut() -> Option<Duration> + Send + 'static,
     ) -> Result<Caller, Error> {
         let control = Arc::<Control>::default();
-        let of_thread = control.clone();
+        let thread_control = control.clone();
         let run = move || {
-            while of_thread.begin() {
-                let Some(pause) = call() else { return };
-                of_thread.rest(pause);
+            while thread_control.begin_call() {
+                let Some(delay) = call() else { return };
+                thread_control.wait_for_next_call(delay);
             }
         };
         Ok(Caller { thread: OwnThread::spawn(name, attempt, run)?, control })
     }
 
-    /// Has the next call begin no later than after `span`.
+    /// Schedules the next call to begin within `span`.
     pub fn call_within(&self, span: Duration) {
-        let at = Instant::now() + span.min(LONGEST);
+        let at = Instant::now() + span.min(MAX_DELAY);
         let mut state = self.control.lock();
         if state.due.is_none_or(|due| due > at) {
             state.due = Some(at);
@@ -61,7 +65,8 @@ impl Caller {
         }
     }
 
-    /// Ends the thread: at once while it waits, else after the call, which is not waited for. Does nothing in a forked child.
+    /// Stops the thread. Joins it if it is idle, but does not wait for a call in progress. Does
+    /// nothing in a forked child.
     pub fn end(&self) {
         if self.thread.is_foreign() {
             return;
@@ -88,17 +93,17 @@ impl Control {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A call begins, unless the thread is to end.
-    fn begin(&self) -> bool {
+    /// Marks the start of a call. Returns `false` if the thread must exit instead.
+    fn begin_call(&self) -> bool {
         let mut state = self.lock();
         state.due = None;
         state.is_calling = !state.has_ended;
         state.is_calling
     }
 
-    /// Waits for the next call.
-    fn rest(&self, pause: Duration) {
-        let at = Instant::now() + pause.min(LONGEST);
+    /// Waits until the next call is due or the thread must exit.
+    fn wait_for_next_call(&self, delay: Duration) {
+        let at = Instant::now() + delay.min(MAX_DELAY);
         let mut state = self.lock();
         state.is_calling = false;
         state.due = state.due.into_iter().chain([at]).min();
@@ -119,26 +124,26 @@ mod tests {
     use std::sync::mpsc;
 
     #[test]
-    fn it_calls_when_it_is_due_or_wanted_and_does_not_wait_for_a_call_at_the_end() {
+    fn calls_run_on_request_and_drop_does_not_wait_for_them() {
         let (call, calls) = mpsc::channel();
-        let (let_go, held) = mpsc::channel::<()>();
+        let (release, released) = mpsc::channel::<()>();
         let caller = Caller::start("caller", "start it", move || {
             call.send(()).ok()?;
-            held.recv().ok()?;
+            released.recv().ok()?;
             Some(Duration::MAX)
         });
         let caller = caller.unwrap();
         calls.recv().unwrap();
-        // Asked for during a call, it counts after it.
+        // A request made during a call takes effect after it.
         caller.call_within(Duration::ZERO);
-        let_go.send(()).unwrap();
+        release.send(()).unwrap();
         calls.recv().unwrap();
-        let_go.send(()).unwrap();
+        release.send(()).unwrap();
         caller.call_within(Duration::from_millis(1));
         calls.recv().unwrap();
         drop(caller);
-        assert!(calls.try_recv().is_err(), "it is held, and was not waited for");
-        drop(let_go);
+        assert!(calls.try_recv().is_err(), "drop must not wait for the blocked call");
+        drop(release);
         assert!(calls.recv().is_err(), "its thread has ended");
     }
 }

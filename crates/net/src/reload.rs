@@ -92,7 +92,8 @@ impl<T: Clone> Reloading<T> {
             }
             Err(_) if had_failed => {}
             Err(error) => {
-                // The reason names the file. The builder's setting may not be the configuration's key.
+                // The reason names the file. The builder's setting may not be the configuration's
+                // key.
                 let reason = match error {
                     Error::InvalidSetting { reason, .. } => reason,
                     other => other.to_string(),

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
 use tachometer_input::{read_file, text::decoded};
 
-/// User and password as `Authorization` has them, in base 64.
+/// Encodes a username and password for HTTP basic authentication.
 pub fn basic_pair(user: &str, password: &str) -> String {
     base64::prelude::BASE64_STANDARD.encode(format!("{user}:{password}"))
 }
 
-/// A text that `Debug` does not show. It is compared in a time that does not tell how much of a guess was right.
+/// A string that `Debug` does not show. [`Secret::is`] compares it in constant time.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -23,19 +23,20 @@ impl Secret {
         Secret(text.into())
     }
 
-    /// The text itself, to be sent.
+    /// Returns the secret itself, which must not be logged.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// Whether `given` is the secret. The time depends on the length of `given` alone.
+    /// Returns `true` if `given` equals the secret. The running time depends only on the length of
+    /// `given`.
     pub fn is(&self, given: &[u8]) -> bool {
         let secret = self.0.as_bytes();
         let mut differences = u8::from(given.len() != secret.len());
         for (index, byte) in given.iter().enumerate() {
-            let wanted = secret.get(index % secret.len().max(1)).copied().unwrap_or_default();
-            // Keeps the compiler from ending the loop early.
-            differences |= std::hint::black_box(byte ^ wanted);
+            let expected = secret.get(index % secret.len().max(1)).copied().unwrap_or_default();
+            // `black_box` keeps the compiler from ending the loop early.
+            differences |= std::hint::black_box(byte ^ expected);
         }
         differences == 0
     }
@@ -77,9 +78,12 @@ impl Credential {
                 Reloading::new(Vec::new(), move || convert(text.reveal()).map_err(invalid))
             }
             Credential::File(path) => Reloading::new(vec![path.clone()], move || {
-                let value = read_secret(&path).and_then(|text| match text.is_empty() {
-                    true => Err("the file is empty".to_owned()),
-                    false => convert(&text),
+                let value = read_secret(&path).and_then(|text| {
+                    if text.is_empty() {
+                        Err("the file is empty".to_owned())
+                    } else {
+                        convert(&text)
+                    }
                 });
                 value.map_err(|reason| invalid(format!("{}: {reason}", path.display())))
             }),
@@ -102,7 +106,7 @@ pub struct Redactor(Vec<Secret>);
 
 impl Redactor {
     /// Shorter secrets are only replaced as whole words, so that `a` does not match every letter.
-    const LONG: usize = 6;
+    const MIN_SUBSTRING_BYTES: usize = 6;
 
     /// Adds a secret.
     pub fn add(&mut self, secret: &str) {
@@ -129,7 +133,7 @@ impl Redactor {
         while let Some(next) = text[at..].chars().next() {
             let starts_here = |Secret(secret): &&Secret| {
                 text[at..].strip_prefix(secret.as_str()).is_some_and(|rest| {
-                    secret.len() >= Self::LONG
+                    secret.len() >= Self::MIN_SUBSTRING_BYTES
                         || !text[..at].ends_with(char::is_alphanumeric)
                             && !rest.starts_with(char::is_alphanumeric)
                 })
@@ -156,7 +160,9 @@ mod tests {
     #[test]
     fn only_the_secrets_are_redacted() {
         let mut redactor = Redactor::default();
-        ["a", "hunter2", "hunter2-long", " "].into_iter().for_each(|secret| redactor.add(secret));
+        for secret in ["a", "hunter2", "hunter2-long", " "] {
+            redactor.add(secret);
+        }
         redactor.add_query("key=p%40ss");
         assert_eq!(
             redactor.redact("tenant=a has a bad xhunter2y, hunter2-long, p@ss, p%40ss: \u{e9}"),

@@ -1,4 +1,4 @@
-//! Reads certificates and keys from PEM files, for rustls with ring. Feature `tls`.
+//! Reads certificates and keys from PEM files, for rustls with ring. Requires the `tls` feature.
 
 #[cfg(feature = "client")]
 mod client;
@@ -16,12 +16,13 @@ use tachometer_input::{read_file, text::utf8};
 
 use crate::limits::MAX_PEM_BYTES;
 
-/// Returns the cryptography that all connections use.
+/// Returns the cryptography provider that all connections use.
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// A PEM file, with each beginning on a line of its own: `cat` joins files whose last line has no end.
+/// Reads a PEM file and puts each `BEGIN` marker on its own line, because `cat` may have joined
+/// files that lack a final newline.
 fn read(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
     let bytes = read_file(path, MAX_PEM_BYTES)
         .map_err(|error| unreadable(what, path, &pem::Error::Io(error)))?;
@@ -30,36 +31,37 @@ fn read(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
     Ok(text.replace("----------BEGIN", "-----\n-----BEGIN").into_bytes())
 }
 
-/// All certificates of a PEM file; at least one, and none passed over.
+/// Reads all certificates from a PEM file. Fails if there are none, or if any cannot be parsed.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let text = read("certificate", path)?;
     let all: Result<Vec<CertificateDer<'static>>, _> =
         CertificateDer::pem_slice_iter(&text).collect();
     let all = all.map_err(|error| unreadable("certificate", path, &error))?;
-    let begun = String::from_utf8_lossy(&text).matches(BEGIN).count();
-    if begun > all.len() {
+    let marker_count = String::from_utf8_lossy(&text).matches(BEGIN).count();
+    if marker_count > all.len() {
         let reason = format!(
-            "{} has {begun} certificates, of which {} can be read: each must begin with the line {BEGIN} and end with the line -----END CERTIFICATE-----",
+            "{} has {marker_count} certificates, of which {} can be read: each must begin with the line {BEGIN} and end with the line -----END CERTIFICATE-----",
             path.display(),
             all.len()
         );
         return Err(Error::InvalidSetting { setting: "tls", reason });
     }
-    match all.is_empty() {
-        true => Err(unreadable("certificate", path, &pem::Error::NoItemsFound)),
-        false => Ok(all),
+    if all.is_empty() {
+        Err(unreadable("certificate", path, &pem::Error::NoItemsFound))
+    } else {
+        Ok(all)
     }
 }
 
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 
-/// The first private key of a PEM file.
+/// Reads the first private key from a PEM file.
 pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     let text = read("key", path)?;
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| unreadable("key", path, &error))
 }
 
-/// The error for a certificate and a key that rustls rejects.
+/// Returns the error for a certificate and key that rustls rejects.
 pub fn unusable(certificate: &Path, key: &Path, error: &rustls::Error) -> Error {
     let (certificate, key) = (certificate.display(), key.display());
     let reason = match error {
@@ -90,7 +92,7 @@ fn unreadable(what: &str, path: &Path, error: &pem::Error) -> Error {
                 if what == "key" { "PRIVATE KEY" } else { "CERTIFICATE" }
             ),
         },
-        // Without the parser's words, which may quote the file: it may be a key.
+        // Omit the parser's message, because it may quote a private key.
         _ => Error::InvalidSetting {
             setting: "tls",
             reason: format!("{path} is not a valid PEM file; the {what} must be in PEM format"),

@@ -1,6 +1,7 @@
-//! Where a target is: `http[s]://host[:port][/path][?query]`, or `host:port` for lines and datagrams.
+//! Target addresses: `http[s]://host[:port][/path][?query]`, or `host:port` for plain TCP and UDP.
 //!
-//! URLs are sent as they are given: nothing is normalized, decoded or guessed. Errors do not show parts that may be secret.
+//! URLs are sent as they are given: nothing is normalized, decoded or guessed. Errors do not show
+//! parts that may be secret.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE};
 use http::{Uri, uri};
@@ -23,13 +24,13 @@ pub struct Url {
     pub encrypted: bool,
     /// The host and port.
     pub authority: Authority,
-    /// Begins with `/`; has no query.
+    /// The path, which begins with `/` and excludes the query.
     pub path: String,
-    /// Without the `?`.
+    /// The query, without the leading `?`.
     pub query: Option<String>,
 }
 
-/// Of a name in the DNS.
+/// The maximum length of a DNS name.
 const MAX_HOST_BYTES: usize = 253;
 
 impl Url {
@@ -59,18 +60,18 @@ impl Url {
             format!("its host or port is invalid; {HINT}, with an IPv6 address in brackets: [::1]")
         })?;
         let authority = uri.authority().ok_or(format!("it has no host; {HINT}"))?;
-        let authority = Authority::checked(authority, Some(if encrypted { 443 } else { 80 }))?;
+        let authority = Authority::validate(authority, Some(if encrypted { 443 } else { 80 }))?;
         let (path, query) = (uri.path().to_owned(), uri.query().map(str::to_owned));
         Ok(Url { encrypted, authority, path, query })
     }
 
-    /// Scheme, host and port.
+    /// Returns the scheme, host and port.
     pub fn origin(&self) -> String {
         format!("http{}://{}", if self.encrypted { "s" } else { "" }, self.authority)
     }
 
-    /// The whole URL, with a port only if it is not that of the scheme: some proxies find a virtual host by the exact text of
-    /// `Host`.
+    /// Returns the URL without its port if that is the scheme's default. Some proxies select a
+    /// virtual host by the exact text of the `Host` header.
     pub fn without_default_port(&self) -> String {
         let (origin, whole) = (self.origin(), self.to_string());
         let port = if self.encrypted { ":443" } else { ":80" };
@@ -85,7 +86,7 @@ impl fmt::Display for Url {
     }
 }
 
-/// Without the query: some servers take their tokens there.
+/// Omits the query, because some servers take tokens there.
 impl fmt::Debug for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let query = if self.query.is_some() { "?…" } else { "" };
@@ -103,10 +104,10 @@ impl Authority {
             return Err("this kind of target takes host:port, without a scheme".to_owned());
         }
         let hint = "write it as host:port, with an IPv6 address in brackets: [::1]:port";
-        Self::checked(&text.parse().map_err(|_| hint)?, None)
+        Self::validate(&text.parse().map_err(|_| hint)?, None)
     }
 
-    fn checked(parsed: &uri::Authority, default_port: Option<u16>) -> Result<Authority, String> {
+    fn validate(parsed: &uri::Authority, default_port: Option<u16>) -> Result<Authority, String> {
         if parsed.as_str().contains('@') {
             return Err("it contains credentials; remove them and use `basic_auth` or `header`, \
                         which keep them out of messages"
@@ -146,14 +147,14 @@ impl fmt::Display for Authority {
     }
 }
 
-/// Appends `text`, percent-encoded where a segment of a path cannot have it as it stands.
+/// Appends `text`, percent-encoded for use as a path segment.
 pub fn percent_encode(text: &str, out: &mut String) {
     const RESERVED: &AsciiSet =
         &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     out.extend(utf8_percent_encode(text, RESERVED));
 }
 
-/// Names and values as a query or a form: `a=1&b=x%20y`.
+/// Encodes pairs as a query string or form body: `a=1&b=x%20y`.
 pub fn form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     let mut out = String::new();
     for (name, value) in pairs {
@@ -167,7 +168,7 @@ pub fn form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     out
 }
 
-/// Appends `bytes` in base 64, in RFC 4648's alphabet for URLs, with padding.
+/// Appends `bytes` in padded, URL-safe base 64 (RFC 4648).
 pub fn base64(bytes: &[u8], out: &mut String) {
     URL_SAFE.encode_string(bytes, out);
 }

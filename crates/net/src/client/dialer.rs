@@ -129,20 +129,21 @@ impl Dialer {
     /// Returns an error if no address accepts the connection before the deadline.
     pub fn connect(&self, deadline: Deadline) -> Result<Socket, Failure> {
         let addresses = self.addresses(deadline)?;
-        let mut last = String::new();
+        let mut last_error = String::new();
         for (tried, address) in addresses.iter().enumerate() {
-            // Each address gets a share of the time, so that a silent one leaves some for the rest.
+            // Each address gets only part of the time, so that an unresponsive one leaves time for
+            // the rest.
             let share = deadline.left().map(|left| left / (addresses.len() - tried).min(2) as u32);
             match share.and_then(|share| TcpStream::connect_timeout(address, share)) {
                 Ok(stream) => return self.prepare(stream, deadline),
                 Err(_) if deadline.left().is_err() => {
                     return Err(Failure::of_io(&ErrorKind::TimedOut.into(), "while connecting"));
                 }
-                Err(error) => last = format!("{address}: {error}"),
+                Err(error) => last_error = format!("{address}: {error}"),
             }
         }
-        let whom = if self.proxy.is_some() { "the proxy at " } else { "" };
-        Err(Failure::new(Why::Connect, format!("cannot connect to {whom}{last}")))
+        let peer = if self.proxy.is_some() { "the proxy at " } else { "" };
+        Err(Failure::new(Why::Connect, format!("cannot connect to {peer}{last_error}")))
     }
 
     /// Replaces the sender that is dropped as soon as the next TCP connection is established.
@@ -152,7 +153,7 @@ impl Dialer {
 
     fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
         self.drop_on_connect(None);
-        // A failure only adds latency.
+        // Ignore a failure, which only adds latency.
         let _ = stream.set_nodelay(true);
         let stream = Arc::new(stream);
         *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&stream);
@@ -172,7 +173,7 @@ impl Dialer {
         self.proxy.as_ref().filter(|_| !self.tunnels)
     }
 
-    /// Notes a failed request. The next one resolves the name again and uses a new connection.
+    /// Records a failed request. The next one resolves the name again and uses a new connection.
     pub fn failed(&self, timed_out: bool) {
         self.resolver.forget(timed_out);
         self.failures.fetch_add(1, Ordering::Relaxed);
@@ -191,7 +192,7 @@ impl Dialer {
         }
     }
 
-    /// Whether [`abort`](Self::abort) was called.
+    /// Returns `true` if [`abort`](Self::abort) was called.
     pub fn is_aborted(&self) -> bool {
         self.is_aborted.load(Ordering::Relaxed)
     }

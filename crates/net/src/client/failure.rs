@@ -34,9 +34,9 @@ pub enum Why {
 }
 
 impl Failure {
-    /// Creates a failure with the description `said`.
-    pub fn new(why: Why, said: impl Into<String>) -> Failure {
-        Failure { why, said: said.into() }
+    /// Creates a failure with the given description.
+    pub fn new(why: Why, message: impl Into<String>) -> Failure {
+        Failure { why, said: message.into() }
     }
 
     /// Classifies the error of a connection. `during` completes "the timeout expired …".
@@ -67,12 +67,12 @@ impl Failure {
             ureq::Error::Timeout(_) => Failure::of_io(&ErrorKind::TimedOut.into(), DURING),
             ureq::Error::Io(error) => Failure::of_io(error, DURING),
             ureq::Error::Protocol(error) => {
-                let said = format!("the response is not HTTP: {}", shown(&error.to_string()));
-                Failure::new(Why::Malformed, said)
+                let message = format!("the response is not HTTP: {}", shown(&error.to_string()));
+                Failure::new(Why::Malformed, message)
             }
             ureq::Error::LargeResponseHeader(_, limit) => {
-                let said = format!("the response's headers are larger than {limit} bytes");
-                Failure::new(Why::Malformed, said)
+                let message = format!("the response's headers are larger than {limit} bytes");
+                Failure::new(Why::Malformed, message)
             }
             _ => Failure::new(Why::Malformed, "the response is not HTTP"),
         }

@@ -33,14 +33,17 @@ impl Headers {
                 let reason = format!("{given:?}: a name must consist of letters, digits and '-'");
                 Error::InvalidSetting { setting: "header", reason }
             })?;
-            let (of, scheme) = (name.clone(), scheme.clone());
-            values.push((name, secret.follow("header", move |text| value(&of, &scheme, text))?));
+            let (header_name, scheme) = (name.clone(), scheme.clone());
+            values.push((
+                name,
+                secret.follow("header", move |text| header_value(&header_name, &scheme, text))?,
+            ));
         }
         let has_files = headers.iter().any(|header| matches!(header.secret, Credential::File(_)));
         Ok(Headers { values, redactor, has_files })
     }
 
-    /// Whether a secret comes from a file, so that a rejected request may succeed later.
+    /// Returns `true` if a secret comes from a file, so that a rejected request may succeed later.
     pub fn can_change(&self) -> bool {
         self.has_files
     }
@@ -51,13 +54,15 @@ impl Headers {
         for (name, value) in &self.values {
             let Value { header, secrets } = value.get();
             request.insert(name, header);
-            secrets.iter().for_each(|secret| redactor.add(secret.reveal()));
+            for secret in secrets.iter() {
+                redactor.add(secret.reveal());
+            }
         }
         redactor
     }
 }
 
-fn value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Value, String> {
+fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Value, String> {
     let mut secrets = vec![Secret::new(secret)];
     let text = match scheme {
         Scheme::Plain => secret.to_owned(),

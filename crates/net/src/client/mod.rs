@@ -110,8 +110,9 @@ impl Client {
         base: String,
         origin: String,
         settings: &Settings,
-        Options { keep_alive, secrets, .. }: Options,
+        options: Options,
     ) -> Result<Client, Error> {
+        let Options { keep_alive, secrets, .. } = options;
         let mut names = settings.headers.iter().map(|header| &header.name);
         let is_reserved = |name: &&String| RESERVED.contains(&&*name.to_ascii_lowercase());
         if let Some(name) = names.find(is_reserved).filter(|_| keep_alive) {
@@ -124,12 +125,13 @@ impl Client {
             .max_redirects_will_error(false)
             .proxy(None)
             .user_agent(concat!("tachometer/", env!("CARGO_PKG_VERSION")));
-        let config = match keep_alive {
-            true => config.max_idle_age(BACKEND_IDLE_TIMEOUT),
-            false => config
+        let config = if keep_alive {
+            config.max_idle_age(BACKEND_IDLE_TIMEOUT)
+        } else {
+            config
                 .max_idle_connections(0)
                 .max_idle_connections_per_host(0)
-                .max_response_header_size(MAX_PUSH_RESPONSE_HEAD_BYTES),
+                .max_response_header_size(MAX_PUSH_RESPONSE_HEAD_BYTES)
         };
         let agent = Agent::with_parts(config.build(), route.clone(), NoResolver);
         let headers = Headers::new(&settings.headers, secrets)?;
@@ -164,7 +166,7 @@ impl Client {
         *request.uri_mut() =
             uri.map_err(|error| Failure::new(Why::Malformed, error.to_string()))?;
         *request.method_mut() = method;
-        let redactor = self.fill(request.headers_mut(), headers);
+        let redactor = self.fill_headers(request.headers_mut(), headers);
         let deadline = Deadline::after(timeout);
         let mut result = self.run(request.clone(), body, deadline);
         if self.keep_alive && result.as_ref().is_err_and(is_closed) {
@@ -178,11 +180,11 @@ impl Client {
         Ok(Answer { response: result?, redactor, can_change: self.headers.can_change() })
     }
 
-    fn fill(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
+    fn fill_headers(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
         let proxy = self.dialer().and_then(Dialer::forwarding_proxy);
-        let for_proxy = proxy.and_then(|proxy| proxy.authorization.as_ref());
-        let for_proxy = for_proxy.map(|value| ("proxy-authorization", value.reveal()));
-        for (name, value) in headers.iter().copied().chain(for_proxy) {
+        let proxy_auth = proxy.and_then(|proxy| proxy.authorization.as_ref());
+        let proxy_auth = proxy_auth.map(|value| ("proxy-authorization", value.reveal()));
+        for (name, value) in headers.iter().copied().chain(proxy_auth) {
             if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), value.try_into()) {
                 map.append::<HeaderName>(name, value);
             }
@@ -191,7 +193,7 @@ impl Client {
             map.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         let mut redactor = self.headers.apply(map);
-        for_proxy.inspect(|(_, value)| redactor.add(value.trim_start_matches("Basic ")));
+        proxy_auth.inspect(|(_, value)| redactor.add(value.trim_start_matches("Basic ")));
         redactor
     }
 
@@ -202,12 +204,11 @@ impl Client {
         deadline: Deadline,
     ) -> Result<Response<Body>, ureq::Error> {
         let (agent, timeout) = (&self.agent, Some(deadline.left()?));
-        match head.method() == Method::GET {
-            true => agent.run(agent.configure_request(head).timeout_global(timeout).build()),
-            false => {
-                let request = agent.configure_request(head.map(|()| body));
-                agent.run(request.timeout_global(timeout).build())
-            }
+        if head.method() == Method::GET {
+            agent.run(agent.configure_request(head).timeout_global(timeout).build())
+        } else {
+            let request = agent.configure_request(head.map(|()| body));
+            agent.run(request.timeout_global(timeout).build())
         }
     }
 }
@@ -232,8 +233,8 @@ impl Answer {
         self.response.status().as_u16()
     }
 
-    /// Whether the server rejected credentials that come from a file. The request may succeed once
-    /// their rotation is complete.
+    /// Returns `true` if the server rejected credentials that come from a file. The request may
+    /// succeed once their rotation is complete.
     pub fn awaits_credentials(&self) -> bool {
         self.can_change && matches!(self.status(), 401 | 403)
     }
@@ -265,7 +266,7 @@ impl Answer {
         })
     }
 
-    /// Reads as much of the start of the body as arrives.
+    /// Reads the start of the body, up to a fixed limit or the first error.
     pub fn partial_body(&mut self) -> Vec<u8> {
         let mut body = Vec::new();
         let reader = self.response.body_mut().as_reader();

@@ -68,7 +68,7 @@ impl Proxy {
             request += &format!("Proxy-Authorization: {}\r\n", value.reveal());
         }
         socket.write_all(format!("{request}\r\n").as_bytes()).map_err(failed)?;
-        // One byte at a time, because what follows the headers belongs to the tunnel.
+        // Read one byte at a time, because the data after the headers belongs to the tunnel.
         let (mut head, mut byte) = (Vec::new(), [0]);
         while !head.ends_with(b"\r\n\r\n") && head.len() < MAX_PUSH_RESPONSE_HEAD_BYTES {
             socket.read_exact(&mut byte).map_err(failed)?;
@@ -86,7 +86,7 @@ impl Proxy {
     }
 }
 
-/// Whether `target` is on this machine or matches an entry of the `NO_PROXY` list.
+/// Returns `true` if `target` is on this machine or matches an entry of the `NO_PROXY` list.
 fn bypasses(target: &Authority, list: &str) -> bool {
     let host = target.host.trim_end_matches('.').to_ascii_lowercase();
     let address = host.parse::<IpAddr>().ok();

@@ -11,7 +11,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long addresses are used without a failure. UDP reports none when a host moves.
+/// How long addresses are cached if nothing fails. UDP reports no failure when a host moves.
 const MAX_AGE: Duration = Duration::from_secs(30);
 
 /// Returns the addresses of a hostname and port.
@@ -26,7 +26,7 @@ pub(super) struct Resolver {
 
 struct State {
     result: Result<Vec<SocketAddr>, String>,
-    /// Until when `result` may be reused.
+    /// The time until which `result` may be reused.
     expires: Option<Instant>,
     is_running: bool,
     /// The index of the address to try first.

@@ -70,7 +70,7 @@ impl Socket {
         }
     }
 
-    /// Whether the peer has neither closed this idle connection nor sent anything on it.
+    /// Returns `true` if the peer has neither closed this idle connection nor sent anything on it.
     pub(super) fn is_idle(&self) -> bool {
         self.tcp().is_some_and(|tcp| {
             let peeked = tcp.set_nonblocking(true).and_then(|()| tcp.peek(&mut [0]));
@@ -94,7 +94,8 @@ impl Socket {
     }
 }
 
-// macOS refuses to set a timeout once the peer has closed the connection, which cannot block then.
+// Errors from setting a timeout are ignored. macOS rejects it once the peer has closed the
+// connection, and the socket then cannot block.
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.until_deadline(|left| {

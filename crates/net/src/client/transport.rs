@@ -14,7 +14,7 @@ use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, Transport,
 };
 
-/// Where a client's connections lead.
+/// The destination of a client's connections.
 #[derive(Clone, Debug)]
 pub(super) enum Route {
     Tcp(Arc<Dialer>),
@@ -31,7 +31,7 @@ impl Route {
         }
     }
 
-    fn open(&self, deadline: Deadline) -> Result<Box<dyn Wire>, Failure> {
+    fn open(&self, deadline: Deadline) -> Result<Box<dyn ByteStream>, Failure> {
         match self {
             Route::Tcp(dialer) => {
                 let socket = dialer.connect(deadline)?;
@@ -69,7 +69,7 @@ impl Connector for Route {
         let is_forwarded = self.dialer().is_some_and(|dialer| dialer.forwarding_proxy().is_some());
         Ok(Some(Connection {
             failures: self.dialer().map_or(0, Dialer::failures),
-            wire: self.open(deadline(details.timeout)).map_err(io::Error::other)?,
+            stream: self.open(deadline(details.timeout)).map_err(io::Error::other)?,
             route: self.clone(),
             buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
             is_tls: details.needs_tls(),
@@ -96,14 +96,14 @@ impl Resolver for NoResolver {
 }
 
 /// A socket, with or without TLS.
-trait Wire: Write + Send + Sync {
+trait ByteStream: Write + Send + Sync {
     fn socket(&mut self) -> &mut Socket;
 
     /// Reads, even if writing has failed.
     fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize>;
 }
 
-impl Wire for Socket {
+impl ByteStream for Socket {
     fn socket(&mut self) -> &mut Socket {
         self
     }
@@ -114,7 +114,7 @@ impl Wire for Socket {
 }
 
 #[cfg(feature = "tls")]
-impl Wire for rustls::StreamOwned<rustls::ClientConnection, Socket> {
+impl ByteStream for rustls::StreamOwned<rustls::ClientConnection, Socket> {
     fn socket(&mut self) -> &mut Socket {
         &mut self.sock
     }
@@ -134,7 +134,7 @@ impl Wire for rustls::StreamOwned<rustls::ClientConnection, Socket> {
 }
 
 pub(super) struct Connection {
-    wire: Box<dyn Wire>,
+    stream: Box<dyn ByteStream>,
     route: Route,
     /// The dialer's number of failures when this connection was opened.
     failures: u64,
@@ -159,16 +159,16 @@ impl Transport for Connection {
         if self.has_write_failed {
             return Ok(());
         }
-        self.wire.socket().deadline = deadline(timeout);
+        self.stream.socket().deadline = deadline(timeout);
         let output = &self.buffers.output()[..amount];
         let path = self.origin.take().zip(output.iter().position(|byte| *byte == b'/'));
         let written = match path {
             Some((origin, at)) => {
-                self.wire.write_all(&[&output[..at], origin.as_bytes(), &output[at..]].concat())
+                self.stream.write_all(&[&output[..at], origin.as_bytes(), &output[at..]].concat())
             }
-            None => self.wire.write_all(output),
+            None => self.stream.write_all(output),
         };
-        match written.and_then(|()| self.wire.flush()) {
+        match written.and_then(|()| self.stream.flush()) {
             Err(error) if error.kind() == ErrorKind::TimedOut => {
                 Err(io::Error::other(Failure::of_io(&error, "while sending the request")).into())
             }
@@ -180,8 +180,8 @@ impl Transport for Connection {
     }
 
     fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, ureq::Error> {
-        self.wire.socket().deadline = deadline(timeout);
-        let amount = self.wire.receive(self.buffers.input_append_buf())?;
+        self.stream.socket().deadline = deadline(timeout);
+        let amount = self.stream.receive(self.buffers.input_append_buf())?;
         self.buffers.input_appended(amount);
         Ok(amount > 0)
     }
@@ -190,7 +190,7 @@ impl Transport for Connection {
         self.is_reusable
             && !self.has_write_failed
             && self.route.dialer().is_some_and(|dialer| dialer.failures() == self.failures)
-            && self.wire.socket().is_idle()
+            && self.stream.socket().is_idle()
     }
 
     fn is_tls(&self) -> bool {

@@ -1,4 +1,4 @@
-//! When to try again: growing pauses, and `Retry-After`. Used by push targets, notifications and sources.
+//! Retry delays for push targets, notifications and sources: exponential backoff and `Retry-After`.
 
 mod backoff;
 
@@ -6,11 +6,11 @@ pub use backoff::Backoff;
 
 use std::time::{Duration, UNIX_EPOCH};
 
-/// How long a server asks to be left alone, by its `Retry-After`: seconds, or a date. `None` if it is neither. `now` is
-/// the time since 1970.
+/// Parses a `Retry-After` value, which is a number of seconds or a date, into a delay. Returns
+/// `None` if it is neither. `now` is the time since the Unix epoch.
 pub fn retry_after(value: &str, now: Duration) -> Option<Duration> {
     if !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()) {
-        // More seconds than fit are as good as for ever.
+        // Saturate if the number overflows.
         return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX)));
     }
     let until = httpdate::parse_http_date(value).ok()?.duration_since(UNIX_EPOCH).ok()?;

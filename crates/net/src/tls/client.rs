@@ -126,8 +126,8 @@ fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootC
     Ok(roots)
 }
 
-/// Verifies like rustls, but also accepts a certificate that is listed in `ca_file` and marked as an
-/// authority, which is what `openssl req -x509` creates.
+/// Verifies like rustls, but also accepts a certificate that is listed in `ca_file` and marked as
+/// an authority, which is what `openssl req -x509` creates.
 #[derive(Debug)]
 struct Verifier {
     chains: Arc<WebPkiServerVerifier>,

@@ -1,9 +1,9 @@
-//! URLs as people write them.
+//! Parsing and encoding of URLs.
 
 use tachometer_net::url::{Authority, Url, base64, percent_encode};
 
 #[test]
-fn good_ones_come_back_as_they_were() {
+fn valid_urls_round_trip() {
     for text in [
         "http://localhost:9091/metrics/job/a?x=1&y=%20",
         "http://[::1]:8428/api",
@@ -24,7 +24,7 @@ fn good_ones_come_back_as_they_were() {
 }
 
 #[test]
-fn bad_ones_are_told_apart_without_secrets() {
+fn invalid_urls_get_specific_errors_without_secrets() {
     for (text, word) in [
         ("", "scheme"),
         ("localhost:9091", "scheme"),
@@ -55,7 +55,7 @@ fn bad_ones_are_told_apart_without_secrets() {
 }
 
 #[test]
-fn encodings() {
+fn percent_and_base64_encoding_are_url_safe() {
     let mut out = String::new();
     percent_encode("a b/\u{e9}~", &mut out);
     assert_eq!(out, "a%20b%2F%C3%A9~");
