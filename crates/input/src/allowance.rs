@@ -1,32 +1,33 @@
-//! Accounts for the memory of what a reader builds from one input.
+//! Limits the memory of the values that a reader builds from one input.
 
 use std::cell::Cell;
 use std::fmt;
 
 use crate::limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
 
-/// The bytes that a reader may build from one input.
+/// A limit on the memory that a reader may allocate for one input.
 ///
-/// Readers count the size of their values and the length of their strings, without the allocator's overhead.
+/// Readers count the size of their values and the length of their strings, without the allocator's
+/// overhead.
 #[derive(Debug)]
 pub struct Allowance {
     limit: usize,
     used: Cell<usize>,
 }
 
-/// The error of an exhausted [`Allowance`].
+/// The error returned when an [`Allowance`] is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exceeded {
     limit: usize,
 }
 
 impl Allowance {
-    /// An allowance of `limit` bytes.
+    /// Creates an allowance of `limit` bytes.
     pub fn new(limit: usize) -> Allowance {
         Allowance { limit, used: Cell::new(0) }
     }
 
-    /// An allowance in proportion to an input of `length` bytes, with `extra` bytes on top.
+    /// Creates an allowance proportional to an input of `length` bytes, plus `extra` bytes.
     pub fn for_input(length: usize, extra: usize) -> Allowance {
         let limit = length.saturating_mul(MAX_INPUT_EXPANSION).saturating_add(MIN_DECODED_BYTES);
         Allowance::new(limit.min(MAX_DECODED_BYTES).saturating_add(extra))
@@ -48,17 +49,17 @@ impl Allowance {
         Ok(())
     }
 
-    /// Counts a label: two strings.
+    /// Counts the two strings of a label.
     pub fn take_label(&self, name: &str, value: &str) -> Result<(), Exceeded> {
         self.take(2 * size_of::<String>() + name.len() + value.len())
     }
 
-    /// The bytes counted so far.
+    /// Returns the number of bytes counted so far.
     pub fn used(&self) -> usize {
         self.used.get()
     }
 
-    /// Whether more than the limit was counted.
+    /// Returns `true` if the limit has been exceeded.
     pub fn is_exceeded(&self) -> bool {
         self.used.get() > self.limit
     }

@@ -9,7 +9,8 @@ pub fn truncate(text: &str, bytes: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-/// Hashes a list of names and values like Prometheus: FNV-1a with a byte 255 after each, in hexadecimal.
+/// Hashes names and values as Prometheus does: FNV-1a with a 255 byte after each string. Returns
+/// the hash in hexadecimal.
 pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     let bytes = texts.flat_map(|text| text.bytes().chain([255]));
@@ -33,7 +34,7 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let utf16 = |unit: fn([u8; 2]) -> u16, bytes: &[u8]| {
         let units: Vec<u16> =
-            bytes.chunks(2).map(|two| unit([two[0], *two.get(1).unwrap_or(&0)])).collect();
+            bytes.chunks(2).map(|pair| unit([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
         Cow::Owned(String::from_utf16_lossy(&units).into_bytes())
     };
     let text = match bytes {
@@ -42,19 +43,20 @@ pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
         [0xFE, 0xFF, text @ ..] if !text.is_empty() => utf16(u16::from_be_bytes, text),
         text => Cow::Borrowed(text),
     };
-    match text.contains(&b'\n') || !text.contains(&b'\r') {
-        true => text,
-        false => text.iter().map(|&byte| if byte == b'\r' { b'\n' } else { byte }).collect(),
+    if text.contains(&b'\n') || !text.contains(&b'\r') {
+        text
+    } else {
+        text.iter().map(|&byte| if byte == b'\r' { b'\n' } else { byte }).collect()
     }
 }
 
 /// Returns the line number and value of the first typographic quote or space, which word processors
 /// substitute for the ASCII character.
 pub fn typographic(text: &str) -> Option<(usize, char)> {
-    const ODD: [char; 8] = [
+    const TYPOGRAPHIC: [char; 8] = [
         '\u{a0}', '\u{200b}', '\u{202f}', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}',
         '\u{201e}',
     ];
     let mut lines = text.lines().zip(1..);
-    lines.find_map(|(line, at)| Some((at, line.chars().find(|odd| ODD.contains(odd))?)))
+    lines.find_map(|(line, at)| Some((at, line.chars().find(|c| TYPOGRAPHIC.contains(c))?)))
 }

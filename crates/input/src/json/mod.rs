@@ -1,7 +1,7 @@
 //! JSON documents that take at most 2.5 times the size of their text.
 //!
-//! `serde_json::Value` takes about 700 bytes for the 8 bytes of `{"a":0},`. A [`Document`] is one buffer instead, in which each value
-//! is a tag byte and then:
+//! `serde_json::Value` takes about 700 bytes for the 8 bytes of `{"a":0},`. A [`Document`] is one
+//! buffer instead, in which each value is a tag byte and then:
 //!
 //! | value | bytes after the tag |
 //! |---|---|
@@ -11,8 +11,8 @@
 //! | string | its length as a LEB128 number, then UTF-8 |
 //! | array, object | the length of the content as 4 bytes, then the items, or keys and values in turn |
 //!
-//! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with `serde_json::Value`, the last of
-//! several members with one key wins.
+//! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with
+//! `serde_json::Value`, the last of several members with one key wins.
 
 mod build;
 
@@ -39,11 +39,11 @@ pub struct Document {
 /// A JSON syntax error and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// The line, from 1.
+    /// The line, starting at 1.
     pub line: usize,
-    /// The column, from 1.
+    /// The column, starting at 1.
     pub column: usize,
-    /// What is wrong.
+    /// A description of the problem.
     pub reason: String,
 }
 
@@ -89,12 +89,12 @@ impl Document {
         })
     }
 
-    /// The outermost value.
+    /// Returns the top-level value.
     pub fn root(&self) -> Json<'_> {
         Json(&self.bytes)
     }
 
-    /// The number of values, keys included.
+    /// Returns the number of values, including keys.
     pub fn values(&self) -> usize {
         self.values
     }
@@ -127,12 +127,12 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// Whether it is `null`.
+    /// Returns `true` if the value is `null`.
     pub fn is_null(self) -> bool {
         self.0[0] == NULL
     }
 
-    /// Whether both are the same value of the same document.
+    /// Returns `true` if both refer to the same position in the same document.
     pub fn is_same(self, other: Json<'_>) -> bool {
         std::ptr::eq(self.0, other.0)
     }
@@ -162,12 +162,12 @@ impl<'a> Json<'a> {
         (self.0[0] == OBJECT).then(|| Object(&self.0[5..]))
     }
 
-    /// The member `key`, if this is an object that has it.
+    /// Returns the member `key`, or `None` if it is missing or this is not an object.
     pub fn get(self, key: &str) -> Option<Json<'a>> {
         self.as_object()?.get(key)
     }
 
-    /// The bytes of a string.
+    /// Returns the UTF-8 bytes of a string value.
     fn string(self) -> &'a [u8] {
         let rest = &self.0[1..];
         &rest[leb128(rest).1..]
@@ -198,18 +198,19 @@ impl<'a> Iterator for Items<'a> {
 }
 
 impl<'a> Object<'a> {
-    /// The value of `key`.
+    /// Returns the value of `key`.
     pub fn get(self, key: &str) -> Option<Json<'a>> {
         let matches = self.pairs().filter(|(name, _)| name.string() == key.as_bytes());
         matches.last().map(|(_, value)| value)
     }
 
-    /// The members, sorted by key, each key once.
+    /// Returns the members sorted by key, without duplicate keys.
     pub fn members(self) -> impl ExactSizeIterator<Item = (&'a str, Json<'a>)> {
         let at = move |offset: u32| {
             Object(&self.0[offset as usize..]).pairs().next().expect("a member starts there")
         };
-        // Offsets, because a member can be as short as 5 bytes of text.
+        // Sort 4-byte offsets instead of pairs of slices, because a member can be as short as 5
+        // bytes of text.
         let mut next = 0;
         let offset = |(key, value): (Json<'_>, Json<'_>)| {
             let start = next;
@@ -222,7 +223,7 @@ impl<'a> Object<'a> {
         offsets.into_iter().map(at).map(|(key, value)| (key.as_str().unwrap_or_default(), value))
     }
 
-    /// The number of members as written, repeated keys included.
+    /// Returns the number of members, including repeated keys.
     pub fn count(self) -> usize {
         self.pairs().count()
     }
@@ -243,7 +244,9 @@ impl fmt::Display for Json<'_> {
             Value::String(text) => write!(f, "{}", serde_json::Value::from(text)),
             Value::Array(items) => {
                 f.write_str("[")?;
-                items.enumerate().try_for_each(|(at, item)| write!(f, "{}{item}", comma(at)))?;
+                for (at, item) in items.enumerate() {
+                    write!(f, "{}{item}", comma(at))?;
+                }
                 f.write_str("]")
             }
             Value::Object(object) => {
