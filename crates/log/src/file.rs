@@ -1,4 +1,4 @@
-//! The file that records are appended to.
+//! The append-only log file, and file locks.
 
 use crate::system::{self, sync_folder};
 use std::fs::File;
@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Deref;
 use std::path::Path;
 
-/// A file that ends with a whole record, whatever fails.
+/// An append-only file. A failed write is rolled back, so the file ends with a complete record.
 #[derive(Debug)]
 pub struct LogFile {
     file: File,
@@ -15,78 +15,82 @@ pub struct LogFile {
 }
 
 impl LogFile {
-    /// Makes a file that begins with `first`, readable by this user alone. The file is found again after a loss of power.
+    /// Creates a file that starts with `first` and that only this user can read. Syncs the
+    /// directory, so that the file still exists after a power failure.
     ///
     /// # Errors
-    /// The system's, or there is such a file already; none is made then.
+    /// Returns an error if the file already exists or cannot be written. No new file is left
+    /// behind.
     pub fn create(path: &Path, first: &[u8]) -> io::Result<LogFile> {
         let file = system::private().write(true).create_new(true).open(path)?;
         let mut log = LogFile { file, length: 0, is_synced: true };
-        let made = log.append(first).and_then(|()| path.parent().map_or(Ok(()), sync_folder));
-        if made.is_err() {
+        let result = log.append(first).and_then(|()| path.parent().map_or(Ok(()), sync_folder));
+        if result.is_err() {
             let _ = std::fs::remove_file(path);
         }
-        made.map(|()| log)
+        result.map(|()| log)
     }
 
-    /// Goes on in a file whose first `length` bytes are sound, and cuts off what is behind them.
+    /// Resumes a file whose first `length` bytes are valid, and truncates the rest.
     ///
     /// # Errors
-    /// The system's.
+    /// Returns the operating system's error.
     pub fn open(file: File, length: u64) -> io::Result<LogFile> {
         let mut log = LogFile { file, length, is_synced: true };
         log.cut(length)?;
         Ok(log)
     }
 
-    /// Bytes of the file.
+    /// Returns the length of the file in bytes.
     pub fn length(&self) -> u64 {
         self.length
     }
 
-    /// Whether all of it survives a loss of power.
+    /// Returns `true` if the file has not changed since it was last synced.
     pub fn is_synced(&self) -> bool {
         self.is_synced
     }
 
-    /// Appends whole records with one write. They survive the end of the process from then on.
+    /// Appends complete records in one write. They then survive a crash of the process.
     ///
     /// # Errors
-    /// The system's; the file is then as before.
+    /// Returns the operating system's error. The file is then unchanged.
     pub fn append(&mut self, records: &[u8]) -> io::Result<()> {
         self.is_synced = false;
         let written = system::write_at(&self.file, records, self.length);
         match written {
             Ok(()) => self.length += records.len() as u64,
-            // A part of a record would hide those behind it. If this fails too, the next write is over it.
+            // A partial record would hide all later ones. If truncating also fails, the next write
+            // overwrites it.
             Err(_) => drop(self.file.set_len(self.length)),
         }
         written
     }
 
-    /// Leaves the first `length` bytes. Needs no room on the disk.
+    /// Truncates the file to `length` bytes. This works on a full disk.
     ///
     /// # Errors
-    /// The system's; the file is then as before.
+    /// Returns the operating system's error. The file is then unchanged.
     pub fn cut(&mut self, length: u64) -> io::Result<()> {
         self.file.set_len(length)?;
         (self.length, self.is_synced) = (length, false);
         Ok(())
     }
 
-    /// Waits until all of it survives a loss of power.
+    /// Syncs the file to disk, so that it survives a power failure.
     ///
     /// # Errors
-    /// The system's. It does not try the same bytes again, so neither does this.
+    /// Returns the operating system's error. The system does not retry the failed writes, so the
+    /// file counts as synced afterwards.
     pub fn sync(&mut self) -> io::Result<()> {
         if std::mem::replace(&mut self.is_synced, true) { Ok(()) } else { self.file.sync_data() }
     }
 }
 
-/// Opens a file for reading and writing, or makes one that this user alone can read.
+/// Opens a file for reading and writing. A new file is readable only by this user.
 ///
 /// # Errors
-/// The system's.
+/// Returns the operating system's error.
 pub fn open_or_create(path: &Path) -> io::Result<File> {
     system::private().read(true).write(true).create(true).truncate(false).open(path)
 }
@@ -102,13 +106,14 @@ impl Locked {
     /// Locks a file.
     ///
     /// # Errors
-    /// [`WouldBlock`](io::ErrorKind::WouldBlock) if somebody else has it; or the system's.
+    /// Returns [`WouldBlock`](io::ErrorKind::WouldBlock) if the file is already locked, or the
+    /// operating system's error.
     pub fn new(file: File) -> io::Result<Locked> {
         system::try_lock(&file)?;
         Ok(Locked { file, process: std::process::id() })
     }
 
-    /// Whether this process locked it, and not the one that this is a fork of.
+    /// Returns `true` if this process took the lock, rather than inheriting it through a fork.
     pub fn is_own(&self) -> bool {
         self.process == std::process::id()
     }
@@ -124,7 +129,8 @@ impl Deref for Locked {
 
 impl Drop for Locked {
     fn drop(&mut self) {
-        // Closing would leave the lock to a child that is just being started, which has a copy of the file.
+        // Closing is not enough: a child between fork and exec shares the descriptor and would keep
+        // the lock.
         if self.is_own() {
             system::unlock(&self.file);
         }

@@ -1,15 +1,16 @@
 //! Append-only files of framed, checksummed records, and their recovery.
 //!
-//! The history's segments, the pusher's spools and `tacho`'s Raft log are such files. What their records mean, what stands
-//! before the first one, and when they are synced is theirs.
+//! History segments, push spools and `tacho`'s Raft log use this format. Each defines its own
+//! header, record contents and sync policy.
 //!
 //! ```text
 //! length of the payload: u32 LE │ CRC-32: u32 LE │ payload, never empty
 //! ```
 //!
-//! A process can be killed, and a machine lose power, in the middle of a write. So a file counts up to its first record that
-//! is not whole and sound: [`scan`] finds that place, and [`LogFile::open`] cuts the file there and goes on. Nothing behind
-//! damage is read, as it cannot be trusted to begin where a record does.
+//! A crash or power failure can interrupt a write, so a file is valid only up to its first
+//! incomplete or corrupt record. [`scan`] finds that position, and [`LogFile::open`] truncates the
+//! file there and resumes. Nothing after the damage is read, because its record boundaries are
+//! unknown.
 //!
 //! Files that are replaced as a whole are written through a [`StagedFile`].
 

@@ -1,5 +1,7 @@
-//! What all files that a process writes over its life have in common: one owner at a time, and a disk that may be full, read-only or
-//! away. The process goes on in memory then, says so ([`Keeping`]), and tries again.
+//! Ownership and write status of the files that a process maintains while it runs.
+//!
+//! A file has one [`Owner`] at a time. If its disk is full, read-only or missing, the process
+//! continues in memory, reports the failure through [`Keeping`], and retries.
 
 use crate::{Locked, open_or_create};
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -8,8 +10,11 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
 
-/// The right to write a file: a lock on `PATH.lock`, which has the owner's process number. It ends with this, which takes the lock's
-/// file away, or with the process. A copy of the file has none, and is open to everybody.
+/// The exclusive right to write a file: a lock on `PATH.lock`, which contains the owner's process
+/// ID.
+///
+/// The lock is released when the process exits, or when this is dropped, which also removes the
+/// lock file. A copy of the files is not locked.
 #[derive(Debug)]
 pub struct Owner {
     lock: Locked,
@@ -17,10 +22,11 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// Takes the right to write the file at `path`.
+    /// Acquires the right to write the file at `path`.
     ///
     /// # Errors
-    /// [`ErrorKind::ResourceBusy`], and who has it; or the system's.
+    /// Returns [`ErrorKind::ResourceBusy`] with the current owner's process ID, or the operating
+    /// system's error.
     pub fn of(path: &Path) -> io::Result<Owner> {
         let lock_path = beside(path, ".lock");
         let file = open_or_create(&lock_path)?;
@@ -34,18 +40,20 @@ impl Owner {
                     "" => "another process".to_owned(),
                     id => format!("process {id}"),
                 };
-                let why = format!("{holder} is writing to the file");
-                return Err(io::Error::new(ErrorKind::ResourceBusy, why));
+                let reason = format!("{holder} is writing to the file");
+                return Err(io::Error::new(ErrorKind::ResourceBusy, reason));
             }
         };
-        // The owner before took it away between our opening and locking it: the next attempt makes another.
+        // The previous owner removed the lock file between our open and lock. The next attempt
+        // creates a new one.
         if !crate::system::is_at(&file, &lock_path)? {
             return Err(io::Error::new(
                 ErrorKind::ResourceBusy,
                 "another process is writing to the file",
             ));
         }
-        // For the next one's error. On a full disk it stays without a number.
+        // The ID only improves another process's error message, so a full disk is not an error
+        // here.
         let _ = file.set_len(0).and_then(|()| writeln!(&file, "{}", std::process::id()));
         Ok(Owner { lock, lock_path })
     }
@@ -53,27 +61,27 @@ impl Owner {
 
 impl Drop for Owner {
     fn drop(&mut self) {
-        // A forked child has a copy of this, and no right to write.
+        // A forked child inherits this value but does not own the file.
         if self.lock.is_own() {
             let _ = std::fs::remove_file(&self.lock_path);
         }
     }
 }
 
-/// Whether a disk refuses now what it may take later: it is full, or can only be read.
+/// Returns `true` if a write error may be temporary because the disk is full or read-only.
 pub fn may_pass(error: ErrorKind) -> bool {
     use ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error, QuotaExceeded | ReadOnlyFilesystem | StorageFull)
 }
 
-/// A path with something behind it.
+/// Appends the suffix `end` to a path.
 pub fn beside(path: &Path, end: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(end);
     name.into()
 }
 
-/// Whether a file can be written. While it cannot, monitoring is reported as degraded.
+/// Tracks whether a file can be written. While it cannot, monitoring is reported as degraded.
 #[derive(Debug)]
 pub struct Keeping {
     what: &'static str,
@@ -82,8 +90,8 @@ pub struct Keeping {
     condition: Condition,
 }
 
-/// All that there are, for [`troubles`].
-static ALL: Mutex<Vec<Weak<Keeping>>> = Mutex::new(Vec::new());
+/// Every tracker in the process, for [`troubles`].
+static TRACKERS: Mutex<Vec<Weak<Keeping>>> = Mutex::new(Vec::new());
 
 impl Keeping {
     /// Tracks the file at `path`, in which `part` of `engine` stores `what`.
@@ -91,19 +99,20 @@ impl Keeping {
         let recovery = format!("{what} ({}) can be written again", path.display());
         let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
         let new = Arc::new(Keeping { what, path, trouble: Mutex::default(), condition });
-        let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
-        all.retain(|one| one.strong_count() > 0);
+        let mut all = TRACKERS.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|tracker| tracker.strong_count() > 0);
         all.push(Arc::downgrade(&new));
         new
     }
 
-    /// How the last attempt went: why it failed, or `None`.
+    /// Records the outcome of the last write: the reason for its failure, or `None`.
     pub fn set(&self, trouble: Option<String>) {
         match &trouble {
-            Some(why) => {
+            Some(reason) => {
                 let (what, path) = (self.what, self.path.display());
-                let line =
-                    format!("{what} ({path}) stays in memory, and writing will be retried: {why}");
+                let line = format!(
+                    "{what} ({path}) stays in memory, and writing will be retried: {reason}"
+                );
                 self.condition.raise(Level::Warn, line);
             }
             None => self.condition.clear(),
@@ -111,15 +120,15 @@ impl Keeping {
         *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
     }
 
-    /// Why it cannot be kept now.
+    /// Returns the reason why the last write failed, if it did.
     pub fn trouble(&self) -> Option<String> {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-/// What this process cannot write now, and why.
+/// Returns a description of each file that this process currently cannot write, with the reason.
 pub fn troubles() -> Vec<(&'static str, String)> {
-    let all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
+    let all = TRACKERS.lock().unwrap_or_else(PoisonError::into_inner);
     let alive = all.iter().filter_map(Weak::upgrade);
-    alive.filter_map(|one| Some((one.what, one.trouble()?))).collect()
+    alive.filter_map(|tracker| Some((tracker.what, tracker.trouble()?))).collect()
 }

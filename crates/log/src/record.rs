@@ -1,29 +1,29 @@
-//! Records as bytes: framing, checksums, and reading up to the first that is not whole.
+//! Frames records with a length and a checksum, and reads them back up to the first invalid one.
 
 use std::fmt;
 use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
 
-/// Bytes before a payload.
+/// The size of the header that precedes each payload, in bytes.
 pub const FRAME: usize = 8;
 
-/// What the checksums of a file's records cover.
+/// The data that each record's checksum covers.
 #[derive(Clone, Copy, Debug)]
 pub enum Checksum {
-    /// Each its own payload.
+    /// Only the record's payload.
     Payload,
-    /// Each its length and payload, going on from this checksum of what stands before: a record counts only where it was
-    /// written.
+    /// The record's length and payload, continuing from this checksum of the preceding data. A
+    /// record is then valid only at the position where it was written.
     Chained(u32),
 }
 
 impl Checksum {
-    /// Chained from the header of a file.
+    /// Starts a checksum chain from a file's header.
     pub fn chained(header: &[u8]) -> Checksum {
         Checksum::Chained(crc32fast::hash(header))
     }
 
-    /// The checksum of the next record.
+    /// Returns the checksum of the next record, and advances the chain.
     fn next(&mut self, length: &[u8], payload: &[u8]) -> [u8; 4] {
         let checksum = match self {
             Checksum::Payload => crc32fast::hash(payload),
@@ -39,7 +39,8 @@ impl Checksum {
     }
 }
 
-/// Fills in the frame of a record: the first [`FRAME`] bytes, behind which its payload stands.
+/// Writes the header of a record into its first [`FRAME`] bytes. The rest of `record` is the
+/// payload.
 pub fn seal(record: &mut [u8], checksum: &mut Checksum) {
     let (frame, payload) = record.split_at_mut(FRAME);
     frame[..4].copy_from_slice(&(payload.len() as u32).to_le_bytes());
@@ -47,7 +48,7 @@ pub fn seal(record: &mut [u8], checksum: &mut Checksum) {
     frame[4..].copy_from_slice(&checksum);
 }
 
-/// Appends a record to `out`, whose payload `write` appends. Its checksum is [`Checksum::Payload`].
+/// Appends a record to `out`, calling `write` to append the payload. Uses [`Checksum::Payload`].
 pub fn push<R>(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> R) -> R {
     let start = out.len();
     out.extend_from_slice(&[0; FRAME]);
@@ -56,23 +57,23 @@ pub fn push<R>(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> R) -> R {
     written
 }
 
-/// How far a file can be read.
+/// The result of [`scan`].
 #[derive(Debug)]
 pub struct Scanned {
-    /// Where the last sound record ends.
+    /// The offset at which the last valid record ends.
     pub end: u64,
-    /// Why there is no further one; `None` if the file ends there.
+    /// The reason why the scan stopped, or `None` if it reached the end of the file.
     pub stopped: Option<Stopped>,
 }
 
-/// Why a file cannot be read further.
+/// The reason why a scan stopped before the end of the file.
 #[derive(Debug)]
 pub enum Stopped {
-    /// It ends within a record: the process was killed while it wrote.
+    /// The file ends inside a record, as it does after a crash during a write.
     Torn,
-    /// A record is not what was written, or was refused.
+    /// A record is corrupt, or the caller rejected it.
     Damaged(&'static str),
-    /// The system does not give the rest.
+    /// The operating system failed to read the rest of the file.
     Unreadable(io::Error),
 }
 
@@ -86,8 +87,10 @@ impl fmt::Display for Stopped {
     }
 }
 
-/// Reads the records in `bytes` of a file, which `from` gives, and calls `each` with their payloads until one is not sound,
-/// is longer than `longest`, or is refused with a reason.
+/// Reads the records in the range `bytes` of a file, and calls `each` with their payloads. `from`
+/// must be positioned at the start of the range.
+///
+/// Stops at the first record that is invalid, is longer than `longest`, or is rejected by `each`.
 pub fn scan(
     mut from: impl Read,
     bytes: Range<u64>,
@@ -101,7 +104,8 @@ pub fn scan(
         from.read_exact(&mut frame)?;
         let [a, b, c, d, sum @ ..] = frame;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
-        // Zeros stand where the file grew and its content was not synced.
+        // After a power failure, a part of the file that was appended but not synced can read as
+        // zeros.
         if length == 0 || length > longest {
             return Err(Stopped::Damaged("a record has an invalid length"));
         }

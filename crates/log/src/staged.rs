@@ -1,22 +1,23 @@
 //! Writes a file atomically: under a temporary name in the same directory, which is then renamed.
 //!
-//! Readers see the old file or the complete new one. A failure removes the temporary file. One that a killed process left is reused
-//! by the next attempt, because its name is fixed; a lock keeps two writers apart.
+//! Readers see either the old file or the complete new one. A failure removes the temporary file.
+//! Its name is fixed, so the next attempt reuses one that a killed process left behind. A lock
+//! excludes concurrent writers.
 
 use crate::{Locked, beside, system};
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-/// How often opening the temporary file is tried while other writers rename it.
-const TRIES: u32 = 8;
-/// Symbolic links that are followed, as in Linux.
+/// The number of attempts to open the temporary file while other writers keep renaming it.
+const MAX_OPEN_ATTEMPTS: u32 = 8;
+/// The maximum number of symbolic links to follow, as in Linux.
 const MAX_LINKS: u32 = 40;
 
 /// A file that is being written, and that appears at its path only when it is committed.
 ///
-/// Symbolic links are followed, and a file that is replaced keeps its permissions. What cannot be replaced, such as a pipe or
-/// `/dev/stdout`, is written directly.
+/// Symbolic links are followed, and a replaced file keeps its permissions. A destination that
+/// cannot be replaced, such as a pipe or `/dev/stdout`, is written directly.
 #[derive(Debug)]
 pub struct StagedFile(Target);
 
@@ -31,7 +32,7 @@ struct Temporary {
     file: Locked,
     path: PathBuf,
     destination: PathBuf,
-    /// Those of the file that is replaced.
+    /// The permissions of the file being replaced.
     permissions: Option<Permissions>,
     is_renamed: bool,
 }
@@ -40,7 +41,8 @@ impl StagedFile {
     /// Starts to write `path`. The temporary file's name ends with `suffix`.
     ///
     /// # Errors
-    /// [`ErrorKind::ResourceBusy`] if somebody else is writing the same file, or the operating system's error.
+    /// Returns [`ErrorKind::ResourceBusy`] if another writer has the same file open, or the
+    /// operating system's error.
     pub fn create(path: &Path, suffix: &str) -> io::Result<StagedFile> {
         let Some(destination) = replaceable(path)? else {
             return File::create(path).map(|file| StagedFile(Target::Direct(file)));
@@ -60,10 +62,10 @@ impl StagedFile {
         Ok(StagedFile(Target::Staged(temporary)))
     }
 
-    /// Waits until the content survives a loss of power.
+    /// Syncs the contents to disk, so that they survive a power failure.
     ///
     /// # Errors
-    /// The operating system's.
+    /// Returns the operating system's error.
     pub fn sync(&self) -> io::Result<()> {
         match &self.0 {
             Target::Direct(_) => Ok(()),
@@ -71,23 +73,23 @@ impl StagedFile {
         }
     }
 
-    /// Puts the file in place, replacing what is there.
+    /// Moves the file into place, replacing any existing file.
     ///
     /// # Errors
-    /// The operating system's. The old file is then unchanged.
+    /// Returns the operating system's error. The old file is then unchanged.
     pub fn commit(self) -> io::Result<()> {
         let Target::Staged(mut temporary) = self.0 else { return Ok(()) };
         temporary.rename()
     }
 
-    /// Puts the file in place, unless there is one.
+    /// Moves the file into place, unless the destination exists.
     ///
     /// # Errors
-    /// [`ErrorKind::AlreadyExists`], or another error of the operating system.
+    /// Returns [`ErrorKind::AlreadyExists`], or another error of the operating system.
     pub fn commit_new(self) -> io::Result<()> {
         let Target::Staged(mut temporary) = self.0 else { return Ok(()) };
         match fs::hard_link(&temporary.path, &temporary.destination) {
-            // The file system has no hard links.
+            // Fall back to a rename on file systems without hard links.
             Err(_) if temporary.destination.symlink_metadata().is_err() => temporary.rename(),
             linked => linked,
         }
@@ -109,7 +111,7 @@ impl Write for StagedFile {
 
 impl Temporary {
     fn is_regular(&self) -> bool {
-        self.path.symlink_metadata().is_ok_and(|data| data.is_file())
+        self.path.symlink_metadata().is_ok_and(|metadata| metadata.is_file())
     }
 
     fn rename(&mut self) -> io::Result<()> {
@@ -131,13 +133,14 @@ impl Drop for Temporary {
     }
 }
 
-/// Follows symbolic links to the path that a rename has to replace. Returns `None` if that is not a regular file or a free name.
+/// Follows symbolic links to the path that a rename has to replace. Returns `None` if that is not a
+/// regular file or a free name.
 fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
     let mut path = path.to_owned();
     for _ in 0..MAX_LINKS {
         match path.symlink_metadata() {
-            Ok(data) if data.is_symlink() => {}
-            Ok(data) => return Ok(data.is_file().then_some(path)),
+            Ok(metadata) if metadata.is_symlink() => {}
+            Ok(metadata) => return Ok(metadata.is_file().then_some(path)),
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Some(path)),
             Err(error) => return Err(error),
         }
@@ -148,13 +151,13 @@ fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
         }
         path = directory.join(fs::read_link(&path)?);
     }
-    // Opening it reports the loop.
+    // Opening the path directly will report the symbolic link loop.
     Ok(None)
 }
 
 /// Opens and locks the temporary file.
 fn open_locked(path: &Path) -> io::Result<Locked> {
-    for _ in 0..TRIES {
+    for _ in 0..MAX_OPEN_ATTEMPTS {
         let file = File::options().create(true).truncate(false).write(true).open(path)?;
         let file = match Locked::new(file) {
             Ok(file) => file,
@@ -165,7 +168,8 @@ fn open_locked(path: &Path) -> io::Result<Locked> {
         if !system::is_at(&file, path).unwrap_or(false) {
             continue;
         }
-        // A process that was killed in `commit_new` left a second name of a finished file.
+        // A process that was killed in `commit_new` left this path as a hard link to the finished
+        // file.
         if system::links(&file)? > 1 {
             fs::remove_file(path)?;
             continue;

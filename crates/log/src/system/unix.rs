@@ -45,20 +45,20 @@ pub(crate) fn unlock(file: &File) {
     let _ = flock(file, FlockOperation::Unlock);
 }
 
-/// Whether `path` still names `file`.
+/// Returns `true` if `path` still refers to `file`.
 pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     let (opened, named) = (file.metadata()?, fs::metadata(path)?);
     Ok((opened.dev(), opened.ino()) == (named.dev(), named.ino()))
 }
 
-/// The number of names that `file` has.
+/// Returns the number of hard links to `file`.
 pub(crate) fn links(file: &File) -> io::Result<u64> {
     Ok(file.metadata()?.nlink())
 }
 
 /// Gives `file` the owner and the mode of `old`, but keeps it writable.
 pub(crate) fn inherit_access(file: &File, old: &Metadata) {
-    // Both are best efforts: only root can give a file away, and some file systems have no modes.
+    // Errors are ignored: only root can change the owner, and some file systems have no modes.
     let _ = fchown(file, Some(old.uid()), Some(old.gid()));
     let _ = file.set_permissions(Permissions::from_mode(old.mode() | 0o200));
 }

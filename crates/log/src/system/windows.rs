@@ -11,7 +11,8 @@ use windows_sys::Win32::Storage::FileSystem::{
     BY_HANDLE_FILE_INFORMATION, GetFileInformationByHandle, LockFile, UnlockFile,
 };
 
-/// The upper half of the offset of the byte that is locked. Other processes cannot read a locked byte, so it lies beyond any content.
+/// The high 32 bits of the locked byte's offset. Other processes cannot read a locked byte, so it
+/// lies beyond any content.
 const LOCKED_BYTE: u32 = 0x7fff_ffff;
 
 pub(crate) fn private() -> OpenOptions {
@@ -26,7 +27,8 @@ pub fn create_private_folder(path: &Path) -> io::Result<()> {
     fs::create_dir(path)
 }
 
-/// Checks that `folder` exists. The file system journals changes to directories, and applications do not sync them.
+/// Checks that `folder` exists. The file system journals changes to directories, and applications
+/// do not sync them.
 ///
 /// # Errors
 /// Returns the operating system's error.
@@ -54,7 +56,7 @@ pub(crate) fn unlock(file: &File) {
     unsafe { UnlockFile(file.as_raw_handle(), 0, LOCKED_BYTE, 1, 0) };
 }
 
-/// Whether `path` still names `file`.
+/// Returns `true` if `path` still refers to `file`.
 pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     let identity = |file: &File| {
         information(file).map(|of| (of.dwVolumeSerialNumber, of.nFileIndexHigh, of.nFileIndexLow))
@@ -62,7 +64,7 @@ pub(crate) fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     Ok(identity(file)? == identity(&File::open(path)?)?)
 }
 
-/// The number of names that `file` has.
+/// Returns the number of hard links to `file`.
 pub(crate) fn links(file: &File) -> io::Result<u64> {
     Ok(information(file)?.nNumberOfLinks.into())
 }

@@ -1,9 +1,9 @@
-//! Who may write a file.
+//! Exclusive ownership of a file.
 
 use tachometer_log::{Locked, Owner};
 
 #[test]
-fn a_file_has_one_owner_at_a_time_and_a_copy_has_none() {
+fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
     let folder = std::env::temp_dir().join(format!("tachometer-owner-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     let file = folder.join("state");
@@ -14,7 +14,7 @@ fn a_file_has_one_owner_at_a_time_and_a_copy_has_none() {
         second.to_string(),
         format!("process {} is writing to the file", std::process::id())
     );
-    // Of a process that was killed, the lock's file stays and locks nothing.
+    // A killed process leaves its lock file behind, but not the lock.
     std::fs::copy(folder.join("state.lock"), folder.join("copy.lock")).unwrap();
     drop((Owner::of(&folder.join("copy")).unwrap(), owner));
     drop(Owner::of(&file).unwrap());
@@ -23,11 +23,11 @@ fn a_file_has_one_owner_at_a_time_and_a_copy_has_none() {
 }
 
 #[test]
-fn a_child_that_is_being_started_keeps_no_lock() {
+fn dropping_a_lock_releases_it_despite_a_duplicate_descriptor() {
     let path = std::env::temp_dir().join(format!("tachometer-locked-{}", std::process::id()));
     let open = || std::fs::File::create(&path).unwrap();
     let locked = Locked::new(open()).unwrap();
-    // As a child has one until it runs its program.
+    // A child has such a duplicate between fork and exec.
     let copy = locked.try_clone().unwrap();
     assert_eq!(Locked::new(open()).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     drop(locked);

@@ -1,4 +1,4 @@
-//! What is read of a file that was cut, damaged or put together of others.
+//! Reading files that are truncated, corrupt or reordered.
 
 use tachometer_log::{Checksum, FRAME, Stopped, push, scan, seal};
 
@@ -14,7 +14,7 @@ fn file(payloads: &[&[u8]], mut checksum: Checksum) -> Vec<u8> {
     file
 }
 
-/// The payloads of a file, where they end, and why.
+/// Returns the valid payloads of a file, the offset where they end, and why the scan stopped.
 fn read(file: &[u8], checksum: Checksum) -> (Vec<Vec<u8>>, usize, Option<Stopped>) {
     let (start, mut found) = (HEADER.len(), Vec::new());
     let range = start as u64..file.len() as u64;
@@ -30,7 +30,7 @@ fn checksums() -> [Checksum; 2] {
 }
 
 #[test]
-fn cut_at_any_byte_a_file_has_all_records_before_the_cut() {
+fn truncation_at_any_byte_keeps_the_preceding_records() {
     for checksum in checksums() {
         let whole = file(&[b"one", b"three"], checksum);
         let ends = [HEADER.len(), HEADER.len() + FRAME + 3, whole.len()];
@@ -45,7 +45,7 @@ fn cut_at_any_byte_a_file_has_all_records_before_the_cut() {
 }
 
 #[test]
-fn no_flipped_bit_goes_unseen() {
+fn every_flipped_bit_is_detected() {
     for checksum in checksums() {
         let whole = file(&[b"one", b"three"], checksum);
         for bit in 8 * HEADER.len()..8 * whole.len() {
@@ -58,18 +58,18 @@ fn no_flipped_bit_goes_unseen() {
 }
 
 #[test]
-fn chained_records_count_only_where_they_were_written() {
+fn chained_records_are_invalid_when_reordered() {
     let chained = Checksum::chained(HEADER);
     let both = file(&[b"one", b"two"], chained);
     let (one, two) = both[HEADER.len()..].split_at(FRAME + 3);
-    for (records, sound) in [([one, two], 2), ([two, one], 0), ([one, one], 1)] {
+    for (records, valid) in [([one, two], 2), ([two, one], 0), ([one, one], 1)] {
         let file = [HEADER, records[0], records[1]].concat();
-        assert_eq!(read(&file, chained).0.len(), sound);
+        assert_eq!(read(&file, chained).0.len(), valid);
     }
 }
 
 #[test]
-fn zeros_are_no_records() {
+fn trailing_zeros_are_reported_as_damage() {
     for checksum in checksums() {
         let mut file = file(&[b"one"], checksum);
         file.extend_from_slice(&[0; 64]);

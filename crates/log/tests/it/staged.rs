@@ -7,7 +7,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use tachometer_log::StagedFile;
 
-/// An empty directory, and the path of `out` in it.
+/// Creates an empty directory. Returns its path and the path of `out` in it.
 fn directory(name: &str) -> (PathBuf, PathBuf) {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join(format!("staged-{name}-{}", std::process::id()));
@@ -62,12 +62,12 @@ fn commit_new_does_not_replace_a_file_that_appeared_meanwhile() {
 }
 
 #[test]
-fn what_a_killed_process_left_does_not_block_the_retry() {
+fn a_leftover_temporary_file_does_not_block_the_retry() {
     let (directory, out) = directory("killed");
     fs::write(directory.join("out.new"), "half of a longer file").unwrap();
     staged(&out, "whole").commit().unwrap();
     assert_eq!((text(&out), names(&directory)), ("whole".into(), vec!["out".into()]));
-    // Killed between the two steps of `commit_new`.
+    // Simulate a process that was killed between the two steps of `commit_new`.
     fs::hard_link(&out, directory.join("out.new")).unwrap();
     drop(staged(&out, "abandoned"));
     assert_eq!((text(&out), names(&directory)), ("whole".into(), vec!["out".into()]));
@@ -92,7 +92,7 @@ fn open_descriptors_are_written_directly() {
     drop(writer);
     assert_eq!(std::io::read_to_string(reader).unwrap(), "piped");
 
-    // As `/dev/stdout` when it is redirected to a file.
+    // This is what `/dev/stdout` looks like when it is redirected to a file.
     let (_, out) = directory("descriptor");
     let file = fs::File::create_new(&out).unwrap();
     staged(format!("/dev/fd/{}", file.as_raw_fd()).as_ref(), "redirected").commit().unwrap();
