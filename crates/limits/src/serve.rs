@@ -51,8 +51,8 @@ pub const MAX_HTTP_QUERIES: usize = 64;
 pub const MAX_HTTP_FORM_BYTES: usize = 256 << 10;
 /// The maximum number of parameters in a query API request.
 pub const MAX_HTTP_PARAMETERS: usize = 256;
-/// The maximum size of a query API response. It fits 50 series with [`MAX_QUERY_STEPS`](crate::MAX_QUERY_STEPS) points
-/// each.
+/// The maximum size of a query API response. It fits 50 series with
+/// [`MAX_QUERY_STEPS`](crate::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. It
 /// fits 200 series with [`MAX_QUERY_STEPS`](crate::MAX_QUERY_STEPS) points each.
@@ -82,8 +82,8 @@ pub const MAX_RULE_EVENT_BYTES: usize = 4 << 20;
 pub const MAX_HTTP_EVENT_STREAMS: usize = 64;
 /// The size of a batch written to an event stream. The last event of a batch may extend beyond it.
 pub const HTTP_EVENT_BATCH_BYTES: usize = 64 << 10;
-/// The idle time after which an event stream is sent a comment, so that both ends can tell that the
-/// connection is alive.
+/// The idle time after which an event stream is sent a comment, so that both ends can detect a dead
+/// connection.
 pub const HTTP_EVENT_HEARTBEAT: Duration = Duration::from_secs(15);
 /// The maximum number of concurrent dashboard streams per listener.
 pub const MAX_HTTP_LIVE_STREAMS: usize = 16;

@@ -14,8 +14,8 @@ pub const MAX_NETWORK_PARTITIONS: usize = 65_536;
 pub const MAX_TEST_LINES: usize = 24;
 /// The maximum number of values that a timed-out wait reports.
 pub const MAX_WAITED_VALUES: usize = 24;
-/// The cut timeout of a test collector. It is long because a debugger or a stalled machine can stop a thread in
-/// the middle of an update for a long time.
+/// The cut timeout of a test collector. It is long because a debugger or a stalled machine can stop
+/// a thread in the middle of an update for a long time.
 pub const TEST_CUT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The minimum interval between writes of a run artifact. The final result and panics are written
 /// immediately.
