@@ -1,4 +1,5 @@
-//! The section `[budget]`. Like [`QueriesConfig`](super::QueriesConfig) it is no field of [`Config`].
+//! The `[budget]` section. Like [`QueriesConfig`](super::QueriesConfig), it is not a field of
+//! [`Config`].
 
 use super::error::Problem;
 use super::tables::settings;

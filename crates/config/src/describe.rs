@@ -1,4 +1,4 @@
-//! `Config::description`: what a configuration does, a line for each part, without secrets.
+//! Describes a configuration in one line per component, without secrets.
 
 use super::{Config, Figures, ListenerConfig, SharedConfig, TargetConfig, service_variables};
 use std::fmt::Write as _;
@@ -20,17 +20,17 @@ impl Config {
     pub(super) fn describe(&self, shared: &SharedConfig, variables: &[String]) -> String {
         let mut lines = vec![self.engine_line(), self.recording_line()];
         if cfg!(feature = "history") {
-            lines.push(self.history.line());
+            lines.push(self.history.summary());
         }
-        lines.push(self.listener.line());
-        lines.extend(self.rules.line());
+        lines.push(self.listener.summary());
+        lines.extend(self.rules.summary());
         lines.extend(self.alerts_line());
-        lines.extend(self.notify.iter().map(|(name, handler)| handler.line(name)));
-        lines.extend(self.sources.iter().map(|(name, source)| source.line(name)));
+        lines.extend(self.notify.iter().map(|(name, handler)| handler.summary(name)));
+        lines.extend(self.sources.iter().map(|(name, source)| source.summary(name)));
         if !self.targets.is_empty() {
             lines.push(format!("push: the last flush takes at most {}", self.push.flush_within));
         }
-        lines.extend(self.targets.iter().map(|(name, target)| target.line(name)));
+        lines.extend(self.targets.iter().map(|(name, target)| target.summary(name)));
         if let Some(process) = self.process_line() {
             lines.push(process);
         }
@@ -92,7 +92,7 @@ impl Config {
 }
 
 impl ListenerConfig {
-    fn line(&self) -> String {
+    fn summary(&self) -> String {
         if !self.enabled {
             return "listener: none".to_owned();
         }
@@ -106,11 +106,14 @@ impl ListenerConfig {
             None => format!("listener: {scheme}://{}{prefix}/metrics", self.address),
         };
         for (user, password) in &self.users {
-            let _ =
-                write!(line, "; accepts the user {user}, whose password is {}", password.place());
+            let _ = write!(
+                line,
+                "; accepts the user {user}, whose password is {}",
+                password.location()
+            );
         }
         for token in &self.bearer_tokens {
-            let _ = write!(line, "; accepts a token that is {}", token.place());
+            let _ = write!(line, "; accepts a token that is {}", token.location());
         }
         if !self.asks_for_credentials() {
             line += "; no authentication";
@@ -123,11 +126,11 @@ impl ListenerConfig {
 }
 
 impl TargetConfig {
-    fn line(&self, name: &str) -> String {
+    fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", |kind| kind.name());
         let url = self.url.as_ref().map(ToString::to_string);
-        let place = url.or_else(|| self.address.clone()).unwrap_or_default();
-        let mut line = format!("target {name}: {kind} at {place}, every {}", self.interval);
+        let destination = url.or_else(|| self.address.clone()).unwrap_or_default();
+        let mut line = format!("target {name}: {kind} at {destination}, every {}", self.interval);
         if let Some(user) = &self.user {
             let _ = write!(line, ", as {user}");
         }
@@ -137,7 +140,7 @@ impl TargetConfig {
             secrets.into_iter().filter_map(|(what, secret)| Some((what, secret.as_ref()?)));
         let headers = self.headers.iter().map(|(header, value)| (header.as_str(), value));
         for (what, secret) in secrets.chain(headers) {
-            let _ = write!(line, ", {what} {}", secret.place());
+            let _ = write!(line, ", {what} {}", secret.location());
         }
         if let Some(file) = &self.spool_file {
             let _ = write!(line, ", spool in {}", file.display());

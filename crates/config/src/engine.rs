@@ -1,7 +1,7 @@
-//! The sections `[process]` and `[engine]`.
+//! The `[process]` and `[engine]` sections.
 
 use super::Span;
-use super::error::{Problem, given};
+use super::error::{Problem, set_if_some};
 use super::tables::settings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -12,7 +12,8 @@ use tachometer_engine::naming::{check_label_name, check_label_value};
 use tachometer_engine::{Engine, EngineBuilder, Error, Mode, ProcessSettings};
 
 settings! {
-    /// Process-wide settings. Apply them before the first metric is registered; see [`ProcessSettings`].
+    /// Process-wide settings. Apply them before the first metric is registered; see
+    /// [`ProcessSettings`].
     pub struct ProcessConfig {
         /// The largest number of recording threads that have a shard of their own.
         pub max_shards: Option<usize>,
@@ -59,7 +60,7 @@ impl ProcessConfig {
             return Ok(());
         }
         let mut settings = ProcessSettings::new();
-        given!(settings:
+        set_if_some!(settings:
             max_shards(self.max_shards),
             arena_bytes(self.arena_bytes),
             barrier(self.barrier.map(|barrier| match barrier {
@@ -71,15 +72,15 @@ impl ProcessConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        let least = ProcessSettings::MIN_ARENA_BYTES;
+        let min = ProcessSettings::MIN_ARENA_BYTES;
         let settings = [
             ("max_shards", self.max_shards, 0..=MAX_SHARDS),
-            ("arena_bytes", self.arena_bytes, least..=ARENA_BYTES),
+            ("arena_bytes", self.arena_bytes, min..=ARENA_BYTES),
         ];
         for (key, value, range) in settings {
             if let Some(value) = value.filter(|value| !range.contains(value)) {
-                let (least, most) = range.into_inner();
-                let reason = format!("{value} is outside the range {least} to {most}");
+                let (min, max) = range.into_inner();
+                let reason = format!("{value} is outside the range {min} to {max}");
                 return Err(Problem::at(&["process", key], reason));
             }
         }
@@ -104,7 +105,7 @@ impl EngineConfig {
             return Err(Problem::at(&["engine", "interval"], reason));
         }
         for (name, value) in &self.labels {
-            // Histograms too get the label.
+            // The label is also added to histograms, which reserve the most label names.
             let checked = check_label_name(name, Kind::Histogram);
             let checked = checked.and_then(|()| check_label_value(name, value));
             checked.map_err(|error| Problem::at_key(&["engine", "labels", name], error))?;

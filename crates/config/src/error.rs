@@ -1,4 +1,4 @@
-//! Errors of a configuration: key, line, and what was expected; never a secret.
+//! Configuration errors. They give the key, the line and the expected value, but never a secret.
 
 use super::keys::{KEYS, SECRETS};
 use std::fmt;
@@ -14,7 +14,7 @@ pub struct ConfigError {
     pub file: Option<PathBuf>,
     /// The line and column, both starting at 1.
     pub place: Option<(usize, usize)>,
-    /// What is wrong, and what was expected.
+    /// A description of the problem and of the expected value.
     pub reason: String,
 }
 
@@ -30,12 +30,12 @@ impl Problem {
         Problem { path: path.iter().map(|&key| key.to_owned()).collect(), reason: reason.into() }
     }
 
-    /// As an error without a line, for a configuration that did not come from text.
-    pub(super) fn anywhere(&self) -> ConfigError {
+    /// Converts to an error without a position, for a configuration that was built in code.
+    pub(super) fn without_position(&self) -> ConfigError {
         ConfigError::new(format!("`{}`: {}", self.path.join("."), self.reason))
     }
 
-    /// A component's error, attributed to the key at `path` instead of the builder's setting.
+    /// Attributes a component's error to the key at `path` instead of the builder's setting.
     pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> Problem {
         match error {
             tachometer_engine::Error::InvalidSetting { reason, .. } => Problem::at(path, reason),
@@ -43,8 +43,8 @@ impl Problem {
         }
     }
 
-    /// A component's error, attributed to the key of the table at `path` that has the setting's
-    /// name. `names` maps settings to keys where the two differ.
+    /// Attributes a component's error to the key of the same name as the setting, in the table at
+    /// `path`. `names` maps settings to keys where the two differ.
     pub(super) fn of(
         path: &[&str],
         error: tachometer_engine::Error,
@@ -57,7 +57,7 @@ impl Problem {
         Problem::at(&[path, &[key]].concat(), reason)
     }
 
-    /// As the error of a function that makes something of the section `setting`.
+    /// Converts to the error of a function that builds a component from the section `setting`.
     #[cfg(any(
         feature = "backend",
         feature = "http",
@@ -65,39 +65,43 @@ impl Problem {
         feature = "push",
         feature = "source"
     ))]
-    pub(super) fn of_setting(self, setting: &'static str) -> tachometer_engine::Error {
-        tachometer_engine::Error::InvalidSetting { setting, reason: self.anywhere().reason }
+    pub(super) fn into_setting_error(self, setting: &'static str) -> tachometer_engine::Error {
+        tachometer_engine::Error::InvalidSetting { setting, reason: self.without_position().reason }
     }
 
-    /// As an error with the line of the key in `text`, or of the nearest key around it.
+    /// Converts to an error at the key's position in `text`, or at that of the nearest enclosing
+    /// key.
     pub(super) fn in_text(&self, text: &str) -> ConfigError {
         let span = DeTable::parse(text).ok().and_then(|table| span_of(table.get_ref(), &self.path));
-        ConfigError { place: span.map(|span| line_and_column(text, span.start)), ..self.anywhere() }
+        ConfigError {
+            place: span.map(|span| line_and_column(text, span.start)),
+            ..self.without_position()
+        }
     }
 }
 
-/// Calls methods of a builder, each with a value if there is one.
-macro_rules! given {
+/// Calls each builder method whose argument is `Some`.
+macro_rules! set_if_some {
     ($builder:ident: $($method:ident($value:expr)),+ $(,)?) => {
         $(if let Some(value) = $value {
             $builder = $builder.$method(value);
         })+
     };
 }
-pub(super) use given;
+pub(super) use set_if_some;
 
 impl ConfigError {
     pub(super) fn new(reason: String) -> Self {
         ConfigError { file: None, place: None, reason }
     }
 
-    /// What the reader of TOML says of `text`. Its own words never show more than the one value that is wrong, which may
-    /// be a secret.
+    /// Converts an error from parsing `text`. The TOML parser's message quotes only the invalid
+    /// value, which is redacted if it may be a secret.
     pub(super) fn at(text: &str, error: &toml::de::Error) -> Self {
         let place = error.span().map(|span| line_and_column(text, span.start));
         let path = error.span().and_then(|span| path_at(text, &span));
         let message = match &path {
-            Some(path) => hidden(path, error.message()),
+            Some(path) => redact_value(path, error.message()),
             None => error.message().trim_end().to_owned(),
         };
         let key = match &path {
@@ -109,9 +113,9 @@ impl ConfigError {
             _ => message,
         };
         let line = place.and_then(|(line, _)| text.lines().nth(line - 1)).unwrap_or_default();
-        if let Some((_, odd)) = typographic(line).filter(|_| path.is_none()) {
+        if let Some((_, character)) = typographic(line).filter(|_| path.is_none()) {
             reason += &format!(
-                "; the line contains the typographic character {odd:?}: replace it with ASCII"
+                "; the line contains the typographic character {character:?}: replace it with ASCII"
             );
         }
         ConfigError { file: None, place, reason }
@@ -123,10 +127,10 @@ impl ConfigError {
     }
 }
 
-/// `message`, without the value that it quotes if there may be a secret at `path`, or seems to have been meant for one.
-pub(super) fn hidden(path: &[String], message: &str) -> String {
+/// Removes the quoted value from `message` if the key at `path` may hold a secret.
+pub(super) fn redact_value(path: &[String], message: &str) -> String {
     let message = in_toml_terms(message.trim_end());
-    // By name alone: a secret may have been written under the wrong table.
+    // Match on key names alone, because a secret may have been put in the wrong table.
     let is_secret = path.iter().any(|key| SECRETS.contains(&&**key));
     if !message.starts_with("invalid ") || !is_secret {
         return message;
@@ -159,7 +163,7 @@ fn line_and_column(text: &str, at: usize) -> (usize, usize) {
     (before.matches('\n').count() + 1, line.chars().count() + 1)
 }
 
-/// The span of the key at `path`; of the nearest one around it, if it is missing.
+/// Returns the span of the key at `path` or, if it is missing, of the nearest enclosing key.
 fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     let (first, rest) = path.split_first()?;
     let (key, value) = table.iter().find(|(key, _)| key.get_ref() == first)?;
@@ -170,7 +174,7 @@ fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     Some(inner.unwrap_or(key.span()))
 }
 
-/// The keys that lead to what stands at `span`, in a text that is TOML.
+/// Returns the key path of the item at `span`, if `text` is valid TOML.
 fn path_at(text: &str, span: &Range<usize>) -> Option<Vec<String>> {
     let table = DeTable::parse(text).ok()?;
     let mut path = Vec::new();
@@ -182,7 +186,7 @@ fn descend(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> 
     let within = |outer: Range<usize>| outer.start <= span.start && span.end <= outer.end;
     for (key, value) in table {
         path.push(key.get_ref().to_string());
-        // A table's parts may stand anywhere in the text, so all of them are looked at.
+        // A table's entries can be anywhere in the text, so its own span cannot rule them out.
         let inside = match value.get_ref() {
             DeValue::Table(table) => descend(table, span, path),
             _ => false,
@@ -195,8 +199,8 @@ fn descend(table: &DeTable<'_>, span: &Range<usize>, path: &mut Vec<String>) -> 
     false
 }
 
-/// The key of the line that `at` is in, in a text that is not TOML: only one that there is, since the line may be in the
-/// middle of a secret.
+/// Returns the key on the line that contains the offset `at`, for text that is not valid TOML. Only
+/// known keys are returned, because the line may be part of a multi-line secret.
 fn key_at(text: &str, at: usize) -> Option<&str> {
     let start = text.get(..at)?.rfind('\n').map_or(0, |end| end + 1);
     let line = text.get(start..)?.lines().next()?;

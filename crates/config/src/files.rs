@@ -1,16 +1,16 @@
-//! Files that a configuration names: where they are looked for, and what patterns mean.
+//! Resolves the file paths and wildcard patterns in a configuration.
 
 use std::path::{Path, PathBuf};
 
-/// The files that `path` means, sorted: itself, or those that fit it, if its parts have `*` or `?` in them.
+/// Returns the existing files that match `path`, sorted. Its components may contain `*` and `?`.
 pub(super) fn files(path: &Path) -> Vec<PathBuf> {
     let is_pattern = |part: &str| part.contains(['*', '?']);
     let mut found = vec![PathBuf::new()];
     for part in path.components().map(|part| part.as_os_str()) {
         found = match part.to_str().filter(|part| is_pattern(part)) {
-            // A file may have such a name, too.
+            // A file whose name really contains a wildcard takes precedence.
             Some(pattern) if !path.exists() => {
-                found.iter().flat_map(|folder| within(folder, pattern)).collect()
+                found.iter().flat_map(|folder| matching_entries(folder, pattern)).collect()
             }
             _ => found.into_iter().map(|folder| folder.join(part)).collect(),
         };
@@ -20,33 +20,33 @@ pub(super) fn files(path: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// What a folder has that fits a pattern.
-fn within(folder: &Path, pattern: &str) -> Vec<PathBuf> {
+/// Returns the entries of `folder` that match `pattern`.
+fn matching_entries(folder: &Path, pattern: &str) -> Vec<PathBuf> {
     let here = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     let entries = std::fs::read_dir(here).into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    names.filter(|name| fits(pattern, name)).map(|name| folder.join(name)).collect()
+    names.filter(|name| matches_pattern(pattern, name)).map(|name| folder.join(name)).collect()
 }
 
-fn fits(pattern: &str, name: &str) -> bool {
+fn matches_pattern(pattern: &str, name: &str) -> bool {
     let mut rest = pattern.chars();
     match rest.next() {
         None => name.is_empty(),
         Some('*') => {
             let mut ends = name.char_indices().map(|(at, _)| &name[at..]).chain([""]);
-            ends.any(|end| fits(rest.as_str(), end))
+            ends.any(|end| matches_pattern(rest.as_str(), end))
         }
         Some(first) => {
             let mut after = name.chars();
             let is_same = after.next().is_some_and(|c| first == '?' || first == c);
-            is_same && fits(rest.as_str(), after.as_str())
+            is_same && matches_pattern(rest.as_str(), after.as_str())
         }
     }
 }
 
-/// Where the file that stands in `folder` finds what it calls `path`: beside itself, or else from the working directory on, where
-/// it is called so.
-pub(super) fn beside(folder: &Path, path: &str) -> Option<String> {
-    let beside = folder.join(path);
-    (!files(&beside).is_empty()).then(|| beside.to_string_lossy().into_owned())
+/// Resolves `path` against the configuration file's `folder`. Returns `None` if nothing exists
+/// there, so that the path stays relative to the working directory.
+pub(super) fn resolve_relative(folder: &Path, path: &str) -> Option<String> {
+    let joined = folder.join(path);
+    (!files(&joined).is_empty()).then(|| joined.to_string_lossy().into_owned())
 }

@@ -1,4 +1,4 @@
-//! The section `[formats]`. As `[queries]` it is no field of [`Config`].
+//! The `[formats]` section. Like `[queries]`, it is not a field of [`Config`].
 
 use super::tables::settings;
 use super::{Config, ConfigError};

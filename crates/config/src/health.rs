@@ -1,4 +1,4 @@
-//! The section `[health]`.
+//! The `[health]` section.
 
 use super::tables::settings;
 use serde::{Deserialize, Serialize};

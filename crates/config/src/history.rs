@@ -1,7 +1,7 @@
-//! The section `[history]`, with the backend that can answer queries in its place.
+//! The `[history]` section, including the backend that can serve queries instead of the history.
 
 use super::error::Problem;
-use super::http::{Requests, Table};
+use super::http::{ConnectionKeys, Table};
 use super::tables::{Table as _, settings};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use tachometer_limits::{DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS};
 #[cfg(any(feature = "backend", feature = "history"))]
-use {super::error::given, tachometer_engine::Error};
+use {super::error::set_if_some, tachometer_engine::Error};
 #[cfg(feature = "backend")]
 use {super::secret::Secrets, tachometer_serve::backend::Backend};
 #[cfg(feature = "history")]
@@ -111,7 +111,7 @@ impl HistoryConfig {
         if self.max_bytes != DEFAULT_HISTORY_BYTES {
             builder = builder.max_bytes(self.max_bytes);
         }
-        given!(builder: directory(&self.directory));
+        set_if_some!(builder: directory(&self.directory));
         self.tiers.iter().fold(builder, |builder, tier| builder.tier(tier.step.0, tier.span.0))
     }
 
@@ -139,28 +139,28 @@ impl HistoryConfig {
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     #[cfg(feature = "backend")]
     pub fn backend(&self) -> Result<Option<Backend>, Error> {
-        let backend = self.assemble_backend(Secrets::LookedUp);
-        backend.map_err(|problem| problem.of_setting("history"))
+        let backend = self.instantiate_backend(Secrets::Resolved);
+        backend.map_err(|problem| problem.into_setting_error("history"))
     }
 
     #[cfg(feature = "backend")]
-    pub(super) fn check_outside(&self) -> Result<(), Problem> {
-        self.assemble_backend(Secrets::LookedUp).map(drop)
+    pub(super) fn check_resources(&self) -> Result<(), Problem> {
+        self.instantiate_backend(Secrets::Resolved).map(drop)
     }
 
     #[cfg(feature = "backend")]
-    fn assemble_backend(&self, secrets: Secrets) -> Result<Option<Backend>, Problem> {
+    fn instantiate_backend(&self, secrets: Secrets) -> Result<Option<Backend>, Problem> {
         let Some(url) = &self.backend else { return Ok(None) };
         let builder = Backend::builder(url.reveal());
-        let mut builder = self.requests().apply(builder, secrets, &["history"])?;
-        given!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
+        let mut builder = self.connection_keys().apply(builder, secrets, &["history"])?;
+        set_if_some!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
         builder.build().map(Some).map_err(|error| Problem::at_key(&["history", "backend"], error))
     }
 
-    fn requests(&self) -> Requests<'_> {
+    fn connection_keys(&self) -> ConnectionKeys<'_> {
         let (headers, bearer_token) = (&self.backend_headers, &self.backend_token);
         let connection = self.backend.as_ref().map(TargetUrl::connection);
-        Requests {
+        ConnectionKeys {
             prefix: "backend_",
             headers,
             user: connection.map_or(&None, |connection| &connection.user),
@@ -171,16 +171,16 @@ impl HistoryConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.requests().check(Table::Backend, &["history"])?;
-        let of_backend = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
-        if let Some(key) = of_backend.filter(|_| self.backend.is_none()) {
+        self.connection_keys().check(Table::Backend, &["history"])?;
+        let backend_key = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
+        if let Some(key) = backend_key.filter(|_| self.backend.is_none()) {
             return Err(Problem::at(&["history", key], "this key requires `backend`"));
         }
         #[cfg(feature = "backend")]
         {
             // Certificate files are read when the backend is created.
             let backend = self.backend.as_ref().map(|url| TargetUrl::new(url.reveal()));
-            HistoryConfig { backend, ..self.clone() }.assemble_backend(Secrets::Assumed)?;
+            HistoryConfig { backend, ..self.clone() }.instantiate_backend(Secrets::Placeholder)?;
         }
         if self.tiers.is_empty() {
             let reason = "expected at least one tier, such as { step = \"1s\", span = \"15m\" }";
@@ -194,7 +194,7 @@ impl HistoryConfig {
         Ok(())
     }
 
-    pub(super) fn line(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         let backend = self.backend.as_ref();
         let backend =
             backend.map_or(String::new(), |url| format!("; queries are answered by {url}"));

@@ -12,7 +12,7 @@ use {
 };
 
 #[derive(Clone, Debug)]
-pub(super) struct Requests<'a> {
+pub(super) struct ConnectionKeys<'a> {
     /// The prefix of these keys in their table.
     pub(super) prefix: &'static str,
     pub(super) headers: &'a BTreeMap<String, Secret>,
@@ -29,13 +29,14 @@ pub(super) enum Table {
     Target {
         has_token: bool,
     },
-    /// The history's backend. Release 018ab02 accepted an Authorization header together with its token.
+    /// The history's backend. Release 018ab02 accepted an Authorization header together with its
+    /// token.
     Backend,
     Other,
 }
 
-impl Requests<'_> {
-    /// The name of a key in its table. A prefix replaces the first word of `bearer_token`.
+impl ConnectionKeys<'_> {
+    /// Returns a key's name in this table. A prefix replaces the first word of `bearer_token`.
     fn key(&self, name: &str) -> String {
         match self.prefix {
             "" => name.to_owned(),
@@ -43,20 +44,21 @@ impl Requests<'_> {
         }
     }
 
-    /// Checks that the table at `path` has at most one kind of credentials, and no half of a pair.
+    /// Checks that the table at `path` has at most one kind of credentials, and that paired keys
+    /// are set together.
     pub(super) fn check(&self, table: Table, path: &[&str]) -> Result<(), Problem> {
-        let wrong = |key: &str, reason| Err(Problem::at(&[path, &[key]].concat(), reason));
+        let invalid = |key: &str, reason| Err(Problem::at(&[path, &[key]].concat(), reason));
         let Connection { client_certificate, client_key, .. } = &self.connection;
-        for (pair, is_whole) in [
+        for (pair, is_complete) in [
             (["user", "password"], self.user.is_some() == self.password.is_some()),
             (
                 ["client_certificate", "client_key"],
                 client_certificate.is_some() == client_key.is_some(),
             ),
         ] {
-            if !is_whole {
+            if !is_complete {
                 let [first, second] = pair.map(|name| self.key(name));
-                return wrong(
+                return invalid(
                     &first,
                     format!("expected both `{first}` and `{second}`, or neither"),
                 );
@@ -64,14 +66,14 @@ impl Requests<'_> {
         }
         let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
         let header_conflicts = has_header && (table != Table::Backend || self.user.is_some());
-        let ways = [
+        let methods = [
             ("bearer_token", self.bearer_token.is_some()),
             ("token", table == Table::Target { has_token: true }),
             ("user", self.user.is_some()),
             ("headers", header_conflicts),
         ];
-        let mut ways = ways.into_iter().filter(|(_, is_set)| *is_set);
-        if let (Some((first, _)), Some(_)) = (ways.next(), ways.next()) {
+        let mut methods = methods.into_iter().filter(|(_, is_set)| *is_set);
+        if let (Some((first, _)), Some(_)) = (methods.next(), methods.next()) {
             let [user, password, bearer] =
                 ["user", "password", "bearer_token"].map(|name| self.key(name));
             let token = if matches!(table, Table::Target { .. }) { " `token`," } else { "" };
@@ -79,7 +81,7 @@ impl Requests<'_> {
                 "the credentials conflict; expected one of `{user}` with `{password}`, `{bearer}`,{token} or an \
                  Authorization header"
             );
-            return wrong(&self.key(first), reason);
+            return invalid(&self.key(first), reason);
         }
         Ok(())
     }
@@ -109,12 +111,11 @@ impl Requests<'_> {
             self.connection.clone();
         http.ca = ca_file.or(http.ca.take());
         http.identity = client_certificate.zip(client_key).or(http.identity.take());
-        if let Some(url) = url.filter(|_| matches!(secrets, Secrets::LookedUp)) {
-            let url = match url == Secret::text("") {
-                true => String::new(),
-                false => {
-                    url.reveal().map_err(|why| Problem::at(&[path, &[proxy]].concat(), why))?
-                }
+        if let Some(url) = url.filter(|_| matches!(secrets, Secrets::Resolved)) {
+            let url = if url == Secret::text("") {
+                String::new()
+            } else {
+                url.reveal().map_err(|why| Problem::at(&[path, &[proxy]].concat(), why))?
             };
             http.proxy = Some(secret::Secret::new(url));
         }

@@ -1,5 +1,8 @@
-//! Which keys a configuration has, read from the [`EXAMPLE`]: it shows every key, optional ones as comments, and a test compares
-//! it with the structures. Environment variables are matched to keys by this, and errors name only keys that exist.
+//! The tree of valid configuration keys, derived from the [`EXAMPLE`].
+//!
+//! The example shows every key, with optional ones commented out, and a test compares it with the
+//! structs. The tree is used to match environment variables to keys, and to ensure that errors name
+//! only real keys.
 
 use super::EXAMPLE;
 use once_cell::sync::Lazy;
@@ -26,8 +29,8 @@ pub(super) const SECRETS: [&str; 16] = [
     "users",
 ];
 
-/// Tables whose keys the operator chooses.
-const CHOSEN: [&str; 14] = [
+/// Tables whose keys are chosen by the operator.
+const OPEN_TABLES: [&str; 14] = [
     "backend_headers",
     "external_labels",
     "grouping",
@@ -44,7 +47,8 @@ const CHOSEN: [&str; 14] = [
     "users",
 ];
 
-/// The keys of a table, `*` for those that the operator chooses; none in a value.
+/// The keys of a table, where `*` stands for any operator-chosen key. It is empty for a plain
+/// value.
 #[derive(Debug, Default)]
 pub(super) struct Keys(pub(super) BTreeMap<String, Keys>);
 
@@ -54,26 +58,28 @@ pub(super) static KEYS: Lazy<Keys> = Lazy::new(|| {
     keys
 });
 
-/// The example with its comments that are keys or heads of tables in force.
+/// Returns the example with its commented-out keys and table headers enabled.
 pub(super) fn uncommented() -> String {
     let is_key = |key: &str| !key.is_empty() && !key.contains(' ');
-    let line = |line: &'static str| match line.strip_prefix("# ") {
+    let uncomment = |line: &'static str| match line.strip_prefix("# ") {
         Some(bare) if bare.split_once(" = ").is_some_and(|(key, _)| is_key(key)) => bare,
         Some(bare) if bare.starts_with('[') && bare.ends_with(']') => bare,
         _ => line,
     };
-    EXAMPLE.lines().flat_map(|text| [line(text), "\n"]).collect()
+    EXAMPLE.lines().flat_map(|text| [uncomment(text), "\n"]).collect()
 }
 
 impl Keys {
     pub(super) fn add(&mut self, name: &str, table: &Table) {
         for (key, value) in table {
-            let key = if CHOSEN.contains(&name) { "*" } else { key };
+            let key = if OPEN_TABLES.contains(&name) { "*" } else { key };
             let inner = self.0.entry(key.to_owned()).or_default();
-            // Where a secret is found, as in `{ env = "TOKEN" }`, is a value.
-            let is_place = |table: &Table| table.contains_key("file") || table.contains_key("env");
+            // A reference to a secret, such as `{ env = "TOKEN" }`, is a value rather than a table
+            // of keys.
+            let is_secret_reference =
+                |table: &Table| table.contains_key("file") || table.contains_key("env");
             if let Value::Table(table) = value
-                && !is_place(table)
+                && !is_secret_reference(table)
             {
                 inner.add(key, table);
             }

@@ -18,8 +18,8 @@
 //! expected. Omitted keys have their default values, so an empty file is valid. [`EXAMPLE`] shows
 //! every key.
 //!
-//! `tachometer::start_from_file` (feature `start`) applies every section. An application that starts
-//! the components itself must make the call in the table for each section that it supports.
+//! `tachometer::start_from_file` (feature `start`) applies every section. An application that
+//! starts the components itself must make the call in the table for each section that it supports.
 //!
 //! | Section | Configures | Applied by |
 //! |---|---|---|
@@ -41,13 +41,13 @@
 //! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
 //! `[queries]`, `[formats]` and `[scrape]`.
 //!
-//! Environment variables override single keys ([`Config::parse_with`]): `TACHOMETER_ENGINE_INTERVAL=250ms` sets
-//! `interval` in `[engine]`.
+//! Environment variables override single keys ([`Config::parse_with`]):
+//! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
 //!
 //! A [`Secret`] can be written inline or read from a file or an environment variable. It is
-//! resolved when the component that uses it is created, and a file is read again when it changes. Secrets do
-//! not appear in errors, `Debug` output, serialized configurations, or the status that the listener
-//! and pusher report.
+//! resolved when the component that uses it is created, and a file is read again when it changes.
+//! Secrets do not appear in errors, `Debug` output, serialized configurations, or the status that
+//! the listener and pusher report.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -119,7 +119,7 @@ pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// All operator settings except those in [`SharedConfig`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "Written")]
+#[serde(from = "ConfigFile")]
 pub struct Config {
     /// Process-wide settings.
     pub process: ProcessConfig,
@@ -147,10 +147,10 @@ pub struct Config {
     pub targets: BTreeMap<String, TargetConfig>,
 }
 
-/// A configuration as it is written.
+/// All sections of a configuration file, as they are deserialized.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
-struct Written {
+struct ConfigFile {
     process: ProcessConfig,
     engine: EngineConfig,
     recording: RecordingConfig,
@@ -169,12 +169,12 @@ struct Written {
     targets: BTreeMap<String, TargetConfig>,
 }
 
-/// A configuration, and the names of the variables that overrode what its text says.
+/// A configuration, and the names of the environment variables that overrode its keys.
 type Loaded = (Config, SharedConfig, Vec<String>);
 
-impl Written {
+impl ConfigFile {
     /// Reads `text` and checks the types of its values, but not their ranges.
-    fn parse(text: &str) -> Result<Written, ConfigError> {
+    fn parse(text: &str) -> Result<ConfigFile, ConfigError> {
         toml::from_str(text).map_err(|error| ConfigError::at(text, &error))
     }
 
@@ -207,8 +207,8 @@ impl Written {
     }
 }
 
-impl From<Written> for Config {
-    fn from(all: Written) -> Config {
+impl From<ConfigFile> for Config {
+    fn from(all: ConfigFile) -> Config {
         let (config, shared) = all.split();
         shared.discard();
         config
@@ -218,14 +218,14 @@ impl From<Written> for Config {
 impl Config {
     /// Parses and validates a TOML configuration.
     ///
-    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]` or `[scrape]`, so this logs a warning if
-    /// `text` changes one of them. [`Config::load_all`] returns those sections too.
+    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]` or `[scrape]`, so this logs a
+    /// warning if `text` changes one of them. [`Config::load_all`] returns those sections too.
     ///
     /// # Errors
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse(text: &str) -> Result<Config, ConfigError> {
-        let config = Config::from(Written::parse(text)?);
+        let config = Config::from(ConfigFile::parse(text)?);
         config.check_all().map_err(|problem| problem.in_text(text))?;
         Ok(config)
     }
@@ -236,7 +236,7 @@ impl Config {
     /// # Errors
     /// Returns an error that names the key with an invalid value and what was expected.
     pub fn check(&self) -> Result<(), ConfigError> {
-        self.check_all().map_err(|problem| problem.anywhere())
+        self.check_all().map_err(|problem| problem.without_position())
     }
 
     fn check_all(&self) -> Result<(), Problem> {
@@ -259,15 +259,23 @@ impl Config {
                 return Err(Problem::at(&[section], reason));
             }
         }
-        self.notify.iter().try_for_each(|(name, handler)| handler.check(name))?;
-        self.sources.iter().try_for_each(|(name, source)| source.check(name))?;
-        self.targets.iter().try_for_each(|(name, target)| target.check(name))
+        for (name, handler) in &self.notify {
+            handler.check(name)?;
+        }
+        for (name, source) in &self.sources {
+            source.check(name)?;
+        }
+        for (name, target) in &self.targets {
+            target.check(name)?;
+        }
+        Ok(())
     }
 
     /// Loads the configuration file at `path` and applies overrides from the environment.
     ///
     /// Relative paths in the file are resolved against its directory first, and then against the
-    /// working directory. Like [`Config::parse`], this logs a warning for sections that it discards.
+    /// working directory. Like [`Config::parse`], this logs a warning for sections that it
+    /// discards.
     ///
     /// # Errors
     /// Returns an error if the file cannot be read, is larger than [`MAX_CONFIG_BYTES`], or is
@@ -278,7 +286,8 @@ impl Config {
         Ok(config)
     }
 
-    /// The text of the file at `path`, if any, and the configuration in it. `address` replaces the listener's default address.
+    /// Returns the text of the file at `path`, if any, and the configuration in it. `address`
+    /// replaces the listener's default address.
     fn load_with(
         path: Option<&Path>,
         address: Option<&str>,
@@ -289,9 +298,9 @@ impl Config {
         };
         let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
         let folder = path.and_then(Path::parent);
-        let loaded = Written::parse(&text)
+        let loaded = ConfigFile::parse(&text)
             .and_then(|_| overrides::apply(&text, folder, address, std::env::vars_os()));
-        // An error without a place is one of a variable.
+        // An error without a position comes from an environment variable, not from the file.
         let loaded = loaded.map_err(|error| match error.place {
             Some(_) => in_file(error),
             None => error,
@@ -323,8 +332,8 @@ impl Config {
         text: &str,
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
-        // By itself first: an error of the text should have its line.
-        Written::parse(text)?;
+        // Parse the text alone first, so that its errors have line numbers.
+        ConfigFile::parse(text)?;
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
         let (config, shared, names) = overrides::apply(text, None, None, environment)?;
         shared.discard();

@@ -1,4 +1,4 @@
-//! The section `[listener]`.
+//! The `[listener]` section.
 
 use super::error::Problem;
 use super::tables::settings;
@@ -18,8 +18,8 @@ use {
     tachometer_serve::{Listener, ListenerBuilder, configure},
 };
 
-/// Begins an `address` that is the path of a Unix socket.
-const UNIX: &str = "unix:";
+/// The prefix of an `address` that is the path of a Unix socket.
+const UNIX_PREFIX: &str = "unix:";
 
 settings! {
     /// The `[listener]` section. See `ListenerBuilder` (feature `http`).
@@ -68,9 +68,9 @@ pub struct ListenerTls {
 }
 
 impl ListenerConfig {
-    /// The path of the Unix socket that it listens on, if it is one.
+    /// Returns the socket path, if the address is a Unix socket.
     pub(super) fn socket(&self) -> Option<&str> {
-        self.address.strip_prefix(UNIX)
+        self.address.strip_prefix(UNIX_PREFIX)
     }
 
     /// Returns `true` if TLS is configured.
@@ -84,33 +84,36 @@ impl ListenerConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), Problem> {
-        let wrong = |key: &str, reason: &str| Err(Problem::at(&["listener", key], reason));
+        let invalid = |key: &str, reason: &str| Err(Problem::at(&["listener", key], reason));
         let is_port = |port: &str| port.parse::<u16>().is_ok();
-        let is_fine = match self.socket() {
+        let is_valid = match self.socket() {
             Some(path) => !path.is_empty(),
             None => self.address.rsplit_once(':').is_some_and(|(host, port)| {
                 let bracketed = host.starts_with('[') && host.ends_with(']');
                 !host.is_empty() && is_port(port) && (bracketed || !host.contains(':'))
             }),
         };
-        if !is_fine {
+        if !is_valid {
             let reason = format!(
                 "{:?} is invalid; expected an address and a port, such as \"127.0.0.1:9464\" or \"[::1]:9464\", or the path of a socket, such as \"unix:/run/tachometer.sock\"",
                 self.address
             );
-            return wrong("address", &reason);
+            return invalid("address", &reason);
         }
         if self.socket_mode > 0o777 {
-            return wrong("socket_mode", "expected a file mode from 0o000 to 0o777, such as 0o660");
+            return invalid(
+                "socket_mode",
+                "expected a file mode from 0o000 to 0o777, such as 0o660",
+            );
         }
         if self.tls.certificate.is_some() != self.tls.key.is_some() {
-            return wrong("tls", "expected both `certificate` and `key`, or neither");
+            return invalid("tls", "expected both `certificate` and `key`, or neither");
         }
         if self.is_encrypted() && cfg!(not(feature = "tls")) {
-            return wrong("tls", NO_TLS);
+            return invalid("tls", NO_TLS);
         }
         #[cfg(feature = "http")]
-        configure::check_settings(&self.assemble(Secrets::Assumed)?).map_err(problem)?;
+        configure::check_settings(&self.instantiate(Secrets::Placeholder)?).map_err(problem)?;
         Ok(())
     }
 }
@@ -134,7 +137,8 @@ impl ListenerConfig {
     /// Returns an error if a secret cannot be resolved, a network is invalid, or TLS is configured
     /// without the `tls` feature.
     pub fn builder(&self) -> Result<ListenerBuilder, Error> {
-        self.assemble(Secrets::LookedUp).map_err(|problem| problem.of_setting("listener"))
+        self.instantiate(Secrets::Resolved)
+            .map_err(|problem| problem.into_setting_error("listener"))
     }
 
     /// Starts the configured listener, which serves the snapshots of `engine`. Returns `None` if it
@@ -168,7 +172,7 @@ impl ListenerConfig {
         }
         let builder = self.builder()?;
         configure::check_settings(&builder)
-            .map_err(|error| problem(error).of_setting("listener"))?;
+            .map_err(|error| problem(error).into_setting_error("listener"))?;
         self.bind_builder(builder, engine).map(Some)
     }
 
@@ -190,18 +194,18 @@ impl ListenerConfig {
         }
     }
 
-    /// Whether secrets, certificate and key are where they should be.
-    pub(super) fn check_outside(&self) -> Result<(), Problem> {
+    /// Checks that the secrets, certificate and key can be read.
+    pub(super) fn check_resources(&self) -> Result<(), Problem> {
         if !self.enabled {
             return Ok(());
         }
-        let builder = self.assemble(Secrets::LookedUp)?;
+        let builder = self.instantiate(Secrets::Resolved)?;
         configure::check_settings(&builder).map_err(problem)?;
         configure::check_files(&builder)
             .map_err(|error| Problem::at_key(&["listener", "tls"], error))
     }
 
-    fn assemble(&self, secrets: Secrets) -> Result<ListenerBuilder, Problem> {
+    fn instantiate(&self, secrets: Secrets) -> Result<ListenerBuilder, Problem> {
         let mut builder = Listener::builder()
             .prefix(&*self.prefix)
             .socket_mode(self.socket_mode)

@@ -1,7 +1,7 @@
-//! The sections `[notify.NAME]`: handlers of alerts.
+//! The `[notify.NAME]` sections, which configure alert handlers.
 
 use super::error::Problem;
-use super::http::{Requests, Table};
+use super::http::{ConnectionKeys, Table};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 #[cfg(feature = "notify")]
 use {
-    super::{Config, error::given, secret::Secrets},
+    super::{Config, error::set_if_some, secret::Secrets},
     tachometer_engine::{Engine, Error},
     tachometer_notify::{
         Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook, check_files, check_settings,
@@ -82,69 +82,70 @@ types! {
     }
 }
 
-use NotifyType::{Alertmanager as Manager, Log as Lines, Webhook as Hook};
+use NotifyType::{Alertmanager as AlertmanagerType, Log as LogType, Webhook as WebhookType};
 
-/// The keys that not all types have, and the types that have them.
+/// The type-specific keys, with the handler types that accept them.
 const KEYS: &[(&[NotifyType], &[&str])] = &[
-    (&[Manager, Hook], &["urls", "headers", "user", "password", "bearer_token"]),
-    (&[Manager, Hook], &["ca_file", "time_limit"]),
-    (&[Manager], &["resend_delay"]),
-    (&[Lines], &["pending"]),
+    (&[AlertmanagerType, WebhookType], &["urls", "headers", "user", "password", "bearer_token"]),
+    (&[AlertmanagerType, WebhookType], &["ca_file", "time_limit"]),
+    (&[AlertmanagerType], &["resend_delay"]),
+    (&[LogType], &["pending"]),
 ];
 
 impl NotifyConfig {
-    fn requests(&self) -> Requests<'_> {
+    fn connection_keys(&self) -> ConnectionKeys<'_> {
         let NotifyConfig { headers, user, password, bearer_token, .. } = self;
         let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.urls) };
-        Requests { prefix: "", headers, user, password, bearer_token, connection }
+        ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
         let misplaced =
             |kind: &str, _: &str| format!("a handler of type {kind:?} does not have this key");
-        let kind = check_type(&["notify", name], (self, self.kind), KEYS, &["urls"], misplaced)?;
-        if kind == Hook && self.urls.len() > 1 {
+        let kind = check_type(&["notify", name], self, self.kind, KEYS, &["urls"], misplaced)?;
+        if kind == WebhookType && self.urls.len() > 1 {
             let reason = "a webhook has one URL; add a separate handler for each";
             return Err(Problem::at(&["notify", name, "urls"], reason));
         }
-        self.requests().check(Table::Other, &["notify", name])?;
+        self.connection_keys().check(Table::Other, &["notify", name])?;
         #[cfg(feature = "notify")]
-        check_settings(&self.assemble(name, Secrets::Assumed)?)
-            .map_err(|error| blamed(name, error))?;
+        check_settings(&self.instantiate(name, Secrets::Placeholder)?)
+            .map_err(|error| attribute_error(name, error))?;
         Ok(())
     }
 
-    pub(super) fn line(&self, name: &str) -> String {
+    pub(super) fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", NotifyType::name);
         let hosts: Vec<_> = self.urls.iter().map(TargetUrl::origin).collect();
-        match hosts.is_empty() {
-            true => format!("alerts are sent to {name}: {kind}"),
-            false => format!("alerts are sent to {name}: {kind} at {}", hosts.join(", ")),
+        if hosts.is_empty() {
+            format!("alerts are sent to {name}: {kind}")
+        } else {
+            format!("alerts are sent to {name}: {kind} at {}", hosts.join(", "))
         }
     }
 }
 
 #[cfg(feature = "notify")]
-fn blamed(name: &str, error: Error) -> Problem {
+fn attribute_error(name: &str, error: Error) -> Problem {
     Problem::of(&["notify", name], error, &[("url", "urls"), ("header", "headers")])
 }
 
-/// With feature `notify`.
+/// Requires the `notify` feature.
 #[cfg(feature = "notify")]
 impl NotifyConfig {
-    pub(super) fn check_outside(&self, name: &str) -> Result<(), Problem> {
-        let handler = self.assemble(name, Secrets::LookedUp)?;
+    pub(super) fn check_resources(&self, name: &str) -> Result<(), Problem> {
+        let handler = self.instantiate(name, Secrets::Resolved)?;
         check_settings(&handler)
             .and_then(|()| check_files(&handler))
-            .map_err(|error| blamed(name, error))
+            .map_err(|error| attribute_error(name, error))
     }
 
-    fn assemble(&self, name: &str, secrets: Secrets) -> Result<Handler, Problem> {
-        // Handlers over HTTP have these settings in common, but no trait.
+    fn instantiate(&self, name: &str, secrets: Secrets) -> Result<Handler, Problem> {
+        // This is a macro because the HTTP handlers share these setters but no trait.
         macro_rules! over_http {
             ($handler:expr) => {{
-                let mut handler = self.requests().apply($handler, secrets, &["notify", name])?;
-                given!(handler:
+                let mut handler = self.connection_keys().apply($handler, secrets, &["notify", name])?;
+                set_if_some!(handler:
                     time_limit(self.time_limit.map(|span| span.0)),
                     queue(self.queue),
                 );
@@ -154,15 +155,15 @@ impl NotifyConfig {
         let mut urls = self.urls.iter().map(|url| url.reveal());
         Ok(match self.kind {
             None => return Err(Problem::at(&["notify", name], "has no `type`")),
-            Some(Manager) => {
+            Some(AlertmanagerType) => {
                 let mut handler = over_http!(Alertmanager::new(urls));
-                given!(handler: resend_delay(self.resend_delay.map(|span| span.0)));
+                set_if_some!(handler: resend_delay(self.resend_delay.map(|span| span.0)));
                 handler.into()
             }
-            Some(Hook) => over_http!(Webhook::new(urls.next().unwrap_or_default())).into(),
-            Some(Lines) => {
+            Some(WebhookType) => over_http!(Webhook::new(urls.next().unwrap_or_default())).into(),
+            Some(LogType) => {
                 let mut handler = Log::new().pending(self.pending == Some(true));
-                given!(handler: queue(self.queue));
+                set_if_some!(handler: queue(self.queue));
                 handler.into()
             }
         })
@@ -193,9 +194,9 @@ impl Config {
         let mut builder = Notifier::builder(engine);
         for (name, handler) in &self.notify {
             let handler =
-                handler.check(name).and_then(|()| handler.assemble(name, Secrets::LookedUp));
-            builder =
-                builder.handler(name, handler.map_err(|problem| problem.of_setting("notify"))?);
+                handler.check(name).and_then(|()| handler.instantiate(name, Secrets::Resolved));
+            builder = builder
+                .handler(name, handler.map_err(|problem| problem.into_setting_error("notify"))?);
         }
         Ok(Some(builder))
     }

@@ -1,12 +1,12 @@
-//! Environment variables in the place of single keys.
+//! Overrides single keys from environment variables.
 //!
-//! A variable's name has nothing between keys but the `_` that keys have inside too, so it is read in every way in which
-//! the structures have such keys, and the way that is most to the point is taken.
+//! A variable's name separates keys with `_`, which also occurs inside keys. So every possible
+//! split into valid keys is considered, and the most specific one is used.
 
-use super::error::{Problem, hidden};
-use super::files::beside;
+use super::error::{Problem, redact_value};
+use super::files::resolve_relative;
 use super::keys::{KEYS, Keys};
-use super::{ConfigError, Loaded, Written};
+use super::{ConfigError, ConfigFile, Loaded};
 use serde::Deserialize as _;
 use std::ffi::OsString;
 use std::path::Path;
@@ -15,7 +15,7 @@ use toml::{Table, Value};
 const PREFIX: &str = "TACHOMETER_";
 
 /// Variables with the prefix that do not override a key.
-const OTHERS: [&str; 3] =
+const IGNORED_VARIABLES: [&str; 3] =
     ["TACHOMETER_INSTANCE", "TACHOMETER_STRESS_SECONDS", "TACHOMETER_NO_SKIP"];
 
 #[derive(Debug)]
@@ -24,8 +24,8 @@ struct Override {
     path: Vec<String>,
 }
 
-/// The configuration in `text` with what `environment` overrides. Files that it names are looked for in `folder` first.
-/// `address` replaces the listener's default address.
+/// Parses `text` and applies the overrides in `environment`. Relative file paths are resolved
+/// against `folder` first. `address` replaces the listener's default address.
 pub(super) fn apply(
     text: &str,
     folder: Option<&Path>,
@@ -34,7 +34,9 @@ pub(super) fn apply(
 ) -> Result<Loaded, ConfigError> {
     let mut table: Table = toml::from_str(text).map_err(|error| ConfigError::at(text, &error))?;
     if let Some(folder) = folder {
-        table.iter_mut().for_each(|(key, value)| find_files(folder, key, value));
+        for (key, value) in table.iter_mut() {
+            resolve_paths(folder, key, value);
+        }
     }
     let mut overrides = Vec::new();
     for (name, value) in variables(environment)? {
@@ -42,12 +44,12 @@ pub(super) fn apply(
         overrides.push(Override { name, path });
     }
     let has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
-    let all = Written::deserialize(table).map_err(|error| ConfigError::at(text, &error))?;
+    let all = ConfigFile::deserialize(table).map_err(|error| ConfigError::at(text, &error))?;
     let (mut config, shared) = all.split();
     if let Some(address) = address.filter(|_| !has_address) {
         address.clone_into(&mut config.listener.address);
     }
-    config.check_all().map_err(|problem| blamed(&problem, &overrides, text))?;
+    config.check_all().map_err(|problem| attribute_error(&problem, &overrides, text))?;
     Ok((config, shared, overrides.into_iter().map(|o| o.name).collect()))
 }
 
@@ -58,14 +60,15 @@ pub(super) fn apply(
 pub fn service_variables() -> Vec<String> {
     let text = |text: OsString| text.into_string().unwrap_or_default();
     let all = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-    let found = all.filter(|(name, value)| name.starts_with(PREFIX) && is_of_service(name, value));
+    let found =
+        all.filter(|(name, value)| name.starts_with(PREFIX) && is_service_variable(name, value));
     let mut found: Vec<String> = found.map(|(name, _)| name).collect();
     found.sort();
     found
 }
 
-fn is_of_service(name: &str, value: &str) -> bool {
-    // As in TACHOMETER_PORT=tcp://10.0.0.11:9464 and TACHOMETER_PORT_9464_TCP_ADDR=10.0.0.11.
+fn is_service_variable(name: &str, value: &str) -> bool {
+    // Examples: TACHOMETER_PORT=tcp://10.0.0.11:9464 and TACHOMETER_PORT_9464_TCP_ADDR=10.0.0.11.
     let is_url = ["tcp://", "udp://", "sctp://"].iter().any(|scheme| value.starts_with(scheme));
     let mut ports = name.split("_PORT_").skip(1);
     name.ends_with("_PORT") && is_url
@@ -74,8 +77,8 @@ fn is_of_service(name: &str, value: &str) -> bool {
         || ports.any(|port| port.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-/// Keys whose values are files that are read.
-const FILES: [&str; 10] = [
+/// The keys whose values are paths of input files.
+const FILE_KEYS: [&str; 10] = [
     "backend_ca_file",
     "backend_client_certificate",
     "backend_client_key",
@@ -87,18 +90,25 @@ const FILES: [&str; 10] = [
     "files",
     "key",
 ];
-/// Tables whose keys and values are the operator's own words.
-const WORDS: [&str; 5] = ["external_labels", "grouping", "label_paths", "labels", "resource"];
+/// Tables of free-form labels, in which a key such as `file` is not a path.
+const LABEL_TABLES: [&str; 5] =
+    ["external_labels", "grouping", "label_paths", "labels", "resource"];
 
-/// Has files that stand in `folder` found there.
-fn find_files(folder: &Path, key: &str, value: &mut Value) {
+/// Rewrites each relative path in `value` that exists under `folder`.
+fn resolve_paths(folder: &Path, key: &str, value: &mut Value) {
     match value {
-        Value::Table(table) if !WORDS.contains(&key) => {
-            table.iter_mut().for_each(|(key, value)| find_files(folder, key, value));
+        Value::Table(table) if !LABEL_TABLES.contains(&key) => {
+            for (key, value) in table.iter_mut() {
+                resolve_paths(folder, key, value);
+            }
         }
-        Value::Array(all) => all.iter_mut().for_each(|value| find_files(folder, key, value)),
-        Value::String(text) if FILES.contains(&key) => {
-            if let Some(found) = beside(folder, text) {
+        Value::Array(items) => {
+            for item in items {
+                resolve_paths(folder, key, item);
+            }
+        }
+        Value::String(text) if FILE_KEYS.contains(&key) => {
+            if let Some(found) = resolve_relative(folder, text) {
                 *text = found;
             }
         }
@@ -106,20 +116,20 @@ fn find_files(folder: &Path, key: &str, value: &mut Value) {
     }
 }
 
-/// Sorted by name, so that a whole section is set before a key in it.
+/// Returns the overriding variables, sorted by name so that a section is set before the keys in it.
 fn variables(
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<(String, String)>, ConfigError> {
     let mut variables = Vec::new();
     for (name, value) in environment {
         let Ok(name) = name.into_string() else { continue };
-        if !name.starts_with(PREFIX) || OTHERS.contains(&name.as_str()) {
+        if !name.starts_with(PREFIX) || IGNORED_VARIABLES.contains(&name.as_str()) {
             continue;
         }
         let value = value
             .into_string()
             .map_err(|_| ConfigError::new(format!("the variable {name} is not valid UTF-8")))?;
-        if !value.is_empty() && !is_of_service(&name, &value) {
+        if !value.is_empty() && !is_service_variable(&name, &value) {
             variables.push((name, value));
         }
     }
@@ -127,21 +137,22 @@ fn variables(
     Ok(variables)
 }
 
-/// The error, attributed to the variable that set the key or to a line of the text.
-fn blamed(problem: &Problem, overrides: &[Override], text: &str) -> ConfigError {
-    // One is within the other.
-    let to_blame = |o: &&Override| o.path.iter().zip(&problem.path).all(|(a, b)| a == b);
+/// Attributes a problem to the variable that set its key, or else to a line of the text.
+fn attribute_error(problem: &Problem, overrides: &[Override], text: &str) -> ConfigError {
+    // One path is a prefix of the other.
+    let is_related = |o: &&Override| o.path.iter().zip(&problem.path).all(|(a, b)| a == b);
     let in_text = problem.in_text(text);
-    // What the variable set exactly is its fault alone; a section may be the text's too, and then has a line.
+    // Blame a variable that set the invalid key. Blame one that only added to the invalid section
+    // if the text has no line to point to.
     let exact = overrides.iter().find(|o| problem.path.starts_with(&o.path));
-    let related = overrides.iter().find(to_blame).filter(|_| in_text.place.is_none());
+    let related = overrides.iter().find(is_related).filter(|_| in_text.place.is_none());
     match exact.or(related) {
         Some(found) => ConfigError::new(format!("the variable {}: {}", found.name, in_text.reason)),
         None => in_text,
     }
 }
 
-/// Sets one key and checks the types at once, so that an error is this variable's.
+/// Sets one key and checks its type immediately, so that an error can name this variable.
 fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
     let rest = name[PREFIX.len()..].to_lowercase();
     let Some(path) = path_of(&rest, table) else {
@@ -153,12 +164,12 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let literal = toml::from_str::<Table>(&format!("value = {value}"));
     let literal = literal.ok().and_then(|mut table| table.remove("value"));
     let text = Value::String(value.to_owned());
-    let tried = literal.into_iter().chain([text]);
+    let candidates = literal.into_iter().chain([text]);
     let mut first_error = None;
-    for candidate in tried {
+    for candidate in candidates {
         let mut changed = table.clone();
         insert(&mut changed, &path, candidate);
-        match Written::deserialize(changed.clone()) {
+        match ConfigFile::deserialize(changed.clone()) {
             Ok(_) => {
                 *table = changed;
                 return Ok(path);
@@ -166,7 +177,7 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
             Err(error) => first_error.get_or_insert(error),
         };
     }
-    let error = first_error.map(|error| hidden(&path, error.message())).unwrap_or_default();
+    let error = first_error.map(|error| redact_value(&path, error.message())).unwrap_or_default();
     let (section, key) = match path.split_last() {
         Some((key, section)) => (section.join("."), key.as_str()),
         None => (String::new(), ""),
@@ -189,12 +200,13 @@ fn insert(table: &mut Table, path: &[String], value: Value) {
     }
 }
 
-/// The path that `name` means. If there is no such key, section and rest, whose error lists the keys.
+/// Returns the key path that `name` refers to. For an unknown key, returns the section and the rest
+/// of the name, so that deserializing it fails with the list of valid keys.
 fn path_of(name: &str, table: &Table) -> Option<Vec<String>> {
-    let mut ways = Vec::new();
-    ways_of(&KEYS, name, Some(table), &mut Vec::new(), 0, &mut ways);
-    // Rather through what the text names already, rather one key than a whole section.
-    let best = ways.into_iter().max_by_key(|(path, known)| (*known, path.len()));
+    let mut splits = Vec::new();
+    collect_splits(&KEYS, name, Some(table), &mut Vec::new(), 0, &mut splits);
+    // Prefer paths through names that the text already has, then longer paths.
+    let best = splits.into_iter().max_by_key(|(path, known)| (*known, path.len()));
     let section = || {
         let (section, key) = name.split_once('_')?;
         Some(vec![section.to_owned(), key.to_owned()])
@@ -202,48 +214,51 @@ fn path_of(name: &str, table: &Table) -> Option<Vec<String>> {
     best.map(|(path, _)| path).or_else(section)
 }
 
-/// Every way to read `rest` as keys of a table, each with the number of chosen keys in it that the text has.
-fn ways_of(
+/// Collects every way to split `rest` into keys, each with its number of operator-chosen keys that
+/// already exist in the text.
+fn collect_splits(
     keys: &Keys,
     rest: &str,
     table: Option<&Table>,
     path: &mut Vec<String>,
     known: usize,
-    ways: &mut Vec<(Vec<String>, usize)>,
+    splits: &mut Vec<(Vec<String>, usize)>,
 ) {
     if rest.is_empty() {
-        return ways.push((path.clone(), known));
+        return splits.push((path.clone(), known));
     }
     let mut follow = |key: &str, inner: &Keys, rest: &str, known: usize| {
         path.push(key.to_owned());
         let table = table.and_then(|table| table.get(key)?.as_table());
-        ways_of(inner, rest, table, path, known, ways);
+        collect_splits(inner, rest, table, path, known, splits);
         path.pop();
     };
     let Some(inner) = keys.0.get("*") else {
         for (key, inner) in &keys.0 {
-            if let Some(rest) = after(rest, key) {
+            if let Some(rest) = strip_key(rest, key) {
                 follow(key, inner, rest, known);
             }
         }
         return;
     };
     for key in table.into_iter().flat_map(Table::keys) {
-        // As a variable's name would have it.
-        let written = key.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-        if let Some(rest) = after(rest, &written) {
+        // Spell the key as it would appear in a variable's name.
+        let spelling = key.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        if let Some(rest) = strip_key(rest, &spelling) {
             follow(key, inner, rest, known + 1);
         }
     }
     if !inner.0.is_empty() {
         let ends = rest.match_indices('_').map(|(at, _)| at).filter(|at| *at > 0);
-        ends.for_each(|end| follow(&rest[..end], inner, &rest[end + 1..], known));
+        for end in ends {
+            follow(&rest[..end], inner, &rest[end + 1..], known);
+        }
     }
     follow(rest, inner, "", known);
 }
 
-/// What follows `key` in `name`, and the `_` between them.
-fn after<'a>(name: &'a str, key: &str) -> Option<&'a str> {
+/// Strips `key` and the following `_` from the start of `name`.
+fn strip_key<'a>(name: &'a str, key: &str) -> Option<&'a str> {
     let rest = name.strip_prefix(key)?;
     if rest.is_empty() {
         Some(rest)

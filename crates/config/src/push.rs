@@ -1,6 +1,6 @@
-//! Makes push targets of the sections `[targets.NAME]`. Feature `push`.
+//! Builds push targets from the `[targets.NAME]` sections. Requires the `push` feature.
 
-use super::error::{Problem, given};
+use super::error::{Problem, set_if_some};
 use super::secret::Secrets;
 use super::{Config, Span, TargetConfig, TargetFormat, TargetTemporality, TargetType};
 use std::path::PathBuf;
@@ -58,33 +58,36 @@ impl TargetConfig {
     /// Returns an error if a required key is missing, a value is invalid, or a secret cannot be
     /// resolved.
     pub fn target(&self, name: &str) -> Result<Target, Error> {
-        let target = self.check(name).and_then(|()| self.assemble(name, Secrets::LookedUp));
-        target.map_err(|problem| problem.of_setting("targets"))
+        let target = self.check(name).and_then(|()| self.instantiate(name, Secrets::Resolved));
+        target.map_err(|problem| problem.into_setting_error("targets"))
     }
 
-    /// Whether the pusher accepts the settings. Does not read secrets.
+    /// Checks that the pusher accepts the settings, without reading secrets.
     pub(super) fn check_target(&self, name: &str) -> Result<(), Problem> {
-        let target = self.assemble(name, Secrets::Assumed)?;
-        tachometer_push::check_target(target, name, false).map_err(|error| self.blamed(name, error))
+        let target = self.instantiate(name, Secrets::Placeholder)?;
+        tachometer_push::check_target(target, name, false)
+            .map_err(|error| self.attribute_error(name, error))
     }
 
-    /// Whether secrets and files are where they should be, and can be what they are for.
-    pub(super) fn check_outside(&self, name: &str) -> Result<(), Problem> {
-        let target = self.assemble(name, Secrets::LookedUp)?;
-        tachometer_push::check_target(target, name, true).map_err(|error| self.blamed(name, error))
+    /// Checks that the secrets and files can be read and are valid.
+    pub(super) fn check_resources(&self, name: &str) -> Result<(), Problem> {
+        let target = self.instantiate(name, Secrets::Resolved)?;
+        tachometer_push::check_target(target, name, true)
+            .map_err(|error| self.attribute_error(name, error))
     }
 
-    fn assemble(&self, name: &str, secrets: Secrets) -> Result<Target, Problem> {
-        let mut target = (self.requests().apply(self.bare(name)?, secrets, &["targets", name])?)
-            .retry(self.retry_first.0, self.retry_longest.0)
-            .spool(self.spool_entries, self.spool_bytes);
+    fn instantiate(&self, name: &str, secrets: Secrets) -> Result<Target, Problem> {
+        let mut target =
+            (self.connection_keys().apply(self.base_target(name)?, secrets, &["targets", name])?)
+                .retry(self.retry_first.0, self.retry_longest.0)
+                .spool(self.spool_entries, self.spool_bytes);
         if let Some(token) = &self.token {
             let token = secrets.credential(token, &["targets", name, "token"])?;
             target.http_mut().authorize(Scheme::Token("Token"), token);
         }
         // At their default values, these leave the defaults from `OTEL_*` variables in place.
         let changed = |span: Span, default| (span.0 != default).then_some(span.0);
-        given!(target:
+        set_if_some!(target:
             spool_file(&self.spool_file),
             every(changed(self.interval, DEFAULT_PUSH_INTERVAL)),
             time_limit(changed(self.time_limit, DEFAULT_PUSH_TIME_LIMIT)),
@@ -97,7 +100,7 @@ impl TargetConfig {
             })),
         );
         #[cfg(feature = "remote-write")]
-        given!(target:
+        set_if_some!(target:
             version(self.version.map(|version| match version {
                 TargetVersion::V1 => RemoteWriteVersion::V1,
                 TargetVersion::V2 => RemoteWriteVersion::V2,
@@ -113,8 +116,8 @@ impl TargetConfig {
         Ok(grouping.fold(target, |target, (name, value)| target.grouping(name, value)))
     }
 
-    /// The target without the common settings. `check` saw that the keys of its type are there.
-    fn bare(&self, name: &str) -> Result<Target, Problem> {
+    /// Creates the target without the common settings. `check` has verified its required keys.
+    fn base_target(&self, name: &str) -> Result<Target, Problem> {
         let text = |key: &'_ Option<String>| key.clone().unwrap_or_default();
         let (url, address) =
             (self.url.as_ref().map_or("", |url| url.reveal()), text(&self.address));
@@ -122,7 +125,7 @@ impl TargetConfig {
             return Err(Problem::at(&["targets", name], "has no `type`"));
         };
         Ok(match kind {
-            TargetType::Http => self.page(name, url)?,
+            TargetType::Http => self.http_target(name, url)?,
             TargetType::Pushgateway => Target::pushgateway(url, text(&self.job)),
             TargetType::VictoriaMetrics => Target::victoria_metrics(url),
             TargetType::Otlp if self.url.is_none() => Target::otlp_from_env(),
@@ -131,11 +134,11 @@ impl TargetConfig {
             #[cfg(feature = "grpc")]
             TargetType::OtlpGrpc => Target::otlp_grpc(url),
             #[cfg(not(feature = "grpc"))]
-            TargetType::OtlpGrpc => return Err(not_built(name, "type", "grpc")),
+            TargetType::OtlpGrpc => return Err(missing_feature(name, "type", "grpc")),
             #[cfg(feature = "remote-write")]
             TargetType::RemoteWrite => Target::remote_write(url),
             #[cfg(not(feature = "remote-write"))]
-            TargetType::RemoteWrite => return Err(not_built(name, "type", "remote-write")),
+            TargetType::RemoteWrite => return Err(missing_feature(name, "type", "remote-write")),
             TargetType::Influx => Target::influx(url, &text(&self.database)),
             TargetType::Influx2 => Target::influx_v2(url, &text(&self.org), &text(&self.bucket)),
             TargetType::Graphite => Target::graphite(address),
@@ -144,7 +147,7 @@ impl TargetConfig {
         })
     }
 
-    fn page(&self, name: &str, url: &str) -> Result<Target, Problem> {
+    fn http_target(&self, name: &str, url: &str) -> Result<Target, Problem> {
         Ok(match self.format {
             None => return Err(Problem::at(&["targets", name], "has no `format`")),
             Some(TargetFormat::Text) => Target::http(url, TextEncoder::new()),
@@ -155,14 +158,14 @@ impl TargetConfig {
             #[cfg(feature = "json")]
             Some(TargetFormat::Json) => Target::http(url, tachometer_export::JsonEncoder::new()),
             #[cfg(not(feature = "json"))]
-            Some(TargetFormat::Json) => return Err(not_built(name, "format", "json")),
+            Some(TargetFormat::Json) => return Err(missing_feature(name, "format", "json")),
         })
     }
 }
 
-/// The error for a value whose feature is off.
+/// Returns the error for a value that needs a disabled feature.
 #[cfg(not(all(feature = "grpc", feature = "json", feature = "remote-write")))]
-fn not_built(name: &str, key: &str, feature: &str) -> Problem {
+fn missing_feature(name: &str, key: &str, feature: &str) -> Problem {
     let reason = format!(
         "this program was built without support for this value; enable the feature `{feature}` of tachometer"
     );
@@ -170,35 +173,36 @@ fn not_built(name: &str, key: &str, feature: &str) -> Problem {
 }
 
 impl TargetConfig {
-    /// The key of the certificate's file that `text` is about.
-    fn file_in(&self, text: &str) -> &'static str {
+    /// Returns the key whose TLS file the error `text` mentions, or `url` if it mentions no such
+    /// file.
+    fn key_of_mentioned_file(&self, text: &str) -> &'static str {
         let files = [
             ("client_key", &self.client_key),
             ("client_certificate", &self.client_certificate),
             ("ca_file", &self.ca_file),
         ];
-        let is_in = |file: &Option<PathBuf>| {
+        let is_mentioned = |file: &Option<PathBuf>| {
             file.as_ref().is_some_and(|file| text.contains(&*file.to_string_lossy()))
         };
-        files.iter().find(|(_, file)| is_in(file)).map_or("url", |(key, _)| key)
+        files.iter().find(|(_, file)| is_mentioned(file)).map_or("url", |(key, _)| key)
     }
 
-    /// The pusher's error as one of a key.
-    fn blamed(&self, name: &str, error: Error) -> Problem {
+    /// Attributes an error of the pusher to a key.
+    fn attribute_error(&self, name: &str, error: Error) -> Problem {
         let Error::InvalidSetting { setting, reason } = error else {
             let text = error.to_string();
-            return Problem::at(&["targets", name, self.file_in(&text)], text);
+            return Problem::at(&["targets", name, self.key_of_mentioned_file(&text)], text);
         };
         let key = match setting {
             "every" => "interval",
             "retry" => "retry_first",
             "spool" => "spool_entries",
             "header" => "headers",
-            "tls" => self.file_in(&reason),
+            "tls" => self.key_of_mentioned_file(&reason),
             other => other,
         };
-        let said = format!("push target {name:?}: ");
-        let reason = reason.strip_prefix(&said).unwrap_or(&reason);
+        let prefix = format!("push target {name:?}: ");
+        let reason = reason.strip_prefix(&prefix).unwrap_or(&reason);
         Problem::at(&["targets", name, key], reason)
     }
 }

@@ -1,5 +1,5 @@
-//! The section `[queries]`. It is no field of [`Config`], as programs that put one together by themselves name all of its
-//! fields.
+//! The `[queries]` section. It is not a field of [`Config`], because a new field would break
+//! programs that build a `Config` with a struct literal.
 
 use super::tables::settings;
 use super::{Config, ConfigError, Span};

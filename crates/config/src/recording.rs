@@ -1,4 +1,4 @@
-//! The section `[recording]`: precision, limits and sampling.
+//! The `[recording]` section: precision, limits and sampling.
 
 use super::error::Problem;
 use super::tables::settings;
@@ -86,7 +86,7 @@ impl<'de> Deserialize<'de> for Figures {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         match u8::deserialize(deserializer) {
             Ok(figures @ 1..=3) => Ok(Figures(precision_of(figures))),
-            // Without the value: where any key may stand, a secret may have been written by mistake.
+            // Omit the value: this table accepts any key, so it may hold a misplaced secret.
             Ok(_) | Err(_) => Err(D::Error::custom("expected 1, 2 or 3 significant figures")),
         }
     }

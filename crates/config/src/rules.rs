@@ -1,4 +1,4 @@
-//! The section `[rules]`, and the manager of all rules.
+//! The `[rules]` section, and the rule manager that is built from it.
 
 use super::Span;
 use super::error::Problem;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer_limits::MAX_RULE_FILES;
 #[cfg(all(feature = "history", feature = "rules"))]
 use {
-    super::{Config, error::given, files::files},
+    super::{Config, error::set_if_some, files::files},
     tachometer_engine::Error,
     tachometer_input::{
         Allowance, read_file,
@@ -57,7 +57,7 @@ impl RulesConfig {
         Ok(())
     }
 
-    pub(super) fn line(&self) -> Option<String> {
+    pub(super) fn summary(&self) -> Option<String> {
         if self.files.is_empty() {
             return None;
         }
@@ -71,7 +71,7 @@ impl RulesConfig {
 
     #[cfg(all(feature = "history", feature = "rules"))]
     fn read(&self) -> Result<Vec<RuleFile>, Problem> {
-        let wrong = |reason: String| Problem::at(&["rules", "files"], reason);
+        let invalid = |reason: String| Problem::at(&["rules", "files"], reason);
         let read = |path: PathBuf| {
             let name = path.display().to_string();
             // The limit applies to the decoded text, which is twice as long in UTF-16.
@@ -84,14 +84,14 @@ impl RulesConfig {
             });
             let text = text
                 .and_then(|text| decoded(&text))
-                .map_err(|error| wrong(format!("{name} cannot be read: {error}")))?;
+                .map_err(|error| invalid(format!("{name} cannot be read: {error}")))?;
             RuleFile::parse(&name, &text).map_err(|errors| {
-                let odd =
+                let character =
                     typographic(&text).filter(|_| errors.to_string().contains("invalid YAML"));
-                let hint = odd.map(|(line, odd)| {
-                    format!("; line {line} has {odd:?}: replace it with the ASCII character")
+                let hint = character.map(|(line, character)| {
+                    format!("; line {line} has {character:?}: replace it with the ASCII character")
                 });
-                wrong(format!("{errors}{}", hint.unwrap_or_default()))
+                invalid(format!("{errors}{}", hint.unwrap_or_default()))
             })
         };
         let all = self.files.iter().flat_map(|path| match files(path) {
@@ -103,7 +103,7 @@ impl RulesConfig {
             .take(tachometer_rules::status::expanded_bytes(&file))
         {
             Ok(()) => Ok(file),
-            Err(_) => Err(wrong(format!(
+            Err(_) => Err(invalid(format!(
                 "with {}, the rule files expand to more than {MAX_RULE_FILES_EXPANDED_BYTES} bytes; \
                  use fewer aliases or simpler regular expressions",
                 file.name()
@@ -119,7 +119,7 @@ impl RulesConfig {
     /// problem with its line number.
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn load(&self) -> Result<Vec<RuleFile>, Error> {
-        self.read().map_err(|problem| problem.of_setting("rules"))
+        self.read().map_err(|problem| problem.into_setting_error("rules"))
     }
 
     /// Returns a manager builder with the settings of this section, but without its files.
@@ -131,12 +131,12 @@ impl RulesConfig {
             ..RuleSettings::default()
         };
         let mut builder = RuleManager::builder().settings(settings);
-        given!(builder: state_file(&self.state_file));
+        set_if_some!(builder: state_file(&self.state_file));
         builder
     }
 
     #[cfg(all(feature = "history", feature = "rules"))]
-    pub(super) fn check_outside(&self) -> Result<(), Problem> {
+    pub(super) fn check_resources(&self) -> Result<(), Problem> {
         self.read().map(drop)
     }
 }

@@ -13,8 +13,8 @@ settings! {
     /// The `[scrape]` section: what `/metrics` returns.
     #[non_exhaustive]
     pub struct ScrapeConfig {
-        /// For each label, the metrics whose counters and histograms are summed over it. An entry is
-        /// a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
+        /// For each label, the metrics whose counters and histograms are summed over it. An entry
+        /// is a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
         pub sum_over: BTreeMap<String, Vec<String>>,
     }
 }

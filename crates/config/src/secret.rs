@@ -1,4 +1,5 @@
-//! Passwords and tokens of a configuration: the text itself, or the file or variable that has it. Never shown or written out.
+//! Passwords and tokens, given inline or by reference to a file or variable. They are never
+//! displayed or serialized.
 
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
 use super::error::Problem;
@@ -12,11 +13,11 @@ use tachometer_net::secret;
 ///
 /// The value does not appear in `Debug` output, errors or serialized configurations.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Secret(Place);
+pub struct Secret(Location);
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
-enum Place {
+enum Location {
     File(PathBuf),
     Env(String),
     #[serde(skip)]
@@ -26,27 +27,27 @@ enum Place {
 impl Secret {
     /// Creates a secret with the value `text`.
     pub fn text(text: impl Into<String>) -> Self {
-        Secret(Place::Text(secret::Secret::new(text)))
+        Secret(Location::Text(secret::Secret::new(text)))
     }
 
     /// Creates a secret that is read from a file, and again when the file changes. Trailing
     /// whitespace is removed.
     pub fn file(path: impl Into<PathBuf>) -> Self {
-        Secret(Place::File(path.into()))
+        Secret(Location::File(path.into()))
     }
 
     /// Creates a secret that is read from an environment variable. Trailing line breaks are
     /// removed.
     pub fn env(name: impl Into<String>) -> Self {
-        Secret(Place::Env(name.into()))
+        Secret(Location::Env(name.into()))
     }
 
-    /// Where the secret is, never the secret itself.
-    pub(super) fn place(&self) -> String {
+    /// Describes where the secret is stored, without revealing it.
+    pub(super) fn location(&self) -> String {
         match &self.0 {
-            Place::Text(_) => "in the configuration".to_owned(),
-            Place::File(path) => format!("in the file {}", path.display()),
-            Place::Env(name) => format!("in the variable {name}"),
+            Location::Text(_) => "in the configuration".to_owned(),
+            Location::File(path) => format!("in the file {}", path.display()),
+            Location::Env(name) => format!("in the variable {name}"),
         }
     }
 
@@ -56,49 +57,50 @@ impl Secret {
     /// Returns an error if the file cannot be read, the variable is not set, or the value is empty.
     pub fn reveal(&self) -> Result<String, String> {
         let text = match &self.0 {
-            Place::Text(text) => Ok(text.reveal().to_owned()),
-            Place::File(path) => secret::read_secret(path),
-            // It may have been set from a file with a byte order mark.
-            Place::Env(name) => std::env::var(name)
+            Location::Text(text) => Ok(text.reveal().to_owned()),
+            Location::File(path) => secret::read_secret(path),
+            // The variable may have been set from a file with a byte order mark.
+            Location::Env(name) => std::env::var(name)
                 .map(|text| text.trim_start_matches('\u{feff}').to_owned())
                 .map_err(|error| error.to_string()),
         };
-        // A line's end is there because something was piped in, and can be in no header.
+        // A trailing newline usually comes from a pipe, and is not valid in a header.
         let text = text.map(|text| text.trim_end_matches(['\r', '\n']).to_owned());
         let text =
-            text.map_err(|error| format!("cannot read the secret {}: {error}", self.place()))?;
+            text.map_err(|error| format!("cannot read the secret {}: {error}", self.location()))?;
         if text.is_empty() {
-            Err(format!("the secret {} is empty", self.place()))
+            Err(format!("the secret {} is empty", self.location()))
         } else {
             Ok(text)
         }
     }
 }
 
-/// How secrets are had when something is made of a configuration.
+/// Whether secrets are resolved when a component is built from its configuration.
 #[derive(Clone, Copy, Debug)]
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
 pub(super) enum Secrets {
-    LookedUp,
-    /// Only to see whether the rest can be: a dash stands for each.
-    Assumed,
+    Resolved,
+    /// Each secret is replaced by `-`, to validate the other settings without reading anything.
+    Placeholder,
 }
 
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
 impl Secrets {
-    /// The secret of the key at `path`. One in a file is checked now, and read again when it changes.
+    /// Returns the credential for the key at `path`. A file is checked now, and read again when it
+    /// changes.
     pub(super) fn credential(
         self,
         secret: &Secret,
         path: &[&str],
     ) -> Result<secret::Credential, Problem> {
-        if let Secrets::Assumed = self {
+        if let Secrets::Placeholder = self {
             return Ok(secret::Credential::text("-"));
         }
         let text = secret.reveal().map_err(|reason| Problem::at(path, reason))?;
         Ok(match &secret.0 {
             // A pipe can be read only once.
-            Place::File(file) if file.is_file() => secret::Credential::File(file.clone()),
+            Location::File(file) if file.is_file() => secret::Credential::File(file.clone()),
             _ => secret::Credential::text(text),
         })
     }
@@ -109,15 +111,15 @@ const UNQUOTED: &str = "a number or boolean (not shown), expected a string in qu
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Place::Text(_) => f.write_str("Secret"),
-            Place::File(path) => write!(f, "Secret in {path:?}"),
-            Place::Env(name) => write!(f, "Secret in ${name}"),
+            Location::Text(_) => f.write_str("Secret"),
+            Location::File(path) => write!(f, "Secret in {path:?}"),
+            Location::Env(name) => write!(f, "Secret in ${name}"),
         }
     }
 }
 
-/// Refuses a value without showing it: a password of digits alone is one too.
-macro_rules! refuse {
+/// Rejects a value without showing it, because an unquoted number may be a password.
+macro_rules! reject {
     ($($visit:ident($type:ty))*) => { $(
         fn $visit<E: serde::de::Error>(self, _: $type) -> Result<Secret, E> {
             Err(E::custom(UNQUOTED))
@@ -139,11 +141,11 @@ impl<'de> Deserialize<'de> for Secret {
                 Ok(Secret::text(text))
             }
 
-            refuse! { visit_bool(bool) visit_i64(i64) visit_u64(u64) visit_f64(f64) }
+            reject! { visit_bool(bool) visit_i64(i64) visit_u64(u64) visit_f64(f64) }
 
             fn visit_map<A: serde::de::MapAccess<'de>>(self, map: A) -> Result<Secret, A::Error> {
                 let map = serde::de::value::MapAccessDeserializer::new(map);
-                Place::deserialize(map).map(Secret)
+                Location::deserialize(map).map(Secret)
             }
         }
         deserializer.deserialize_any(Visitor)
@@ -153,8 +155,8 @@ impl<'de> Deserialize<'de> for Secret {
 impl Serialize for Secret {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match &self.0 {
-            Place::Text(_) => serializer.serialize_str("********"),
-            place => place.serialize(serializer),
+            Location::Text(_) => serializer.serialize_str("********"),
+            location => location.serialize(serializer),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The sections that are no fields of [`Config`], as programs that put one together by themselves name all of its fields.
+//! The sections that are not fields of [`Config`], because new fields would break programs that
+//! build a `Config` with a struct literal.
 
 use super::tables::Table as _;
 use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, ScrapeConfig};
@@ -39,8 +40,8 @@ impl SharedConfig {
         self.budget.apply()
     }
 
-    /// Like [`apply`](Self::apply), but skips each section that has its default values, which leaves
-    /// the application's own settings for it unchanged.
+    /// Like [`apply`](Self::apply), but skips each section that has its default values, which
+    /// leaves the application's own settings for it unchanged.
     ///
     /// # Errors
     /// See [`apply`](Self::apply).

@@ -1,4 +1,4 @@
-//! Sizes as people write them: `256MiB`, `64 kB`, or bytes as a number.
+//! Parses sizes: a number of bytes, or a string such as `256MiB` or `64 kB`.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -27,24 +27,24 @@ enum Size<N> {
     Text(String),
 }
 
-/// For `#[serde(deserialize_with)]`.
-pub(super) fn bytes<'de, N, D>(from: D) -> Result<N, D::Error>
+/// Deserializes a size, for `#[serde(deserialize_with)]`.
+pub(super) fn bytes<'de, N, D>(deserializer: D) -> Result<N, D::Error>
 where
     N: TryFrom<u64> + Deserialize<'de>,
     D: Deserializer<'de>,
 {
-    let size = match Size::deserialize(from)? {
+    let size = match Size::deserialize(deserializer)? {
         Size::Bytes(bytes) => return Ok(bytes),
         Size::Text(text) => parse_size(&text).map_err(D::Error::custom)?,
     };
     N::try_from(size).map_err(|_| D::Error::custom("the size is too large"))
 }
 
-/// As [`bytes`], for a key that may be missing.
-pub(super) fn some<'de, N, D>(from: D) -> Result<Option<N>, D::Error>
+/// Like [`bytes`], for an optional key.
+pub(super) fn some<'de, N, D>(deserializer: D) -> Result<Option<N>, D::Error>
 where
     N: TryFrom<u64> + Deserialize<'de>,
     D: Deserializer<'de>,
 {
-    bytes(from).map(Some)
+    bytes(deserializer).map(Some)
 }

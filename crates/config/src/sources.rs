@@ -1,7 +1,7 @@
-//! The sections `[sources.NAME]`: what is read from elsewhere.
+//! The `[sources.NAME]` sections, which configure external sources to poll.
 
 use super::error::Problem;
-use super::http::{Requests, Table};
+use super::http::{ConnectionKeys, Table};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 #[cfg(feature = "source")]
 use {
-    super::{Config, error::given, secret::Secrets},
+    super::{Config, error::set_if_some, secret::Secrets},
     tachometer_engine::Error,
     tachometer_source::{
         CommandSource, HostSource, JsonSource, Mapping, MetricMapping, PageFormat, PageSource,
@@ -142,46 +142,46 @@ pub enum SourceMetricType {
     Summary,
 }
 
-use SourceType::{Command as Program, Host, Json, Page};
+use SourceType::{Command as CommandType, Host, Json, Page};
 
-/// The keys that not all types have, and the types that have them.
+/// The type-specific keys, with the source types that accept them.
 const KEYS: &[(&[SourceType], &[&str])] = &[
     (&[Page, Json], &["url", "headers", "user", "password", "bearer_token", "ca_file"]),
-    (&[Program], &["command"]),
+    (&[CommandType], &["command"]),
     (&[Host], &["root", "disk", "node_id"]),
-    (&[Json, Program], &["metrics"]),
+    (&[Json, CommandType], &["metrics"]),
 ];
 
 impl SourceConfig {
-    fn requests(&self) -> Requests<'_> {
+    fn connection_keys(&self) -> ConnectionKeys<'_> {
         let SourceConfig { headers, user, password, bearer_token, .. } = self;
         let connection = Connection { ca_file: self.ca_file.clone(), ..Connection::of(&self.url) };
-        Requests { prefix: "", headers, user, password, bearer_token, connection }
+        ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
         let misplaced =
             |kind: &str, _: &str| format!("a source of type {kind:?} does not have this key");
         let needed = &["url", "command"];
-        let kind = check_type(&["sources", name], (self, self.kind), KEYS, needed, misplaced)?;
+        let kind = check_type(&["sources", name], self, self.kind, KEYS, needed, misplaced)?;
         if kind == Json && self.metrics.is_empty() {
             let reason = "has no `metrics`, which type \"json\" needs";
             return Err(Problem::at(&["sources", name], reason));
         }
-        self.requests().check(Table::Other, &["sources", name])?;
+        self.connection_keys().check(Table::Other, &["sources", name])?;
         #[cfg(feature = "source")]
         {
             // Certificate files are read when the source is created.
             let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
             let without = SourceConfig { ca_file: None, url, ..self.clone() };
-            without.assemble(name, Secrets::Assumed)?;
+            without.instantiate(name, Secrets::Placeholder)?;
             tachometer_source::check_settings(&self.settings(), name)
-                .map_err(|error| blamed(name, error))?;
+                .map_err(|error| attribute_error(name, error))?;
         }
         Ok(())
     }
 
-    pub(super) fn line(&self, name: &str) -> String {
+    pub(super) fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", SourceType::name);
         let place = match (&self.url, self.command.first()) {
             (Some(url), _) => format!(" at {}", url.origin()),
@@ -194,16 +194,16 @@ impl SourceConfig {
 }
 
 #[cfg(feature = "source")]
-fn blamed(name: &str, error: Error) -> Problem {
+fn attribute_error(name: &str, error: Error) -> Problem {
     Problem::of(&["sources", name], error, &[("mapping", "metrics"), ("header", "headers")])
 }
 
 /// Requires the `source` feature.
 #[cfg(feature = "source")]
 impl SourceConfig {
-    /// Whether secrets and files are where they should be.
-    pub(super) fn check_outside(&self, name: &str) -> Result<(), Problem> {
-        self.assemble(name, Secrets::LookedUp).map(drop)
+    /// Checks that the secrets and files can be read.
+    pub(super) fn check_resources(&self, name: &str) -> Result<(), Problem> {
+        self.instantiate(name, Secrets::Resolved).map(drop)
     }
 
     /// Creates the source and its poll settings, and resolves its secrets. Use this if the
@@ -221,13 +221,13 @@ impl SourceConfig {
     /// # Errors
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn source(&self, name: &str) -> Result<(Box<dyn Source>, PollSettings), Error> {
-        let made = self.check(name).and_then(|()| self.assemble(name, Secrets::LookedUp));
-        Ok((made.map_err(|problem| problem.of_setting("sources"))?, self.settings()))
+        let built = self.check(name).and_then(|()| self.instantiate(name, Secrets::Resolved));
+        Ok((built.map_err(|problem| problem.into_setting_error("sources"))?, self.settings()))
     }
 
     fn settings(&self) -> PollSettings {
         let mut settings = PollSettings::new();
-        given!(settings:
+        set_if_some!(settings:
             interval(self.interval.map(|span| span.0)),
             time_limit(self.time_limit.map(|span| span.0)),
             stale_after(self.stale_after.map(|span| span.0)),
@@ -238,36 +238,41 @@ impl SourceConfig {
         self.labels.iter().fold(settings, |settings, (name, value)| settings.label(name, value))
     }
 
-    fn assemble(&self, name: &str, secrets: Secrets) -> Result<Box<dyn Source>, Problem> {
-        let blamed = |error| blamed(name, error);
-        let (requests, path) = (self.requests(), ["sources", name]);
+    fn instantiate(&self, name: &str, secrets: Secrets) -> Result<Box<dyn Source>, Problem> {
+        let attribute_error = |error| attribute_error(name, error);
+        let (connection_keys, path) = (self.connection_keys(), ["sources", name]);
         let url = self.url.as_ref().map(|url| url.reveal()).unwrap_or_default();
         Ok(match (self.kind, self.command.split_first()) {
             (Some(Host), _) => {
                 let mut host = HostSource::new(name);
-                given!(host: root(&self.root), disk(&self.disk), node_id(&self.node_id));
+                set_if_some!(host: root(&self.root), disk(&self.disk), node_id(&self.node_id));
                 Box::new(host)
             }
             (Some(Page), _) => Box::new(
-                requests
+                connection_keys
                     .apply(PageSource::builder(name, url), secrets, &path)?
                     .build()
-                    .map_err(blamed)?,
+                    .map_err(attribute_error)?,
             ),
             (Some(Json), _) => {
-                let mapping = self.mapping().map_err(blamed)?;
-                let builder =
-                    requests.apply(JsonSource::builder(name, url, mapping), secrets, &path)?;
-                Box::new(builder.build().map_err(blamed)?)
+                let mapping = self.mapping().map_err(attribute_error)?;
+                let builder = connection_keys.apply(
+                    JsonSource::builder(name, url, mapping),
+                    secrets,
+                    &path,
+                )?;
+                Box::new(builder.build().map_err(attribute_error)?)
             }
-            (Some(Program), Some((program, arguments))) => {
-                let command = CommandSource::new(name, program, arguments).map_err(blamed)?;
-                match self.metrics.is_empty() {
-                    true => Box::new(command.format(PageFormat::Text)),
-                    false => Box::new(command.mapping(self.mapping().map_err(blamed)?)),
+            (Some(CommandType), Some((program, arguments))) => {
+                let command =
+                    CommandSource::new(name, program, arguments).map_err(attribute_error)?;
+                if self.metrics.is_empty() {
+                    Box::new(command.format(PageFormat::Text))
+                } else {
+                    Box::new(command.mapping(self.mapping().map_err(attribute_error)?))
                 }
             }
-            // `check` tells of either.
+            // `check` reports both cases with a better message.
             _ => return Err(Problem::at(&["sources", name], "has no `type` or `command`")),
         })
     }
@@ -319,8 +324,8 @@ impl Config {
         }
         let mut builder = Sources::builder();
         for (name, source) in &self.sources {
-            let (made, settings) = source.source(name)?;
-            builder = builder.source(made, settings);
+            let (built, settings) = source.source(name)?;
+            builder = builder.source(built, settings);
         }
         Ok(Some(builder))
     }

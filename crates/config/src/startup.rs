@@ -1,4 +1,5 @@
-//! The checks that precede startup. `tacho config check` and `tachometer::start` share them, so they accept the same files.
+//! The checks that precede startup. `tacho config check` and `tachometer::start` share them, so
+//! they accept the same files.
 
 use super::error::Problem;
 use super::tables::Table as _;
@@ -17,7 +18,7 @@ impl Config {
     /// # Errors
     /// See [`Config::load_checked`].
     pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
-        let (config, shared, variables) = Config::checked(Some(path.as_ref()), None)?;
+        let (config, shared, variables) = Config::load_for_startup(Some(path.as_ref()), None)?;
         let description = config.describe(&shared, &variables);
         Ok((config, description))
     }
@@ -32,7 +33,7 @@ impl Config {
         path: Option<&Path>,
         address: Option<&str>,
     ) -> Result<(Config, SharedConfig), ConfigError> {
-        Config::checked(path, address).map(|(config, shared, _)| (config, shared))
+        Config::load_for_startup(path, address).map(|(config, shared, _)| (config, shared))
     }
 
     /// Like [`Config::check`], but also resolves secrets, reads the referenced files, and checks
@@ -43,14 +44,14 @@ impl Config {
     /// or a section needs the history while that is disabled.
     pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
         self.check()?;
-        self.check_startup(shared).map_err(|problem| problem.anywhere())
+        self.check_startup(shared).map_err(|problem| problem.without_position())
     }
 
-    fn checked(path: Option<&Path>, address: Option<&str>) -> Result<Loaded, ConfigError> {
+    fn load_for_startup(path: Option<&Path>, address: Option<&str>) -> Result<Loaded, ConfigError> {
         let (text, (config, shared, variables)) = Config::load_with(path, address)?;
         config.check_startup(&shared).map_err(|problem| match path {
             Some(path) => problem.in_text(&text).in_file(path),
-            None => problem.anywhere(),
+            None => problem.without_position(),
         })?;
         Ok((config, shared, variables))
     }
@@ -63,17 +64,23 @@ impl Config {
             .map_err(|error| Problem::at_key(&["rules", "external_labels"], error))?;
         self.check_history()?;
         #[cfg(feature = "http")]
-        self.listener.check_outside()?;
+        self.listener.check_resources()?;
         #[cfg(feature = "backend")]
-        self.history.check_outside()?;
+        self.history.check_resources()?;
         #[cfg(all(feature = "history", feature = "rules"))]
-        self.rules.check_outside()?;
+        self.rules.check_resources()?;
         #[cfg(feature = "notify")]
-        self.notify.iter().try_for_each(|(name, handler)| handler.check_outside(name))?;
+        for (name, handler) in &self.notify {
+            handler.check_resources(name)?;
+        }
         #[cfg(feature = "source")]
-        self.sources.iter().try_for_each(|(name, source)| source.check_outside(name))?;
+        for (name, source) in &self.sources {
+            source.check_resources(name)?;
+        }
         #[cfg(feature = "push")]
-        self.targets.iter().try_for_each(|(name, target)| target.check_outside(name))?;
+        for (name, target) in &self.targets {
+            target.check_resources(name)?;
+        }
         Ok(())
     }
 
@@ -85,14 +92,14 @@ impl Config {
                 Err(Problem::at(&["history", "directory"], reason))
             });
         }
-        let users = [
+        let dependents = [
             ("rules", !self.rules.set_keys().is_empty()),
             ("alerts", self.alerts.thresholds().next().is_some()),
             ("notify", !self.notify.is_empty()),
         ];
         let reason = "rules are evaluated over the history, but `history.enabled` is false; enable the history or remove \
                       this section";
-        let user = users.into_iter().find(|(_, is_set)| *is_set);
-        user.map_or(Ok(()), |(section, _)| Err(Problem::at(&[section], reason)))
+        let dependent = dependents.into_iter().find(|(_, is_set)| *is_set);
+        dependent.map_or(Ok(()), |(section, _)| Err(Problem::at(&[section], reason)))
     }
 }

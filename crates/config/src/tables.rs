@@ -1,17 +1,18 @@
-//! What tables of settings have in common: their keys and defaults, said once, and the keys that only some types of a table have.
+//! Macros that declare a table's keys together with their defaults, and the check for keys that
+//! depend on the table's `type`.
 
 use super::error::Problem;
 
-/// Declares a table of settings. A key without a default is empty, or not set.
+/// Declares a table of settings. A key without an explicit default uses `Default::default()`.
 macro_rules! settings {
-    ($(#[$of:meta])* pub struct $name:ident {
-        $($(#[$about:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
+    ($(#[$attribute:meta])* pub struct $name:ident {
+        $($(#[$item_attribute:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
     }) => {
         #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-        $(#[$of])*
+        $(#[$attribute])*
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
         pub struct $name {
-            $($(#[$about])* pub $key: $type,)+
+            $($(#[$item_attribute])* pub $key: $type,)+
         }
 
         impl Default for $name {
@@ -28,19 +29,19 @@ macro_rules! settings {
             }
         }
     };
-    // A released table cannot get new fields, because programs may name all of them. Its newer keys are
-    // fields of `$all`, which is the form in which the table is read and written.
-    ($(#[$of:meta])* pub struct $name:ident {
-        $($(#[$about:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
+    // A released table cannot get new fields, because programs may name all of them. Its newer keys
+    // are fields of `$all`, which is the form in which the table is read and written.
+    ($(#[$attribute:meta])* pub struct $name:ident {
+        $($(#[$item_attribute:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)+
     } $all:ident adds { $($new:ident: $new_type:ty,)+ }) => {
         $crate::tables::settings! {
-            $(#[$of])* pub struct $name { $($(#[$about])* pub $key: $type $(= $default)?,)+ }
+            $(#[$attribute])* pub struct $name { $($(#[$item_attribute])* pub $key: $type $(= $default)?,)+ }
         }
 
         #[derive(Debug, serde::Serialize, serde::Deserialize)]
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
         pub(crate) struct $all {
-            $($(#[$about])* $key: $type,)+
+            $($(#[$item_attribute])* $key: $type,)+
             $($new: $new_type,)+
         }
 
@@ -66,14 +67,14 @@ macro_rules! settings {
 
 /// Declares the types that a table can have, with their names in a configuration.
 macro_rules! types {
-    ($(#[$of:meta])* pub enum $name:ident {
-        $($(#[$about:meta])* $type:ident = $text:literal,)+
+    ($(#[$attribute:meta])* pub enum $name:ident {
+        $($(#[$item_attribute:meta])* $type:ident = $text:literal,)+
     }) => {
-        $(#[$of])*
+        $(#[$attribute])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
         #[non_exhaustive]
         pub enum $name {
-            $($(#[$about])* #[serde(rename = $text)] $type,)+
+            $($(#[$item_attribute])* #[serde(rename = $text)] $type,)+
         }
 
         impl $name {
@@ -91,7 +92,7 @@ macro_rules! types {
 pub(crate) use {settings, types};
 
 pub(crate) trait Table {
-    /// The keys that do not have their defaults.
+    /// Returns the keys whose values differ from their defaults.
     fn set_keys(&self) -> Vec<&'static str>;
 }
 
@@ -99,35 +100,40 @@ pub(crate) trait Type: Copy + PartialEq + 'static {
     const ALL: &'static [(Self, &'static str)];
 }
 
-/// The type of the table at `path`, if it has one, and no key of another. `some` has the keys that not all types have, with those that
-/// do; `needed` are those of them that may not be missing. `misplaced` tells of a key by the table's type and the right ones.
+/// Returns the type of the table at `path`, after checking its keys against that type.
+///
+/// `specific_keys` lists the type-specific keys with the types that accept them, and `required`
+/// those of them that must be set. `misplaced` formats the error for a key of another type, given
+/// the table's type and the types that accept the key.
 pub(super) fn check_type<T: Type>(
     path: &[&str],
-    (table, of): (&impl Table, Option<T>),
-    some: &[(&[T], &[&str])],
-    needed: &[&str],
+    table: &impl Table,
+    kind: Option<T>,
+    specific_keys: &[(&[T], &[&str])],
+    required: &[&str],
     misplaced: impl Fn(&str, &str) -> String,
 ) -> Result<T, Problem> {
-    let names = |of: &dyn Fn(&T) -> bool| {
-        let all = T::ALL.iter().filter(|(one, _)| of(one));
+    let names = |include: &dyn Fn(&T) -> bool| {
+        let all = T::ALL.iter().filter(|(candidate, _)| include(candidate));
         all.map(|(_, name)| format!("{name:?}")).collect::<Vec<_>>().join(", ")
     };
-    let Some((of, name)) = T::ALL.iter().find(|(one, _)| Some(*one) == of) else {
+    let Some((kind, name)) = T::ALL.iter().find(|(candidate, _)| Some(*candidate) == kind) else {
         let reason = format!("has no `type`; expected one of {}", names(&|_| true));
         return Err(Problem::at(path, reason));
     };
     let (set, keys) = (table.set_keys(), || {
-        some.iter().flat_map(|(types, keys)| keys.iter().map(move |key| (*key, *types)))
+        specific_keys.iter().flat_map(|(types, keys)| keys.iter().map(move |key| (*key, *types)))
     });
-    // First what is too much: a wrong type explains what then seems to be missing.
-    if let Some((key, types)) = keys().find(|(key, types)| set.contains(key) && !types.contains(of))
+    // Report misplaced keys first, because a wrong type would also explain any missing ones.
+    if let Some((key, types)) =
+        keys().find(|(key, types)| set.contains(key) && !types.contains(kind))
     {
-        let reason = misplaced(name, &names(&|one| types.contains(one)));
+        let reason = misplaced(name, &names(&|candidate| types.contains(candidate)));
         return Err(Problem::at(&[path, &[key]].concat(), reason));
     }
-    let is_missing = |key: &str| needed.contains(&key) && !set.contains(&key);
-    match keys().find(|(key, types)| is_missing(key) && types.contains(of)) {
-        None => Ok(*of),
+    let is_missing = |key: &str| required.contains(&key) && !set.contains(&key);
+    match keys().find(|(key, types)| is_missing(key) && types.contains(kind)) {
+        None => Ok(*kind),
         Some((key, _)) => {
             let reason = format!("has no `{key}`, which type {name:?} needs");
             Err(Problem::at(path, reason))

@@ -1,7 +1,7 @@
-//! The sections `[push]` and `[targets.NAME]`: the keys of push targets, and which types take which.
+//! The `[push]` and `[targets.NAME]` sections, and the keys that each target type accepts.
 
 use super::error::Problem;
-use super::http::{Requests, Table};
+use super::http::{ConnectionKeys, Table};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -197,14 +197,14 @@ pub enum TargetVersion {
 
 const OVER_HTTP: &[TargetType] =
     &[Http, Pushgateway, VictoriaMetrics, Otlp, OtlpJson, OtlpGrpc, RemoteWrite, Influx, Influx2];
-const PACKED: &[TargetType] =
+const SUPPORTS_GZIP: &[TargetType] =
     &[Http, Pushgateway, VictoriaMetrics, Otlp, OtlpJson, OtlpGrpc, Influx, Influx2];
 
-/// The keys that not all types take, and the types that take them.
+/// The type-specific keys, with the target types that accept them.
 const KEYS: &[(&[TargetType], &[&str])] = &[
     (OVER_HTTP, &["url", "headers", "user", "password", "bearer_token"]),
     (OVER_HTTP, &["ca_file", "client_certificate", "client_key"]),
-    (PACKED, &["gzip"]),
+    (SUPPORTS_GZIP, &["gzip"]),
     (&[Graphite, Statsd, Telegraf], &["address"]),
     (&[Http], &["format"]),
     (&[Pushgateway], &["job"]),
@@ -216,11 +216,11 @@ const KEYS: &[(&[TargetType], &[&str])] = &[
     (&[Statsd, Telegraf], &["plain", "datagram_bytes"]),
 ];
 
-/// Keys that every target has whose type takes them.
-const NEEDED: &[&str] = &["url", "address", "format", "job", "database", "org", "bucket"];
+/// The keys that are required for every target type that accepts them.
+const REQUIRED_KEYS: &[&str] = &["url", "address", "format", "job", "database", "org", "bucket"];
 
 impl TargetConfig {
-    pub(super) fn requests(&self) -> Requests<'_> {
+    pub(super) fn connection_keys(&self) -> ConnectionKeys<'_> {
         let TargetConfig { headers, user, password, bearer_token, .. } = self;
         let connection = Connection {
             ca_file: self.ca_file.clone(),
@@ -228,7 +228,7 @@ impl TargetConfig {
             client_key: self.client_key.clone(),
             ..Connection::of(&self.url)
         };
-        Requests { prefix: "", headers, user, password, bearer_token, connection }
+        ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
@@ -236,10 +236,10 @@ impl TargetConfig {
             format!("{kind} targets do not have this key; it is for {others}")
         };
         // The URL of an OTLP receiver can come from the environment.
-        let needed =
-            if matches!(self.kind, Some(Otlp | OtlpJson | OtlpGrpc)) { &[] } else { NEEDED };
-        check_type(&["targets", name], (self, self.kind), KEYS, needed, misplaced)?;
-        self.requests()
+        let required =
+            if matches!(self.kind, Some(Otlp | OtlpJson | OtlpGrpc)) { &[] } else { REQUIRED_KEYS };
+        check_type(&["targets", name], self, self.kind, KEYS, required, misplaced)?;
+        self.connection_keys()
             .check(Table::Target { has_token: self.token.is_some() }, &["targets", name])?;
         #[cfg(feature = "push")]
         self.check_target(name)?;

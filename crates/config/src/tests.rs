@@ -1,16 +1,20 @@
-//! Keys against the example, and what errors show.
+//! Checks that the example configuration has every key and its default.
 
 use super::keys::{KEYS, Keys, SECRETS, uncommented};
 use super::{
-    BudgetConfig, Config, EXAMPLE, FormatsConfig, QueriesConfig, ScrapeConfig, Secret, Written,
+    BudgetConfig, Config, ConfigFile, EXAMPLE, FormatsConfig, QueriesConfig, ScrapeConfig, Secret,
 };
 use serde_json::Value;
 
-/// Asserts that `keys` has the keys that were written out as `value`, and no other, and that `SECRETS` names those of secrets.
+/// Asserts that `keys` has exactly the keys of the serialized `value`, and that `SECRETS` lists
+/// every key that holds a secret.
 fn compare(keys: &Keys, value: &Value, path: &[&str]) {
-    let is_text = |value: &Value| value.as_str() == Some("********");
-    let is_place = value.get("file").or(value.get("env")).is_some();
-    if is_place || is_text(value) || value.as_array().is_some_and(|all| all.iter().any(is_text)) {
+    let is_redacted = |value: &Value| value.as_str() == Some("********");
+    let is_reference = value.get("file").or(value.get("env")).is_some();
+    if is_reference
+        || is_redacted(value)
+        || value.as_array().is_some_and(|all| all.iter().any(is_redacted))
+    {
         let is_known = |key: &&str| SECRETS.contains(key);
         return assert!(is_known(&path[0]) && path[1..].iter().any(is_known), "{path:?}");
     }
@@ -26,7 +30,7 @@ fn compare(keys: &Keys, value: &Value, path: &[&str]) {
 #[test]
 fn the_example_has_every_key_and_no_other() {
     let text = uncommented();
-    let mut config = Written::parse(&text).unwrap().split().0;
+    let mut config = ConfigFile::parse(&text).unwrap().split().0;
     config.listener.bearer_tokens.push(Secret::text("hunter2"));
     let mut all = serde_json::to_value(&config).unwrap();
     all["queries"] = serde_json::to_value(QueriesConfig::default()).unwrap();
@@ -50,9 +54,9 @@ fn the_example_has_every_key_and_no_other() {
 fn the_example_has_every_default() {
     assert_eq!(Config::parse(EXAMPLE).unwrap(), Config::default());
     assert_eq!(Config::parse("").unwrap(), Config::default());
-    // What it sets and what it only shows are defaults too, where there are any.
+    // Where a key has a default, the example uses it, even in commented-out lines.
     let text = uncommented();
-    let shown = Written::parse(&text).unwrap().split().0;
+    let shown = ConfigFile::parse(&text).unwrap().split().0;
     let written = |config: &Config| toml::Table::try_from(config).unwrap();
     let (mut shown_recording, recording) = (shown.recording.clone(), Config::default().recording);
     shown_recording.precision.clear();

@@ -39,9 +39,10 @@ impl Connection {
         for url in urls {
             (*url.1, is_used) = (self.clone(), true);
         }
-        match is_used || self == Connection::default() {
-            true => Ok(()),
-            false => Err(format!("a proxy, certificate or user is set, but there is no `{key}`")),
+        if is_used || self == Connection::default() {
+            Ok(())
+        } else {
+            Err(format!("a proxy, certificate or user is set, but there is no `{key}`"))
         }
     }
 }
@@ -56,14 +57,14 @@ impl TargetUrl {
         &self.1
     }
 
-    /// Scheme, host and port alone: paths may hold secrets too, as those of webhooks and queries of tokens do.
+    /// Returns only the scheme, host and port, because the path of a webhook can also be secret.
     pub(super) fn origin(&self) -> String {
         let shown = self.to_string();
         let origin = shown.split('/').take(3).collect::<Vec<_>>().join("/");
         origin.split('?').next().unwrap_or_default().to_owned()
     }
 
-    /// The whole URL, which must not be shown.
+    /// Returns the whole URL, which must not be displayed.
     #[cfg(any(feature = "backend", feature = "notify", feature = "push", feature = "source"))]
     pub(super) fn reveal(&self) -> &str {
         &self.0
@@ -81,7 +82,7 @@ impl fmt::Display for TargetUrl {
                 (scheme, rest)
             }
             _ if self.0.starts_with("unix:") => return write!(f, "{rest}{query}"),
-            // What is no URL may be anything.
+            // Text that is not a URL could be a misplaced secret.
             _ => return f.write_str("********"),
         };
         let authority = rest.split('/').next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The section `[budget]`.
+//! The `[budget]` section.
 
 use std::path::PathBuf;
 use tachometer::config::{BudgetConfig, Config};
@@ -6,7 +6,7 @@ use tachometer::{Engine, History, Listener, Registry};
 use test_support::own_process;
 
 #[test]
-fn the_configured_budget_holds_for_what_is_there_already() {
+fn the_configured_budget_applies_to_running_components() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
@@ -17,7 +17,7 @@ fn the_configured_budget_holds_for_what_is_there_already() {
         };
         let (memory, processor) = (&stats()["memory"], &stats()["processor"]);
         assert_eq!(memory["history"]["limit_bytes"], 64 << 20);
-        assert_eq!(memory["limit_bytes"], (64 << 20) + (1 << 30), "what each may have by itself");
+        assert_eq!(memory["limit_bytes"], (64 << 20) + (1 << 30), "the sum of the limits");
         assert_eq!(processor["limit"], serde_json::Value::Null);
 
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("budget.toml");

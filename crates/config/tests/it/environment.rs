@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tachometer::config::Config;
 
-const NOTHING: [(&str, &str); 0] = [];
+const NO_VARIABLES: [(&str, &str); 0] = [];
 
 #[test]
 fn the_environment_overrides_single_keys() {
@@ -24,11 +24,11 @@ fn the_environment_overrides_single_keys() {
     assert_eq!(config.listener.address, "[::1]:0");
     assert_eq!(config.process.max_shards, Some(7));
     assert_eq!(names.len(), 5);
-    assert_eq!(Config::parse_with(text, NOTHING).unwrap().0, Config::parse(text).unwrap());
+    assert_eq!(Config::parse_with(text, NO_VARIABLES).unwrap().0, Config::parse(text).unwrap());
 }
 
 #[test]
-fn a_wrong_variable_is_named() {
+fn an_invalid_variable_is_named_in_the_error() {
     let wrong = [
         ("TACHOMETER_ENGINE_INTERVALL", "1s", "unknown field `intervall`"),
         ("TACHOMETER_ENGINE_INTERVAL", "5", "5 has no unit"),
@@ -43,7 +43,7 @@ fn a_wrong_variable_is_named() {
 }
 
 #[test]
-fn keys_inside_of_tables_are_overridden_too() {
+fn nested_keys_can_be_overridden() {
     let text =
         "[engine.labels]\ndata_center = \"a\"\n[targets.my-store]\ntype = \"victoria-metrics\"\n";
     let environment = [
@@ -75,7 +75,7 @@ fn keys_inside_of_tables_are_overridden_too() {
     assert_eq!(
         config.listener.users["ann"].reveal().unwrap(),
         "12345",
-        "a password of digits is a text"
+        "a numeric password is a string"
     );
     assert_eq!(config.push.flush_within.0, Duration::from_secs(3));
     assert_eq!(config.targets.len(), 2);
@@ -86,11 +86,11 @@ fn keys_inside_of_tables_are_overridden_too() {
 }
 
 #[test]
-fn who_is_to_blame_is_named_variable_or_line() {
+fn errors_name_the_responsible_variable_or_line() {
     let text = "[targets.store]\ntype = \"victoria-metrics\"\njob = \"j\"\nurl = \"http://h\"\n";
-    let error = Config::parse_with(text, NOTHING).unwrap_err();
+    let error = Config::parse_with(text, NO_VARIABLES).unwrap_err();
     assert_eq!(error.place, Some((3, 1)), "{error}");
-    // The variable sets the very key.
+    // The variable sets the invalid key itself.
     let text = text.replace("job = \"j\"\n", "");
     let error =
         Config::parse_with(&text, [("TACHOMETER_TARGETS_STORE_INTERVAL", "1ms")]).unwrap_err();
@@ -99,7 +99,7 @@ fn who_is_to_blame_is_named_variable_or_line() {
         "{error}"
     );
     assert!(error.reason.contains("`targets.store.interval`: 1ms is below 10ms"), "{error}");
-    // The variables make a target that lacks something.
+    // The variables create a target that lacks a required key.
     let error = Config::parse_with("", [("TACHOMETER_TARGETS_EDGE_URL", "http://h")]).unwrap_err();
     assert!(error.reason.contains("TACHOMETER_TARGETS_EDGE_URL"), "{error}");
     assert!(error.reason.contains("has no `type`; expected one of \"http\""), "{error}");

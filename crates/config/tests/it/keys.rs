@@ -8,7 +8,7 @@ pub fn error_of(text: &str) -> ConfigError {
 }
 
 #[test]
-fn an_unknown_key_is_named_with_its_line_and_what_there_is() {
+fn an_unknown_key_reports_its_line_and_the_valid_keys() {
     let error = error_of("[engine]\ninterval = \"1s\"\nintervall = \"2s\"\n");
     assert_eq!(error.place, Some((3, 1)));
     let text = error.to_string();
@@ -23,8 +23,8 @@ fn an_unknown_key_is_named_with_its_line_and_what_there_is() {
 }
 
 #[test]
-fn a_wrong_value_is_named_with_its_key_and_what_was_expected() {
-    let wrong = [
+fn a_value_of_the_wrong_type_reports_its_key_and_the_expected_type() {
+    let cases = [
         ("interval = 5", "`interval`: 5 has no unit; expected a duration"),
         ("interval = \"soon\"", "`interval`: \"soon\" is invalid; expected a duration"),
         ("interval = true", "`interval`: invalid type: boolean `true`, expected a duration"),
@@ -35,7 +35,7 @@ fn a_wrong_value_is_named_with_its_key_and_what_was_expected() {
         ("labels = 3", "`labels`: invalid type: integer `3`, expected a table"),
         ("labels = { node = 3 }", "expected a string"),
     ];
-    for (line, expected) in wrong {
+    for (line, expected) in cases {
         let error = error_of(&format!("[engine]\n\n{line}\n"));
         assert_eq!(error.place.map(|place| place.0), Some(3), "{line}");
         assert!(error.reason.contains(expected), "{line}: {error}");
@@ -75,10 +75,9 @@ fn settings_reach_the_engine() {
     config.process.apply().expect("nothing is set");
 }
 
-/// Every wrong value with its line, its key, and what was expected.
 #[test]
-fn what_cannot_be_is_told_with_its_line_and_key() {
-    let wrong = [
+fn an_invalid_value_reports_its_line_and_key() {
+    let cases = [
         (
             "[engine]\n\ninterval = \"0s\"",
             3,
@@ -104,12 +103,12 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         ("[history]\n\ntiers = []", 3, "`history.tiers`: expected at least one"),
         ("[history]\ntiers = [{ step = \"1s\" }]", 2, "missing field `span`"),
     ];
-    for (text, line, expected) in wrong {
+    for (text, line, expected) in cases {
         let error = error_of(text);
         assert_eq!(error.place.map(|place| place.0), Some(line), "{text}: {error}");
         assert!(error.reason.contains(expected), "{text}: {error}");
     }
-    // What a program puts together by itself is checked alike.
+    // A configuration that is built in code gets the same checks.
     let mut config = Config::default();
     config.recording.family_limit = 0;
     let error = config.check().unwrap_err();
@@ -138,7 +137,7 @@ fn thresholds_of_alerts_are_read_and_checked() {
         (Some(0.8), 1)
     );
 
-    let wrong = [
+    let cases = [
         ("cpu = 90.0", "`alerts.cpu`: 90 is no threshold for a ratio"),
         (
             "stale_data = \"0s\"",
@@ -153,7 +152,7 @@ fn thresholds_of_alerts_are_read_and_checked() {
         ("cpu_usage = 0.9", "unknown field `cpu_usage`"),
         ("safety_violations = -1", "invalid value: integer `-1`"),
     ];
-    for (lines, expected) in wrong {
+    for (lines, expected) in cases {
         let error = error_of(&format!("[alerts]\n{lines}\n"));
         assert!(error.place.is_some() && error.reason.contains(expected), "{lines}: {error}");
     }
@@ -161,7 +160,7 @@ fn thresholds_of_alerts_are_read_and_checked() {
 
 #[test]
 fn a_history_is_configured() {
-    let wrong = [
+    let cases = [
         ("max_bytes = 1", "`history.max_bytes`: 1 is below the minimum of 65536"),
         ("disk_bytes = 1", "`history.disk_bytes`: 1 is below"),
         (
@@ -173,7 +172,7 @@ fn a_history_is_configured() {
             "`history.tiers`: a step of 0ns is below the minimum of 1ms",
         ),
     ];
-    for (line, expected) in wrong {
+    for (line, expected) in cases {
         let error = error_of(&format!("[history]\n{line}"));
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(2), "{line}: {error}");
@@ -204,7 +203,7 @@ fn a_history_is_configured() {
 
 #[test]
 fn rules_handlers_health_and_backend_are_configured() {
-    let wrong = [
+    let cases = [
         ("[rules]\ninterval = \"0s\"", "`rules.interval`: expected more than 0s"),
         ("[rules]\nfile = \"x\"", "unknown field `file`"),
         ("[notify.a]\nurls = [\"http://h\"]", "`notify.a`: has no `type`"),
@@ -230,7 +229,7 @@ fn rules_handlers_health_and_backend_are_configured() {
         ("[health]\nunhealthy_from = \"bad\"", "expected one of `warning`, `critical`, `failing`"),
         ("[history]\nbackend_token = \"hunter2\"", "this key requires `backend`"),
     ];
-    for (text, expected) in wrong {
+    for (text, expected) in cases {
         let error = error_of(text);
         assert!(error.place.is_some() && error.reason.contains(expected), "{text}: {error}");
         assert!(!format!("{error:?}").contains("hunter2"), "{error:?}");
@@ -251,7 +250,7 @@ fn rules_handlers_health_and_backend_are_configured() {
 }
 
 #[test]
-fn rule_files_that_are_named_are_read_and_checked() {
+fn listed_rule_files_are_read_and_checked() {
     let folder = std::env::temp_dir().join(format!("tachometer-rules-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     let (file, rules) = (folder.join("engine.toml"), folder.join("rules.yml"));

@@ -1,5 +1,5 @@
-//! A listener as a file sets it up: that every setting arrives, that wrong ones are told by key and line, and that a secret
-//! is nowhere in what it shows. Against curl and a real Prometheus.
+//! Tests of `[listener]`: every setting takes effect, invalid ones are reported by key and line,
+//! and no output contains a secret. One test scrapes with a real Prometheus.
 #![cfg(unix)]
 
 use std::io::Write as _;
@@ -33,7 +33,7 @@ fn get_with(address: SocketAddr, path: &str, header: &str) -> Answer {
 }
 
 #[test]
-fn every_setting_arrives() {
+fn every_setting_takes_effect() {
     let folder = tools::folder("config-listener");
     let file = folder.join("token");
     std::fs::write(&file, "hunter2-file\n").unwrap();
@@ -46,7 +46,7 @@ fn every_setting_arrives() {
     let (listener, address) = listen(&engine, &settings);
     assert_eq!(get(address, "/internal/metrics").status, 401);
     assert_eq!(get(address, "/internal/health").status, 401);
-    // ann:hunter2-ann
+    // The last entry is `ann:hunter2-ann` in base 64.
     for good in ["Bearer hunter2-text", "Bearer hunter2-file", "Basic YW5uOmh1bnRlcjItYW5u"] {
         let header = format!("Authorization: {good}\r\n");
         let answer = get_with(address, "/internal/metrics", &header);
@@ -61,27 +61,27 @@ fn every_setting_arrives() {
         assert!(spaceless.contains(limit), "{limit} in {stats}");
     }
     assert!(stats.contains("\"authentication\""), "{stats}");
-    for shown in [stats, format!("{listener:?}"), engine_page(&engine)] {
+    for shown in [stats, format!("{listener:?}"), scrape_text(&engine)] {
         assert!(!shown.contains("hunter2") && !shown.contains("YW5uOm"), "{shown}");
     }
     let long = format!("X-Long: {}\r\n", "x".repeat(1024));
     assert_eq!(get_with(address, "/internal/metrics", &long).status, 431);
-    // Nobody of this machine's is let in.
+    // This network excludes local clients.
     let (_closed, address) = listen(&engine, "allow = [\"192.0.2.0/24\"]\n");
     let mut client = Client::connect(address);
     client.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
     assert!(client.drained().is_empty());
 }
 
-/// The page that the engine shows of itself, the listener's metrics included.
-fn engine_page(engine: &Engine) -> String {
+/// Returns the engine's scrape response, which includes the listener's own metrics.
+fn scrape_text(engine: &Engine) -> String {
     let mut page = Vec::new();
     tachometer::TextEncoder::new().encode(&engine.refresh(), &mut page);
     String::from_utf8(page).unwrap()
 }
 
 #[test]
-fn it_listens_where_it_is_told() {
+fn the_listener_can_be_disabled_or_use_a_unix_socket() {
     let engine = engine();
     let none = Config::parse("[listener]\nenabled = false").unwrap();
     assert!(none.listener.bind(&engine).unwrap().is_none());
@@ -105,8 +105,8 @@ fn it_listens_on_an_ipv6_address() {
 }
 
 #[test]
-fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
-    let wrong = [
+fn an_invalid_setting_reports_its_line_and_the_expected_value() {
+    let invalid = [
         ("address = \"9464\"", "address", "expected an address and a port"),
         ("address = \"::1:9464\"", "address", "\"[::1]:9464\""),
         ("address = \"localhost:99999\"", "address", "expected an address and a port"),
@@ -132,12 +132,12 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
             "unknown field `adress`, expected one of `enabled`, `address`",
         ),
     ];
-    for (line, key, expected) in wrong {
+    for (line, key, expected) in invalid {
         let error = Config::parse(&format!("[listener]\n\n{line}\n")).unwrap_err();
         assert_eq!(error.place.map(|place| place.0), Some(3), "{line}: {error}");
         assert!(error.reason.contains(key) && error.reason.contains(expected), "{line}: {error}");
     }
-    // Known only when it is looked up.
+    // These errors only appear when secrets are resolved.
     let engine = engine();
     let bind = |line: &str| {
         let config =
@@ -162,11 +162,10 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
     assert_eq!(config.check_for_startup(&Default::default()).unwrap_err().reason, expected);
 }
 
-/// A file that sets up encryption and credentials, with a real Prometheus that has what it takes to scrape it, and one that
-/// has not.
+/// A real Prometheus can scrape with the right password, and cannot with a wrong one.
 #[test]
 #[ignore = "needs Prometheus and openssl"]
-fn prometheus_scrapes_what_a_file_has_encrypted_and_locked() {
+fn prometheus_scrapes_a_listener_with_tls_and_authentication() {
     let folder = tools::folder("config-tls");
     let (certificate, key) = tools::certificate(&folder, "server");
     let password = folder.join("password");
@@ -201,12 +200,12 @@ fn prometheus_scrapes_what_a_file_has_encrypted_and_locked() {
     let right = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter2"));
     right.wait_for("events_total{node=\"n1\"}", 7.0);
     drop(right);
-    let wrong = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter3"));
-    wrong.wait_for("up", 0.0);
-    assert!(wrong.query("events_total").is_none());
-    drop(wrong);
+    let invalid = server::Prometheus::scraping_with(listener.local_addr(), &settings("hunter3"));
+    invalid.wait_for("up", 0.0);
+    assert!(invalid.query("events_total").is_none());
+    drop(invalid);
 
-    // What is missing is told with file, line and key; what is there and no certificate, too.
+    // Missing and invalid files are reported with the configuration's file name, line and key.
     std::fs::remove_file(&password).unwrap();
     let error = Config::check_file(&file).unwrap_err().to_string();
     assert!(
@@ -221,7 +220,7 @@ fn prometheus_scrapes_what_a_file_has_encrypted_and_locked() {
     assert!(config.listener.bind(&engine).is_err());
 }
 
-/// As people join them with `cat`, and as Windows saves them.
+/// Covers files that were joined with `cat` or saved on Windows.
 #[test]
 #[ignore = "needs openssl"]
 fn every_certificate_of_a_file_is_read_or_the_file_is_refused() {

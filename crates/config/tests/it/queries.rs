@@ -1,4 +1,4 @@
-//! The section `[queries]`.
+//! The `[queries]` section.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ fn rules_and_listeners_have_the_configured_bounds() {
         let error = Config::parse("[queries]\nmax_bites = 1").unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("`max_bytes`"), "{error}");
 
-        // Each sample is a few bytes, and each series some hundred.
+        // Each series needs a few hundred bytes, so 5,000 of them exceed the limit.
         let mut many = Memory::default();
         for key in 0..5_000 {
             many = many.with(&[("__name__", "a"), ("key", &key.to_string())], &[(0, 1.0)]);
@@ -38,11 +38,15 @@ fn rules_and_listeners_have_the_configured_bounds() {
 
         let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
         let builder = Listener::builder().query(Arc::new(many), settings);
-        let ask = |builder: tachometer::ListenerBuilder| {
+        let query_status = |builder: tachometer::ListenerBuilder| {
             let responder = builder.responder(&engine).unwrap();
             responder.respond("GET", "/api/v1/query?query=count(a)&time=1", []).status()
         };
-        assert_eq!(ask(builder.clone()), 422);
-        assert_eq!(ask(builder.query_bytes(64 << 20)), 200, "what the program says comes first");
+        assert_eq!(query_status(builder.clone()), 422);
+        assert_eq!(
+            query_status(builder.query_bytes(64 << 20)),
+            200,
+            "the application's setting takes precedence"
+        );
     });
 }

@@ -4,7 +4,7 @@ use tachometer::config::Config;
 use test_support::http::tools::folder;
 
 #[test]
-fn rule_files_within_their_own_limits_share_one() {
+fn the_total_expanded_size_of_rule_files_is_limited() {
     // 100 KB with 100 aliases: about 10 MB when expanded.
     let rule = format!("{{alert: A, expr: up, annotations: {{text: {}}}}}", "x".repeat(100_000));
     let text = format!("groups:\n- name: g\n  rules:\n  - &r {rule}\n{}", "  - *r\n".repeat(100));

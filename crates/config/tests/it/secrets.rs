@@ -4,7 +4,7 @@ use crate::keys::error_of;
 use serde::{Deserialize, Serialize};
 use tachometer::config::{Config, Secret};
 
-/// Wherever a secret stands, and however wrong what stands around it is, nothing shows it.
+/// This holds wherever the secret is, and however malformed the text around it is.
 #[test]
 fn no_error_shows_a_secret() {
     let secret = "hunter2";
@@ -57,7 +57,7 @@ fn no_error_shows_a_secret() {
 }
 
 #[test]
-fn a_secret_is_in_nothing_that_is_shown_of_a_configuration() {
+fn no_representation_of_a_configuration_contains_a_secret() {
     let text = r#"
         [listener]
         bearer_tokens = ["hunter2", { env = "TOKEN" }]
@@ -78,10 +78,10 @@ fn a_secret_is_in_nothing_that_is_shown_of_a_configuration() {
         assert!(!shown.contains("hunter2"), "{shown}");
         assert!(
             shown.contains("TOKEN") && shown.contains("http://h/p"),
-            "where it is may be shown: {shown}"
+            "locations are not secret: {shown}"
         );
     }
-    // What was written is a configuration, whose secrets are to be filled in.
+    // The serialized form is a valid configuration with placeholders for its secrets.
     let again = Config::parse(&written).unwrap();
     assert_eq!(toml::to_string(&again).unwrap(), written);
 }
@@ -110,7 +110,7 @@ struct Holder {
 }
 
 #[test]
-fn a_secret_is_read_from_where_it_is_and_shown_nowhere() {
+fn secrets_are_resolved_but_never_displayed() {
     let folder = std::env::temp_dir().join(format!("tachometer-secret-{}", std::process::id()));
     std::fs::write(&folder, "hunter2\n").unwrap();
     let places =

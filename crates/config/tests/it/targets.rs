@@ -1,5 +1,5 @@
-//! Push targets as a file sets them up: that every setting arrives, that wrong ones are told by key and line, and that a
-//! secret is nowhere in what a pusher shows. Against a server that notes what it is sent, and a real Pushgateway.
+//! Tests of `[targets]`: every setting takes effect, invalid ones are reported by key and line, and
+//! no output contains a secret. They use a recording server and a real Pushgateway.
 
 use std::time::Duration;
 use tachometer::config::{Config, TargetUrl};
@@ -25,7 +25,7 @@ fn without_targets_there_is_no_pusher() {
 }
 
 #[test]
-fn every_setting_of_a_request_arrives() {
+fn every_request_setting_takes_effect() {
     let server = Fake::good("127.0.0.1:0");
     let token = tools::folder("config-target").join("token");
     std::fs::write(&token, "hunter2-token\n").unwrap();
@@ -55,7 +55,7 @@ fn every_setting_of_a_request_arrives() {
         page.header("content-type")
             .is_some_and(|kind| kind.starts_with("application/openmetrics-text"))
     );
-    // ann:hunter2-ann
+    // This is `ann:hunter2-ann` in base 64.
     let stored = with("authorization", "Basic YW5uOmh1bnRlcjItYW5u");
     assert_eq!(stored.value("events_total"), Some(7));
     let shown = [format!("{pusher:?}"), format!("{:?}", pusher.status()), config.description()];
@@ -67,9 +67,9 @@ fn every_setting_of_a_request_arrives() {
 }
 
 #[test]
-fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
+fn an_invalid_setting_reports_its_line_and_the_expected_value() {
     let gateway = "type = \"pushgateway\"\nurl = \"http://h:1\"\njob = \"j\"";
-    let wrong = [
+    let cases = [
         (
             gateway,
             "database = \"d\"",
@@ -200,7 +200,7 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
             "remote-write targets do not have this key",
         ),
     ];
-    for (before, line, at, expected) in wrong.into_iter().chain(more).chain(remote) {
+    for (before, line, at, expected) in cases.into_iter().chain(more).chain(remote) {
         let error = Config::parse(&format!("[targets.t]\n{before}\n{line}\n")).unwrap_err();
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(at), "{line}: {error}");
@@ -211,7 +211,7 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
         error.contains("`targets`: there are 33 of these sections, but the limit is 32"),
         "{error}"
     );
-    // Known only when it is looked up.
+    // This error only appears when secrets are resolved.
     let text = format!(
         "[targets.t]\n{gateway}\nbearer_token = {{ env = \"TACHOMETER_NO_SUCH_VARIABLE\" }}"
     );
@@ -223,9 +223,9 @@ fn a_wrong_setting_is_told_with_its_line_and_what_was_expected() {
     );
 }
 
-/// Each type builds the target that it says, by what arrives at a server that takes anything.
+/// A server that accepts everything records each type's path and content type.
 #[test]
-fn every_type_over_http_sends_what_it_should_where_it_should() {
+fn every_http_target_uses_its_path_and_content_type() {
     let server = Fake::good("127.0.0.1:0");
     let url = server.url();
     let kinds = [
@@ -266,19 +266,19 @@ fn every_type_over_http_sends_what_it_should_where_it_should() {
         wait_until(kind, || server.requests().len() > before);
         let requests = server.requests();
         let request = &requests[before];
-        let wanted = ["POST ", "PUT "].map(|method| format!("{method}/push{path}"));
+        let prefixes = ["POST ", "PUT "].map(|method| format!("{method}/push{path}"));
         assert!(
-            wanted.iter().any(|wanted| request.head.starts_with(wanted)),
+            prefixes.iter().any(|prefixes| request.head.starts_with(prefixes)),
             "{kind}: {}",
             request.head
         );
-        let kind_of = request.header("content-type").unwrap_or_default();
-        assert!(kind_of.starts_with(content), "{kind}: {kind_of}");
+        let content_type = request.header("content-type").unwrap_or_default();
+        assert!(content_type.starts_with(content), "{kind}: {content_type}");
         if kind == "influx2" {
             assert_eq!(request.header("authorization"), Some("Token hunter2"));
         }
-        let packed = ["influx2", "otlp"].contains(&kind);
-        assert_eq!(request.header("content-encoding") == Some("gzip"), packed, "{kind}");
+        let is_compressed = ["influx2", "otlp"].contains(&kind);
+        assert_eq!(request.header("content-encoding") == Some("gzip"), is_compressed, "{kind}");
         assert!(!format!("{pusher:?}{config:?}{}", config.description()).contains("hunter2"));
         drop(pusher);
     }
@@ -310,7 +310,7 @@ fn statsd_and_graphite_get_their_lines() {
 }
 
 #[test]
-fn files_of_certificates_are_read_when_they_are_needed_and_told_by_key() {
+fn certificate_files_are_read_at_startup_and_errors_name_the_key() {
     let text = "[targets.t]\ntype = \"victoria-metrics\"\nurl = \"https://h\"\nca_file = \"/no/such/ca.pem\"\n";
     let folder = tools::folder("config-ca");
     let file = folder.join("tachometer.toml");
@@ -333,10 +333,10 @@ fn files_of_certificates_are_read_when_they_are_needed_and_told_by_key() {
 
 #[test]
 #[ignore = "needs Pushgateway"]
-fn a_pushgateway_has_what_a_file_says() {
+fn a_configured_target_pushes_to_a_real_pushgateway() {
     let address = free_address();
     let listen = format!("--web.listen-address={address}");
-    // Not Debian's file, which all would share.
+    // Disable persistence, because Debian's default file would be shared between tests.
     let arguments = [&*listen, "--persistence.file="];
     let _gateway = real::Real::start("prometheus-pushgateway", &arguments, address, "/-/ready");
     let folder = tools::folder("config-gateway");
@@ -362,7 +362,7 @@ fn a_pushgateway_has_what_a_file_says() {
 }
 
 #[test]
-fn a_url_is_shown_without_what_may_be_secret() {
+fn a_url_is_displayed_without_credentials_or_query() {
     for (url, shown) in [
         ("http://h:1/p", "http://h:1/p"),
         ("http://h:1/p?token=hunter2", "http://h:1/p?********"),

@@ -1,4 +1,5 @@
-//! Settings as people, Windows and orchestrators write them: each gives what the clean one does, or is refused with what was meant.
+//! Variations that people, Windows and orchestrators produce. Each is either equivalent to the
+//! canonical form or rejected with advice.
 
 use std::fs;
 use std::time::Duration;
@@ -12,7 +13,7 @@ fn sizes_and_durations_have_units() {
     assert_eq!((config.history.max_bytes, config.history.disk_bytes), (256 << 20, 1_500_000_000));
     assert_eq!(config.engine.interval.0, Duration::from_secs(90));
     assert_eq!(config.sources["a"].max_bytes, Some(64_000));
-    for (text, said) in [
+    for (text, expected) in [
         ("256M", "256MiB or 256MB"),
         ("", "a number of bytes"),
         ("-1", "a number of bytes"),
@@ -20,15 +21,15 @@ fn sizes_and_durations_have_units() {
         ("99999999999GiB", "a number of bytes"),
     ] {
         let error = parse_size(text).unwrap_err();
-        assert!(error.contains(said), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
     }
     let error = Config::parse("[engine]\ninterval = \"5M\"\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("minutes or months"), "{error}");
 }
 
-/// What Kubernetes sets for a service that is named as this library is.
+/// Kubernetes sets these variables for a service named `tachometer`.
 #[test]
-fn variables_of_a_service_are_no_settings_and_empty_ones_are_unset() {
+fn kubernetes_service_variables_and_empty_variables_are_ignored() {
     let variables = [
         ("TACHOMETER_PORT", "tcp://10.0.0.11:9464"),
         ("TACHOMETER_SERVICE_HOST", "10.0.0.11"),
@@ -48,9 +49,9 @@ fn variables_of_a_service_are_no_settings_and_empty_ones_are_unset() {
     assert!(Config::parse_with("", [("TACHOMETER_PORT", "9464")]).is_err());
 }
 
-/// In the encodings of Windows' editor, and with the files that it names beside it.
+/// Covers the encodings of Windows Notepad, and relative paths to files next to the configuration.
 #[test]
-fn a_file_is_read_as_it_was_saved_and_names_files_beside_it() {
+fn files_are_read_in_any_supported_encoding() {
     let folder = std::env::temp_dir().join(format!("tachometer-written-{}", std::process::id()));
     fs::create_dir_all(folder.join("rules")).unwrap();
     let rule = "groups:\r\n- name: g\r\n  rules:\r\n  - {record: \"a:b\", expr: up}\r\n";
@@ -80,7 +81,7 @@ fn a_file_is_read_as_it_was_saved_and_names_files_beside_it() {
     fs::write(&file, b"[engine]\nlabels = { city = \"Z\xfcrich\" }\n").unwrap();
     let error = Config::load(&file).unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("save the file as UTF-8"), "{error}");
-    // As text programs write them.
+    // Word processors substitute typographic quotes and spaces.
     let error = Config::parse("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("replace it with ASCII"), "{error}");
     fs::write(folder.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
@@ -91,7 +92,7 @@ fn a_file_is_read_as_it_was_saved_and_names_files_beside_it() {
 }
 
 #[test]
-fn files_are_looked_for_beside_the_configuration_first() {
+fn relative_paths_resolve_against_the_configuration_directory_first() {
     let folder = std::env::temp_dir().join(format!("tachometer-beside-{}", std::process::id()));
     for (path, group) in [
         ("conf/one.yml", "one"),
@@ -115,14 +116,14 @@ fn files_are_looked_for_beside_the_configuration_first() {
     assert_eq!(groups("\"rules/*/*.y*ml\", \"o?e.yml\"").unwrap(), ["two", "three", "one"]);
     let whole = format!("{:?}", folder.join("o*.yml"));
     assert_eq!(groups(&whole).unwrap(), ["elsewhere"]);
-    // What is not there is said to be missing, a file or a pattern.
+    // A file or pattern that matches nothing is an error.
     assert!(groups("\"two.yml\"").unwrap_err().to_string().contains("two.yml cannot be read"));
     assert!(groups("\"x/*.yml\"").unwrap_err().to_string().contains("x/*.yml cannot be read"));
     fs::remove_dir_all(folder).unwrap();
 }
 
 #[test]
-fn an_end_of_a_line_is_no_part_of_a_secret() {
+fn trailing_newlines_are_trimmed_from_secrets() {
     assert_eq!(Secret::text("hunter2\r\n").reveal().as_deref(), Ok("hunter2"));
     assert_eq!(Secret::text(" hunter2 ").reveal().as_deref(), Ok(" hunter2 "));
 }
