@@ -1,8 +1,10 @@
-//! The least that a consistent cut asks of a record, written by hand: no engine of the kind comes below it.
+//! A hand-written lower bound: the minimum work per update that supports a consistent cut.
 //!
-//! A thread has cells of its own in two banks. A record announces itself, loads the word that says which bank is written, adds to cells there, and
-//! says that it is over. A histogram's value adds to its bucket and to a sum, and is compared with the smallest and largest before it.
-//! Nobody cuts here, there are no handles, and a histogram has memory for every bucket from the start.
+//! Each thread has two buffers of cells. An update enters a critical section, loads the index of
+//! the active buffer, adds to cells in it, and leaves the critical section. A histogram update adds
+//! to a bucket and a sum, and compares the value with the minimum and maximum so far.
+//!
+//! There is no reader, there are no handles, and all histogram buckets are allocated up front.
 
 use std::cell::Cell;
 use std::ptr;
@@ -10,10 +12,10 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
 use std::sync::atomic::{AtomicU64, AtomicUsize, compiler_fence};
 
 const SLOTS: usize = 128;
-/// Those of two significant figures.
+/// The number of buckets at two significant figures.
 const BUCKETS: usize = 64 << 7;
 
-/// One bank of a thread's cells.
+/// One buffer of a thread's cells.
 #[derive(Debug)]
 pub struct Bank {
     slots: [AtomicU64; SLOTS],
@@ -28,16 +30,16 @@ struct Cells {
     banks: [Bank; 2],
 }
 
-/// Which bank is written.
+/// Selects the active buffer.
 static EPOCH: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
     static CELLS: Cell<*const Cells> = const { Cell::new(ptr::null()) };
 }
 
-/// Gives the calling thread cells while `work` runs; returns how often something was added to a slot or a bucket.
+/// Gives the calling thread cells while `work` runs. Returns the sum of all slots and buckets.
 pub fn with_cells(work: impl FnOnce()) -> u64 {
-    // SAFETY: all of it is atomic integers, for which zeros are valid.
+    // SAFETY: `Cells` consists of atomic integers, for which zero is valid.
     let cells = unsafe { Box::<Cells>::new_zeroed().assume_init() };
     CELLS.set(&raw const *cells);
     work();
@@ -52,7 +54,7 @@ fn no_cells() -> ! {
     panic!("the thread has no cells")
 }
 
-/// Records in the thread's cells, announced.
+/// Updates the thread's cells inside a critical section.
 #[inline(always)]
 pub fn announced(record: impl FnOnce(&Bank)) {
     // SAFETY: only `with_cells` sets the pointer, to cells that live until it has reset it.
@@ -64,7 +66,7 @@ pub fn announced(record: impl FnOnce(&Bank)) {
     cells.state.store(bank, Release);
 }
 
-/// Records in the thread's cells, without a word.
+/// Updates the thread's cells without a critical section.
 #[inline(always)]
 pub fn unannounced(record: impl FnOnce(&Bank)) {
     // SAFETY: as above.
@@ -86,13 +88,13 @@ impl Bank {
     /// Adds to the histogram's bucket and sum.
     #[inline(always)]
     pub fn add_value(&self, value: u64) {
-        let octave = (63 - (value | 255).leading_zeros()) - 7;
-        let bucket = ((octave as usize) << 7) + (value >> octave) as usize;
+        let shift = (63 - (value | 255).leading_zeros()) - 7;
+        let bucket = ((shift as usize) << 7) + (value >> shift) as usize;
         bump(&self.buckets[bucket & (BUCKETS - 1)], 1);
         bump(&self.sum, value);
     }
 
-    /// Adds to the histogram, and keeps the smallest and largest value.
+    /// Adds to the histogram, and tracks the minimum and maximum.
     #[inline(always)]
     pub fn record(&self, value: u64) {
         self.add_value(value);
@@ -119,11 +121,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_recorded_by_hand_is_counted() {
+    fn all_updates_are_counted() {
         let counted = with_cells(|| {
             announced(|bank| bank.add(7, 2));
             announced(|bank| {
-                [50_000, 3, u64::MAX / 2].iter().for_each(|value| bank.record(*value))
+                for value in [50_000, 3, u64::MAX / 2] {
+                    bank.record(value);
+                }
             });
             unannounced(|bank| {
                 bank.add(7, 1);

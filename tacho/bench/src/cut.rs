@@ -1,6 +1,8 @@
-//! One snapshot of 64 shards, each of which has recorded since the last one: cut, merge and publish.
+//! Times one snapshot of 64 shards that have all been updated since the previous one: cut, merge
+//! and publish.
 //!
-//! The baseline reads memory once, in 64 pieces: the least that merging the cells of 64 threads costs.
+//! The baseline reads memory once, in 64 pieces, which is the minimum cost of merging the cells of
+//! 64 threads.
 //!
 //! | row | series changed | the baseline reads |
 //! |---|---|---|
@@ -20,9 +22,9 @@ use super::paths::latencies;
 const SHARDS: usize = 64;
 const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 100;
-/// Values that each histogram gets from each thread in each bank.
+/// The number of values that each thread records in each histogram per round.
 const VALUES: usize = 500;
-/// Two untimed snapshots fill both banks; two more let the aggregator's tables grow.
+/// Two untimed snapshots fill both buffers, and two more let the aggregator's tables grow.
 const WARM_UP: usize = 4;
 
 /// Name, baseline, percentage of series changed, percentage of memory that the baseline reads.
@@ -55,34 +57,38 @@ impl Handles {
     /// Touches every cell of `percent` of the series, and different series in each round.
     fn update(&self, percent: usize, round: usize) {
         let stride = 100 / percent;
-        self.counters.iter().skip(round % stride).step_by(stride).for_each(Counter::inc);
+        for counter in self.counters.iter().skip(round % stride).step_by(stride) {
+            counter.inc();
+        }
         for histogram in self.histograms.iter().skip(round % stride).step_by(stride) {
-            self.latencies[..VALUES].iter().for_each(|&ns| histogram.record(ns));
+            for &ns in self.latencies[..VALUES].iter() {
+                histogram.record(ns);
+            }
         }
     }
 
-    /// Bytes of one bank of one shard that hold something: counters, heads, and the octaves seen, 128 buckets and a sum
-    /// each.
+    /// Returns the bytes in use in one buffer of one shard: the counters, the histogram headers,
+    /// and 128 buckets and a sum for each power-of-two range that has values.
     fn bytes(&self) -> usize {
-        let octaves = |ns: &u64| (63 - (ns | 255).leading_zeros()) - 7;
+        let range_of = |ns: &u64| (63 - (ns | 255).leading_zeros()) - 7;
         let seen: std::collections::BTreeSet<u32> =
-            self.latencies[..VALUES].iter().map(octaves).collect();
+            self.latencies[..VALUES].iter().map(range_of).collect();
         COUNTERS * 8 + HISTOGRAMS * (3 * 8 + seen.len() * 129 * 8)
     }
 }
 
-/// Runs the benches whose names are wanted.
+/// Runs the benchmarks whose names `wanted` accepts.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
     for (path, baseline, changed, read) in ROWS {
         if wanted(path) {
             let pair = Pair { path, baseline, limit: 3.0, calls: 1 };
-            rows.push(cuts(rounds as usize, pair, changed, read)?);
+            rows.push(time_snapshots(rounds as usize, pair, changed, read)?);
         }
     }
     Ok(())
 }
 
-fn cuts(
+fn time_snapshots(
     rounds: usize,
     pair: Pair,
     changed_percent: usize,
@@ -90,30 +96,30 @@ fn cuts(
 ) -> anyhow::Result<Row> {
     let registry = Registry::new();
     let handles = Handles::register(&registry)?;
-    // An interval that never ends, so that only the bench takes snapshots.
+    // The interval never elapses, so only the benchmark takes snapshots.
     let day = Duration::from_secs(86_400);
     let engine = Engine::builder().registry(&registry).interval(day).own_metrics(false).start()?;
     let percent_in = |round| if round < 2 { 100 } else { changed_percent };
-    let (gate, rounds) = (Barrier::new(SHARDS + 1), WARM_UP + rounds);
+    let (barrier, rounds) = (Barrier::new(SHARDS + 1), WARM_UP + rounds);
     let memory = vec![vec![1u64; handles.bytes() / 8]; SHARDS];
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let (mut path_ns, mut baseline_ns) = (Vec::new(), Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..SHARDS {
             scope.spawn(|| {
                 for round in 0..rounds {
                     handles.update(percent_in(round), round);
-                    gate.wait();
-                    gate.wait();
+                    barrier.wait();
+                    barrier.wait();
                 }
             });
         }
         for round in 0..rounds {
-            gate.wait();
+            barrier.wait();
             let start = Instant::now();
             black_box(engine.refresh());
-            ours.push(start.elapsed().as_nanos() as f64);
-            theirs.push(read(&memory, read_percent, round).as_nanos() as f64);
-            gate.wait();
+            path_ns.push(start.elapsed().as_nanos() as f64);
+            baseline_ns.push(read(&memory, read_percent, round).as_nanos() as f64);
+            barrier.wait();
         }
     });
     let histogram = |i| format!("cut_{i}_seconds");
@@ -122,10 +128,10 @@ fn cuts(
     let found = found.sum::<Result<u64, Error>>()?;
     let recorded = (0..rounds).map(percent_in).sum::<usize>() * HISTOGRAMS / 100 * VALUES * SHARDS;
     anyhow::ensure!(found == recorded as u64, "the snapshot has {found} of {recorded} values");
-    Ok(pair.row(ours.split_off(WARM_UP), theirs.split_off(WARM_UP), None))
+    Ok(pair.row(path_ns.split_off(WARM_UP), baseline_ns.split_off(WARM_UP), None))
 }
 
-/// The time to read `percent` of each shard's memory, a different part in each round.
+/// Times reading `percent` of each shard's memory, a different part in each round.
 fn read(memory: &[Vec<u64>], percent: usize, round: usize) -> Duration {
     let start = Instant::now();
     for shard in black_box(memory) {

@@ -1,6 +1,8 @@
-//! What `tacho bench` times: every recording path, a cut and a page, each in turns with its hardware baseline.
+//! The benchmarks of `tacho bench`: each recording path, a snapshot and a scrape, interleaved with
+//! their baselines.
 //!
-//! A crate of its own because it is compiled for speed whatever the rest of `tacho` is: recording is inlined into what records.
+//! This is a separate crate so that it is always optimized, whatever profile the rest of `tacho`
+//! uses. Recording is inlined into the caller, so the caller's settings determine its speed.
 
 pub mod by_hand;
 pub mod cut;

@@ -1,4 +1,4 @@
-//! On what and when a figure was measured.
+//! Describes the machine and time of a measurement.
 
 use std::fmt;
 use std::fs;
@@ -6,20 +6,20 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 
-/// The machine, and what the engine found there.
+/// The machine, and the barrier mode that the engine selected on it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Machine {
     pub processor: String,
     pub processors: usize,
     pub kernel: String,
     pub barrier: &'static str,
-    /// Days, hours and so on in UTC, as seconds since 1970.
+    /// The time of the measurement, in seconds since the Unix epoch.
     pub unix_time: u64,
     pub version: &'static str,
 }
 
 impl Machine {
-    /// This machine.
+    /// Describes the current machine.
     pub fn here() -> Self {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
         let info = read("/proc/cpuinfo");

@@ -1,4 +1,4 @@
-//! Timing two things in turns, and counting allocations.
+//! Times a path interleaved with its baseline, and counts allocations.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use serde::Serialize;
 
-/// The middle of `values`; no number, if there is none.
+/// Returns the median of `values`, or NaN if it is empty.
 pub fn median(mut values: Vec<f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let middle = values.len() / 2;
@@ -17,7 +17,7 @@ pub fn median(mut values: Vec<f64>) -> f64 {
     }
 }
 
-/// One path beside its baseline. Times are medians, in nanoseconds a call.
+/// The results of a path and its baseline. Times are medians, in nanoseconds per call.
 #[derive(Clone, Debug, Serialize)]
 pub struct Row {
     pub path: &'static str,
@@ -25,14 +25,14 @@ pub struct Row {
     pub baseline: &'static str,
     pub baseline_ns: f64,
     pub ratio: f64,
-    /// What the ratio is held to: at most this, or at least this for the `raft_compare` rows.
+    /// The upper limit of the ratio or, for the `raft_compare` rows, its lower limit.
     pub limit: f64,
-    /// Allocations in a whole round of the path; `None` where they are not counted.
+    /// The allocations in one whole round of the path, or `None` if they are not counted.
     pub allocations: Option<u64>,
 }
 
 impl Row {
-    /// Whether the ratio is within its limit.
+    /// Returns `true` if the ratio is within its limit.
     pub fn meets_its_limit(&self) -> bool {
         if self.path.starts_with("raft_compare") {
             self.ratio >= self.limit
@@ -42,7 +42,7 @@ impl Row {
     }
 }
 
-/// What is compared: names, the limit, and how many calls a timed stretch makes.
+/// A comparison: the names of both sides, the limit, and the number of calls per round.
 #[derive(Clone, Copy, Debug)]
 pub struct Pair {
     pub path: &'static str,
@@ -52,30 +52,36 @@ pub struct Pair {
 }
 
 impl Pair {
-    /// Times `path` and `baseline` in turns. Each is called with the index of the call.
+    /// Times `path` and `baseline` in alternating rounds. Each receives the index of the call.
     pub fn time(
         self,
         rounds: u32,
         mut path: impl FnMut(usize),
         mut baseline: impl FnMut(usize),
     ) -> Row {
-        // One round of each to warm up: a thread's first record, the caches, the branch predictor.
+        // One untimed round covers the thread's first update, and warms the caches and branch
+        // predictor.
         (0..self.calls).for_each(&mut path);
         (0..self.calls).for_each(&mut baseline);
-        let (mut ours, mut theirs, mut allocations) = (Vec::new(), Vec::new(), 0);
+        let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
         for _ in 0..rounds {
             let before = allocated();
             let ns = stretch(self.calls, &mut path);
             allocations = allocated() - before;
-            ours.push(ns);
-            theirs.push(stretch(self.calls, &mut baseline));
+            path_samples.push(ns);
+            baseline_samples.push(stretch(self.calls, &mut baseline));
         }
-        self.row(ours, theirs, Some(allocations))
+        self.row(path_samples, baseline_samples, Some(allocations))
     }
 
-    /// The row of samples taken elsewhere.
-    pub fn row(self, ours: Vec<f64>, theirs: Vec<f64>, allocations: Option<u64>) -> Row {
-        let (ns, baseline_ns) = (median(ours), median(theirs));
+    /// Builds a row from samples that the caller measured.
+    pub fn row(
+        self,
+        path_samples: Vec<f64>,
+        baseline_samples: Vec<f64>,
+        allocations: Option<u64>,
+    ) -> Row {
+        let (ns, baseline_ns) = (median(path_samples), median(baseline_samples));
         Row {
             path: self.path,
             ns,
@@ -88,7 +94,7 @@ impl Pair {
     }
 }
 
-/// Nanoseconds a call.
+/// Calls `f` `calls` times and returns the nanoseconds per call.
 #[inline(never)]
 pub fn stretch(calls: usize, f: &mut impl FnMut(usize)) -> f64 {
     let start = Instant::now();
@@ -96,7 +102,7 @@ pub fn stretch(calls: usize, f: &mut impl FnMut(usize)) -> f64 {
     start.elapsed().as_nanos() as f64 / calls as f64
 }
 
-/// The system's allocator, with a count of each thread's allocations.
+/// Wraps the system allocator and counts each thread's allocations.
 #[derive(Debug)]
 pub struct CountingAllocator;
 
@@ -104,19 +110,20 @@ thread_local! {
     static ALLOCATIONS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Allocations of the calling thread so far; zero unless the program uses [`CountingAllocator`].
+/// Returns the calling thread's allocation count, which is zero unless the program uses
+/// [`CountingAllocator`].
 #[inline]
 pub fn allocated() -> u64 {
     ALLOCATIONS.get()
 }
 
-// SAFETY: every call goes to the system's allocator as it came; the count is a plain cell of the thread's own, without a
-// destructor, so that it can be used at any time.
+// SAFETY: every call is forwarded unchanged to the system allocator. The count is a thread-local
+// without a destructor, so it is always accessible.
 unsafe impl GlobalAlloc for CountingAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);
-        // SAFETY: the caller's word is passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
@@ -147,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_throughput_is_held_to_a_floor_and_a_time_to_a_ceiling() {
+    fn throughput_has_a_lower_limit_and_time_an_upper_limit() {
         let pair = Pair { path: "counter", baseline: "", limit: 2.0, calls: 1 };
         let row = pair.row(vec![3.0], vec![2.0], None);
         assert!(row.meets_its_limit());

@@ -1,10 +1,11 @@
-//! The recording paths.
+//! Benchmarks of the recording paths.
 //!
-//! Each stretch goes through `black_box` on both sides alike, so that the optimizer can neither hoist a handle nor fold
-//! calls. Latencies are drawn beforehand, lognormal around 50 µs.
+//! Both sides of each comparison use `black_box` in the same way, so that the optimizer can neither
+//! hoist a handle nor merge calls. Latencies are generated in advance, lognormal around 50 µs.
 //!
-//! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written record that supports a consistent
-//! cut. The row `NAME_plain` compares with code that supports none, so its ratio includes the cost of that guarantee.
+//! Counters, groups and timers have two baselines. The row `NAME` compares with a hand-written
+//! update that supports a consistent cut. The row `NAME_plain` compares with code that does not, so
+//! its ratio includes the cost of that guarantee.
 
 use std::cell::Cell;
 use std::hint::black_box;
@@ -19,19 +20,19 @@ use super::measure::{Pair, Row, stretch};
 const CALLS: usize = 4_000_000;
 
 labels! {
-    /// Kind of a call.
+    /// The kind of a call.
     enum Kind("kind") { A = "a", B = "b", C = "c", D = "d" }
 }
 
 labels! {
-    /// How it ended.
+    /// The outcome of a call.
     enum Outcome("outcome") { Ok = "ok", Late = "late", Refused = "refused", Broken = "broken" }
 }
 
-/// One path: rounds and registry in, its row out.
+/// Measures one path for the given number of rounds.
 type Bench = fn(u32, &Registry) -> Row;
 
-/// Runs the paths whose name is wanted.
+/// Runs the benchmarks whose names `wanted` accepts.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) {
     let registry = Registry::new();
     let benches: [(&str, Bench); 12] = [
@@ -60,12 +61,13 @@ fn counters(registry: &Registry) -> [Counter; 64] {
     std::array::from_fn(|i| counter(i).expect("the same definition each time"))
 }
 
-fn a_histogram(registry: &Registry) -> Histogram {
+fn latency_histogram(registry: &Registry) -> Histogram {
     let metric = registry.metric("bench_seconds", "A histogram.").unit(Unit::Nanoseconds);
     metric.histogram().expect("the same definition each time")
 }
 
-/// Latencies in nanoseconds, lognormal, median 50 µs: xorshift, and the sum of twelve uniforms for a normal.
+/// Generates lognormal latencies in nanoseconds, with a median of 50 µs. The sum of twelve uniform
+/// numbers approximates a normal one.
 pub fn latencies() -> Vec<u64> {
     let mut x = 88_172_645_463_325_252u64;
     let mut uniform = || {
@@ -94,8 +96,8 @@ fn counter_64(rounds: u32, registry: &Registry) -> Row {
     )
 }
 
-/// [`Pair::time`] where the baseline records by hand.
-fn beside_cells(
+/// Like [`Pair::time`], for a baseline that needs the cells of [`with_cells`].
+fn time_with_cells(
     pair: Pair,
     rounds: u32,
     path: impl FnMut(usize),
@@ -114,7 +116,7 @@ fn counter_same(rounds: u32, registry: &Registry) -> Row {
         limit: 1.2,
         calls: CALLS,
     };
-    beside_cells(
+    time_with_cells(
         pair,
         rounds,
         |_| black_box(&counters[0]).inc(),
@@ -128,7 +130,8 @@ thread_local! {
     static BLOCK: Cell<*mut [u64; 64]> = const { Cell::new(std::ptr::null_mut()) };
 }
 
-/// Adds to a slot of a plain block that a thread-local points to: a per-thread counter without the engine.
+/// Adds to a slot of a plain block that a thread-local points to: a per-thread counter without the
+/// engine.
 ///
 /// # Safety
 ///
@@ -139,7 +142,8 @@ unsafe fn bump_block(slot: usize) {
     if block.is_null() {
         return make_block();
     }
-    // SAFETY: `make_block` leaked 64 words for this thread alone, and the caller passes a slot below 64.
+    // SAFETY: `make_block` leaked 64 words for this thread alone, and the caller passes a slot
+    // below 64.
     unsafe { *block.cast::<u64>().add(slot) += 1 };
 }
 
@@ -161,7 +165,7 @@ fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
     pair.time(rounds, |_| black_box(&counters[0]).inc(), |_| unsafe { bump_block(black_box(7)) })
 }
 
-/// Each thread is timed by itself; both run between the same two barriers.
+/// Both threads run between the same two barriers, and each is timed separately.
 fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
     let counter = &counters(registry)[0];
     let both = || {
@@ -179,10 +183,10 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
             (mine + other.join().expect("it only counts")) / 2.0
         })
     };
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
     for _ in 0..rounds {
-        ours.push(both());
-        theirs.push(stretch(CALLS, &mut |_| black_box(counter).inc()));
+        path_samples.push(both());
+        baseline_samples.push(stretch(CALLS, &mut |_| black_box(counter).inc()));
     }
     let pair = Pair {
         path: "counter_same_2_threads",
@@ -190,28 +194,33 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
         limit: 1.1,
         calls: CALLS,
     };
-    pair.row(ours, theirs, None)
+    pair.row(path_samples, baseline_samples, None)
 }
 
 fn histogram(rounds: u32, registry: &Registry) -> Row {
-    let histogram = a_histogram(registry);
-    values(rounds, ("histogram_lognormal", 1.8), |latencies, i| {
+    let histogram = latency_histogram(registry);
+    time_histogram(rounds, "histogram_lognormal", 1.8, |latencies, i| {
         black_box(&histogram).record(latencies[i & 65_535]);
     })
 }
 
 /// Each value counts as a call.
 fn batches(rounds: u32, registry: &Registry) -> Row {
-    let histogram = a_histogram(registry);
-    values(rounds, ("histogram_batches_of_64", 1.4), |latencies, i| {
+    let histogram = latency_histogram(registry);
+    time_histogram(rounds, "histogram_batches_of_64", 1.4, |latencies, i| {
         if i.is_multiple_of(64) {
             black_box(&histogram).record_all(&latencies[i & 65_535..][..64]);
         }
     })
 }
 
-/// Latencies, one after the other, recorded by `record` beside the least that a histogram does.
-fn values(rounds: u32, (path, limit): (&'static str, f64), record: impl Fn(&[u64], usize)) -> Row {
+/// Compares `record` with the minimum work of a histogram: one bucket increment per value.
+fn time_histogram(
+    rounds: u32,
+    path: &'static str,
+    limit: f64,
+    record: impl Fn(&[u64], usize),
+) -> Row {
     let latencies = latencies();
     let mut buckets = vec![0u64; 64 << 7];
     let pair = Pair { path, baseline: "a plain HDR bucket array, += 1", limit, calls: CALLS };
@@ -220,8 +229,8 @@ fn values(rounds: u32, (path, limit): (&'static str, f64), record: impl Fn(&[u64
         |i| record(&latencies, i),
         |i| {
             let value = latencies[i & 65_535];
-            let octave = (63 - (value | 255).leading_zeros()) - 7;
-            buckets[((octave as usize) << 7) + (value >> octave) as usize] += 1;
+            let shift = (63 - (value | 255).leading_zeros()) - 7;
+            buckets[((shift as usize) << 7) + (value >> shift) as usize] += 1;
         },
     );
     black_box(&buckets);
@@ -238,16 +247,17 @@ fn record_group(counters: &[Counter], histogram: &Histogram, latency: u64) {
 }
 
 fn group_of_five(rounds: u32, registry: &Registry) -> Row {
-    let (counters, histogram) = (counters(registry), a_histogram(registry));
+    let (counters, histogram) = (counters(registry), latency_histogram(registry));
     let (four, latencies) = (&counters[..4], latencies());
     let pair = Pair {
         path: "group_4_counters_1_histogram",
         baseline: "five announced cells, by hand",
-        // A group does more: plain records on its thread join it, and its histogram takes memory as it needs some.
+        // A group does more than the baseline: other updates on its thread join it, and its
+        // histogram allocates buckets on demand.
         limit: 2.0,
         calls: CALLS / 4,
     };
-    beside_cells(
+    time_with_cells(
         pair,
         rounds,
         |i| record_group(four, &histogram, latencies[i & 65_535]),
@@ -261,7 +271,7 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
 }
 
 fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
-    let (counters, histogram) = (counters(registry), a_histogram(registry));
+    let (counters, histogram) = (counters(registry), latency_histogram(registry));
     let (four, latencies) = (&counters[..4], latencies());
     let pair = Pair {
         path: "group_4_counters_1_histogram_plain",
@@ -282,14 +292,14 @@ fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
 }
 
 fn timer(rounds: u32, registry: &Registry) -> Row {
-    let histogram = a_histogram(registry);
+    let histogram = latency_histogram(registry);
     let pair = Pair {
         path: "timer",
         baseline: "two raw reads of the counter, one record by hand",
         limit: 1.2,
         calls: CALLS / 8,
     };
-    beside_cells(
+    time_with_cells(
         pair,
         rounds,
         |_| {
@@ -305,7 +315,7 @@ fn timer(rounds: u32, registry: &Registry) -> Row {
 }
 
 fn timer_plain(rounds: u32, registry: &Registry) -> Row {
-    let histogram = a_histogram(registry);
+    let histogram = latency_histogram(registry);
     let pair = Pair {
         path: "timer_plain",
         baseline: "two raw reads of the time-stamp counter",
@@ -378,7 +388,7 @@ fn family_dynamic(rounds: u32, registry: &Registry) -> Row {
     )
 }
 
-/// A map of the thread's own: the least that a look-up of two borrowed strings costs.
+/// A single-threaded map: the minimum cost of a lookup by two borrowed strings.
 #[derive(Default)]
 struct PlainMap {
     entries: HashTable<([Box<str>; 2], u64)>,

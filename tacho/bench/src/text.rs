@@ -1,7 +1,9 @@
-//! A Prometheus text scrape, against the least that writing its numbers costs: copying text rendered before, and `itoa`.
+//! Compares a Prometheus text scrape with its minimum cost: copying pre-rendered text and
+//! formatting the numbers with `itoa`.
 //!
-//! The row `NAME` times only the encoder, on one unchanged snapshot. The rows `NAME_all_changed` and `NAME_1_percent` update
-//! series before each scrape, and time the snapshot as well as the encoder.
+//! The row `NAME` times only the encoder, on one unchanged snapshot. The rows `NAME_all_changed`
+//! and `NAME_1_percent` update series before each scrape, and time the snapshot as well as the
+//! encoder.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -11,7 +13,7 @@ use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEn
 use super::measure::{Pair, Row, allocated, stretch};
 use super::paths::latencies;
 
-/// Sixteen bounds, as the figures of other libraries have them: from 1 µs, doubling.
+/// Sixteen bounds that double from 1 µs, as in the comparison with other libraries.
 const BOUNDS: &[f64] = &[
     1e-6, 2e-6, 4e-6, 8e-6, 16e-6, 32e-6, 64e-6, 128e-6, 256e-6, 512e-6, 1024e-6, 2048e-6, 4096e-6,
     8192e-6, 16384e-6, 32768e-6,
@@ -20,10 +22,10 @@ const BOUNDS: &[f64] = &[
 /// Scrapes in one timed round.
 const SCRAPES: usize = 20;
 
-/// Records to one series.
+/// Updates one series.
 type Update = Box<dyn Fn()>;
 
-/// Registers and fills the series of a page.
+/// Registers and fills the series of a scrape.
 type Fill = fn(&Registry) -> Result<Vec<Update>, Error>;
 
 /// Name, series, limit, and the percentage of series that change before each scrape.
@@ -36,7 +38,7 @@ const ROWS: [(&str, Fill, f64, Option<usize>); 6] = [
     ("text_1000_histograms_all_changed", fill_histograms, 2.3, Some(100)),
 ];
 
-/// Runs the benches whose names are wanted.
+/// Runs the benchmarks whose names `wanted` accepts.
 pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> anyhow::Result<()> {
     for (path, fill, limit, changed_percent) in ROWS {
         if wanted(path) {
@@ -45,7 +47,7 @@ pub fn run(rounds: u32, wanted: &impl Fn(&str) -> bool, rows: &mut Vec<Row>) -> 
                 Some(_) => "text rendered before, and itoa",
             };
             let pair = Pair { path, baseline, limit, calls: SCRAPES };
-            rows.push(page(rounds, pair, fill, changed_percent)?);
+            rows.push(time_scrapes(rounds, pair, fill, changed_percent)?);
         }
     }
     Ok(())
@@ -80,7 +82,9 @@ fn fill_histograms(registry: &Registry) -> Result<Vec<Update>, Error> {
                 .buckets(Buckets::Fixed(BOUNDS))
                 .label("instance", instance.to_string());
             let histogram = metric.histogram()?;
-            latencies.iter().skip(instance * 100).take(1_000).for_each(|&ns| histogram.record(ns));
+            for &ns in latencies.iter().skip(instance * 100).take(1_000) {
+                histogram.record(ns);
+            }
             let latency = latencies[instance];
             updates.push(Box::new(move || histogram.record(latency)));
         }
@@ -88,43 +92,50 @@ fn fill_histograms(registry: &Registry) -> Result<Vec<Update>, Error> {
     Ok(updates)
 }
 
-fn page(rounds: u32, pair: Pair, fill: Fill, changed_percent: Option<usize>) -> Result<Row, Error> {
+fn time_scrapes(
+    rounds: u32,
+    pair: Pair,
+    fill: Fill,
+    changed_percent: Option<usize>,
+) -> Result<Row, Error> {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
     let updates = fill(&registry)?;
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let snapshot = engine.refresh();
-    let (mut encoder, mut page, mut copy) = (TextEncoder::new(), Vec::new(), Vec::new());
+    let (mut encoder, mut response, mut copy) = (TextEncoder::new(), Vec::new(), Vec::new());
     let mut encode = |snapshot: &Snapshot| {
-        page.clear();
-        encoder.encode(snapshot, &mut page);
-        black_box(&page);
+        response.clear();
+        encoder.encode(snapshot, &mut response);
+        black_box(&response);
     };
     let mut rendered = Vec::new();
     TextEncoder::new().encode(&snapshot, &mut rendered);
-    let parts = Parts::of(&rendered);
+    let template = Template::of(&rendered);
     let mut copied = |_| {
         copy.clear();
-        parts.write(&mut copy);
+        template.write(&mut copy);
         black_box(&copy);
     };
     let row = if let Some(percent) = changed_percent {
         let (stride, mut scrapes) = (100 / percent, 0);
-        let (mut ours, mut theirs, mut allocations) = (Vec::new(), Vec::new(), 0);
+        let (mut path_samples, mut baseline_samples, mut allocations) = (Vec::new(), Vec::new(), 0);
         // The first round warms up.
         for _ in 0..=rounds {
-            let (mut took, before) = (Duration::ZERO, allocated());
+            let (mut elapsed, before) = (Duration::ZERO, allocated());
             for _ in 0..SCRAPES {
                 scrapes += 1;
-                updates.iter().skip(scrapes % stride).step_by(stride).for_each(|update| update());
+                for update in updates.iter().skip(scrapes % stride).step_by(stride) {
+                    update();
+                }
                 let start = Instant::now();
                 encode(&engine.refresh());
-                took += start.elapsed();
+                elapsed += start.elapsed();
             }
             allocations = allocated() - before;
-            ours.push(took.as_nanos() as f64 / SCRAPES as f64);
-            theirs.push(stretch(SCRAPES, &mut copied));
+            path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
+            baseline_samples.push(stretch(SCRAPES, &mut copied));
         }
-        pair.row(ours.split_off(1), theirs.split_off(1), Some(allocations))
+        pair.row(path_samples.split_off(1), baseline_samples.split_off(1), Some(allocations))
     } else {
         pair.time(rounds, |_| encode(&snapshot), copied)
     };
@@ -132,17 +143,18 @@ fn page(rounds: u32, pair: Pair, fill: Fill, changed_percent: Option<usize>) -> 
     Ok(row)
 }
 
-/// A page taken apart: the text before each number, and the number.
-struct Parts {
+/// A scrape response split into its numbers and the text between them.
+struct Template {
     text: Vec<u8>,
-    /// Where the text before a number ends, the number, and how many digits of a fraction follow it as text.
+    /// The offset in `text` at which each number belongs, and its integer part. Any fraction stays
+    /// in `text`.
     numbers: Vec<(usize, u64)>,
 }
 
-impl Parts {
-    fn of(page: &[u8]) -> Parts {
+impl Template {
+    fn of(response: &[u8]) -> Template {
         let (mut text, mut numbers) = (Vec::new(), Vec::new());
-        for line in page.split_inclusive(|&byte| byte == b'\n') {
+        for line in response.split_inclusive(|&byte| byte == b'\n') {
             let at = line.iter().rposition(|&byte| byte == b' ').map_or(0, |at| at + 1);
             let digits = line[at..].iter().take_while(|byte| byte.is_ascii_digit()).count();
             let number =
@@ -156,16 +168,16 @@ impl Parts {
                 _ => text.extend_from_slice(line),
             }
         }
-        Parts { text, numbers }
+        Template { text, numbers }
     }
 
-    fn write(&self, page: &mut Vec<u8>) {
+    fn write(&self, response: &mut Vec<u8>) {
         let mut from = 0;
         for &(end, number) in &self.numbers {
-            page.extend_from_slice(&self.text[from..end]);
-            page.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+            response.extend_from_slice(&self.text[from..end]);
+            response.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
             from = end;
         }
-        page.extend_from_slice(&self.text[from..]);
+        response.extend_from_slice(&self.text[from..]);
     }
 }
