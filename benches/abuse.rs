@@ -1,7 +1,9 @@
-//! What a record costs while the listener is abused: nanoseconds of the recording thread's own processor time, so that what
-//! other threads take from the machine does not count, only what they do to this one.
+//! The cost of an update while clients abuse the listener.
 //!
-//! Each kind of abuse is measured in turns with rest, and the ratio of each pair is taken.
+//! Times are the recording thread's own CPU time, so they show interference with that thread but
+//! not the CPU time that other threads use.
+//!
+//! Each kind of abuse is interleaved with idle trials, and the ratio of each pair is reported.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -9,25 +11,25 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer::{Counter, Engine, Histogram, Listener, Registry, Unit};
 
-/// Turns of rest and abuse, each.
-const TURNS: usize = 15;
-/// Records in a turn.
-const RECORDS: u64 = 40_000_000;
+/// The number of pairs of an idle trial and an abuse trial.
+const TRIALS: usize = 15;
+/// The number of updates in a trial.
+const UPDATES: u64 = 40_000_000;
 
-/// Processor time of this thread.
-fn processor_time() -> Duration {
+/// Returns the CPU time of this thread.
+fn thread_cpu_time() -> Duration {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `time` is ours, and the clock is one that every thread has.
-    let answer = unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time) };
-    assert_eq!(answer, 0, "{}", std::io::Error::last_os_error());
+    // SAFETY: `time` is valid for writing, and every thread has this clock.
+    let status = unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time) };
+    assert_eq!(status, 0, "{}", std::io::Error::last_os_error());
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Nanoseconds for a record, one in four of them of the histogram.
+/// Returns the nanoseconds per update. One update in four is to the histogram.
 fn record(counters: &[Counter], latency: &Histogram) -> f64 {
-    let began = processor_time();
+    let began = thread_cpu_time();
     let mut value = 1_u64;
-    for at in 0..RECORDS / 4 {
+    for at in 0..UPDATES / 4 {
         let from = (at as usize * 3) % (counters.len() - 3);
         counters[from].inc();
         counters[from + 1].inc();
@@ -35,10 +37,10 @@ fn record(counters: &[Counter], latency: &Histogram) -> f64 {
         value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         latency.record(1_000 + (value >> 48));
     }
-    (processor_time() - began).as_nanos() as f64 / RECORDS as f64
+    (thread_cpu_time() - began).as_nanos() as f64 / UPDATES as f64
 }
 
-/// One step of an abuse.
+/// Performs one step of the given kind of abuse.
 fn abuse(kind: &str, step: usize, address: SocketAddr, state: &mut Vec<TcpStream>) {
     let connect = || TcpStream::connect(address);
     match kind {
@@ -50,12 +52,12 @@ fn abuse(kind: &str, step: usize, address: SocketAddr, state: &mut Vec<TcpStream
             }
             let request = b"GET /metrics HTTP/1.1\r\nHost: slow\r\n\r\n";
             let Some(client) = state.get_mut(step % 1_000) else { return };
-            // Whoever was told to go comes again.
+            // Reconnect a client that the listener has disconnected.
             if client.write(&request[step / 1_000 % request.len()..][..1]).is_err()
-                && let Ok(again) = connect()
+                && let Ok(reconnected) = connect()
             {
-                let _ = again.set_nonblocking(true);
-                *client = again;
+                let _ = reconnected.set_nonblocking(true);
+                *client = reconnected;
             }
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -100,15 +102,15 @@ fn main() {
         "scrapes in a row",
     ];
     for kind in kinds {
-        let (going, steps) = (AtomicBool::new(false), AtomicU64::new(0));
-        let over = AtomicBool::new(false);
-        let mut turns = Vec::new();
+        let (is_abusing, steps) = (AtomicBool::new(false), AtomicU64::new(0));
+        let is_done = AtomicBool::new(false);
+        let mut trials = Vec::new();
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 let mut state = Vec::new();
-                // Relaxed: both say when, and carry nothing.
-                while !over.load(Ordering::Relaxed) {
-                    if going.load(Ordering::Relaxed) {
+                // Relaxed is enough, because the flags publish no other data.
+                while !is_done.load(Ordering::Relaxed) {
+                    if is_abusing.load(Ordering::Relaxed) {
                         let step = steps.fetch_add(1, Ordering::Relaxed);
                         abuse(kind, step as usize, address, &mut state);
                     } else {
@@ -117,27 +119,27 @@ fn main() {
                     }
                 }
             });
-            for _ in 0..TURNS {
+            for _ in 0..TRIALS {
                 let rest = record(&counters, &latency);
-                going.store(true, Ordering::Relaxed);
+                is_abusing.store(true, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
-                turns.push((rest, record(&counters, &latency)));
-                going.store(false, Ordering::Relaxed);
+                trials.push((rest, record(&counters, &latency)));
+                is_abusing.store(false, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
             }
-            over.store(true, Ordering::Relaxed);
+            is_done.store(true, Ordering::Relaxed);
         });
-        let of = |pick: fn(&(f64, f64)) -> f64, at: f64| {
-            let mut all: Vec<f64> = turns.iter().map(pick).collect();
+        let quantile = |pick: fn(&(f64, f64)) -> f64, at: f64| {
+            let mut all: Vec<f64> = trials.iter().map(pick).collect();
             all.sort_by(f64::total_cmp);
             all[((all.len() - 1) as f64 * at).round() as usize]
         };
-        let ratio = |at| of(|turn| turn.1 / turn.0, at);
+        let ratio = |at| quantile(|trial| trial.1 / trial.0, at);
         println!(
             "| {kind} | {} | {:.2} | {:.2} | {:.3} ({:.3} to {:.3}) |",
             steps.load(Ordering::Relaxed),
-            of(|turn| turn.0, 0.5),
-            of(|turn| turn.1, 0.5),
+            quantile(|trial| trial.0, 0.5),
+            quantile(|trial| trial.1, 0.5),
             ratio(0.5),
             ratio(0.25),
             ratio(0.75),

@@ -48,7 +48,9 @@ fn main() -> io::Result<()> {
         application::table(&LIBRARIES, 3)?;
     }
     if !table_only {
-        SCENARIOS.iter().try_for_each(|scenario| fresh::run(scenario.name))?;
+        for scenario in SCENARIOS {
+            fresh::run(scenario.name)?;
+        }
     }
     Ok(())
 }

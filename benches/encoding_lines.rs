@@ -1,4 +1,5 @@
-//! Scrapes in the line formats: 10,000 counters, and 1,000 histograms of 999 values. Times include the snapshot.
+//! Scrapes in the line formats: 10,000 counters, and 1,000 histograms of 999 values. Times include
+//! the snapshot.
 
 use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -21,15 +22,19 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
             metric.unit(Unit::Nanoseconds).histogram().expect("fresh")
         })
         .collect();
-    histograms.iter().for_each(|h| (1..1_000).for_each(|i| h.record(i * i)));
+    for histogram in &histograms {
+        for i in 1..1_000 {
+            histogram.record(i * i);
+        }
+    }
     Scrapes::new(&registry, Series { counters, histograms, ..Series::default() })
 }
 
-fn pages(c: &mut Criterion) {
+fn encoding(c: &mut Criterion) {
     for (what, counters, histograms) in
         [("10,000 counters", 10_000, 0), ("1,000 histograms", 0, 1_000)]
     {
-        let (mut scrapes, mut page) = (scrapes(counters, histograms), Vec::new());
+        let (mut scrapes, mut body) = (scrapes(counters, histograms), Vec::new());
         for change in Change::BOTH {
             let encoders: [(&str, Box<dyn Encoder>); 5] = [
                 ("influx", Box::new(InfluxEncoder::new())),
@@ -42,8 +47,8 @@ fn pages(c: &mut Criterion) {
                 c.bench_function(&format!("{name}, {what}, {change}"), |b| {
                     b.iter_custom(|count| {
                         scrapes.time(count, change, |snapshot| {
-                            page.clear();
-                            encoder.encode(snapshot, black_box(&mut page));
+                            body.clear();
+                            encoder.encode(snapshot, black_box(&mut body));
                         })
                     });
                 });
@@ -52,8 +57,8 @@ fn pages(c: &mut Criterion) {
             c.bench_function(&format!("statsd, {what}, {change}"), |b| {
                 b.iter_custom(|count| {
                     scrapes.time(count, change, |snapshot| {
-                        page.clear();
-                        statsd.encode(snapshot, black_box(&mut page));
+                        body.clear();
+                        statsd.encode(snapshot, black_box(&mut body));
                         statsd.acknowledge(snapshot);
                     })
                 });
@@ -62,5 +67,5 @@ fn pages(c: &mut Criterion) {
     }
 }
 
-criterion_group!(benches, pages);
+criterion_group!(benches, encoding);
 criterion_main!(benches);

@@ -1,5 +1,5 @@
-//! OpenMetrics and Prometheus text scrapes: counters, histograms of sixteen buckets, and histograms with exemplars. Times
-//! include the snapshot.
+//! OpenMetrics and Prometheus text scrapes: counters, histograms of sixteen buckets, and histograms
+//! with exemplars. Times include the snapshot.
 
 use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -9,7 +9,7 @@ use tachometer::{Encoder, OpenMetricsEncoder, Registry, TextEncoder};
 const COUNTERS: usize = 10_000;
 const HISTOGRAMS: usize = 1_000;
 
-/// Counters, and histograms with the sixteen default bounds for plain numbers.
+/// Creates counters, and histograms with the sixteen default bounds for unitless values.
 fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
     let (registry, mut series) = (Registry::new(), Series::default());
     for i in 0..counters {
@@ -20,9 +20,10 @@ fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
         let metric = registry.metric(format!("h{}", i / 10), "A histogram.");
         let histogram = metric.label("peer", (i % 10).to_string()).histogram().expect("fresh");
         for value in (1..1_000u64).map(|i| i * i / 10) {
-            match exemplars {
-                true => histogram.record_with_exemplar(value, [1; 16], [2; 8]),
-                false => histogram.record(value),
+            if exemplars {
+                histogram.record_with_exemplar(value, [1; 16], [2; 8])
+            } else {
+                histogram.record(value)
             }
         }
         series.histograms.push(histogram);
@@ -31,20 +32,20 @@ fn scrapes(counters: usize, histograms: usize, exemplars: bool) -> Scrapes {
 }
 
 fn measure(c: &mut Criterion, name: &str, mut encoder: impl Encoder, scrapes: &mut Scrapes) {
-    let mut page = Vec::new();
+    let mut body = Vec::new();
     for change in Change::BOTH {
         c.bench_function(&format!("{name}, {change}"), |b| {
             b.iter_custom(|count| {
                 scrapes.time(count, change, |snapshot| {
-                    page.clear();
-                    encoder.encode(snapshot, black_box(&mut page));
+                    body.clear();
+                    encoder.encode(snapshot, black_box(&mut body));
                 })
             });
         });
     }
 }
 
-fn pages(c: &mut Criterion) {
+fn encoding(c: &mut Criterion) {
     let bare = || OpenMetricsEncoder::new().created(false);
     let counters = &mut scrapes(COUNTERS, 0, false);
     measure(c, "OpenMetrics, 10,000 counters", OpenMetricsEncoder::new(), counters);
@@ -58,8 +59,8 @@ fn pages(c: &mut Criterion) {
     measure(c, "OpenMetrics, 1,000 histograms with exemplars", OpenMetricsEncoder::new(), traced);
 }
 
-/// What an exemplar adds to a record.
-fn records(c: &mut Criterion) {
+/// Measures the extra cost of recording an exemplar.
+fn recording(c: &mut Criterion) {
     let registry = Registry::new();
     let histogram = registry.histogram("h", "A histogram.").expect("fresh");
     let mut value = 0u64;
@@ -77,5 +78,5 @@ fn records(c: &mut Criterion) {
     });
 }
 
-criterion_group!(benches, pages, records);
+criterion_group!(benches, encoding, recording);
 criterion_main!(benches);

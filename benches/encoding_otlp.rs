@@ -17,7 +17,11 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
             metric.unit(Unit::Nanoseconds).histogram().expect("fresh")
         })
         .collect();
-    histograms.iter().for_each(|h| (1..1_000).for_each(|value| h.record(value * value)));
+    for histogram in &histograms {
+        for value in 1..1_000 {
+            histogram.record(value * value);
+        }
+    }
     Scrapes::new(&registry, Series { counters, histograms, ..Series::default() })
 }
 
@@ -46,7 +50,8 @@ fn requests(c: &mut Criterion) {
     }
 }
 
-/// The encoder alone. Two snapshots alternate, so that the histogram differs from the last request each time.
+/// Times only the encoder. Two snapshots alternate, so the histogram differs from the previous
+/// request each time.
 fn exemplars(c: &mut Criterion) {
     let registry = Registry::new();
     let metric = registry.metric("wait_seconds", "A histogram.").unit(Unit::Nanoseconds);
@@ -54,7 +59,9 @@ fn exemplars(c: &mut Criterion) {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("fresh");
     let snapshots: [_; 2] = std::array::from_fn(|_| {
-        (10..20).for_each(|bit| histogram.record_with_exemplar(1 << bit, [7; 16], [1; 8]));
+        for bit in 10..20 {
+            histogram.record_with_exemplar(1 << bit, [7; 16], [1; 8]);
+        }
         engine.refresh()
     });
     let (mut encoder, mut body, mut turn) = (OtlpEncoder::protobuf(), Vec::new(), 0);

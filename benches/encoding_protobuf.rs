@@ -1,4 +1,5 @@
-//! Protobuf scrapes and remote write requests for 10,000 counters and for 1,000 histograms. Times include the snapshot.
+//! Protobuf scrapes and remote write requests for 10,000 counters and for 1,000 histograms. Times
+//! include the snapshot.
 //!
 //! Each histogram starts with 10,000 lognormal latencies.
 
@@ -23,7 +24,8 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
         let metric = registry.metric("latency_seconds", "Latency.").unit(Unit::Nanoseconds);
         let histogram = metric.label("peer", i.to_string()).histogram().expect("fresh");
         for _ in 0..10_000 {
-            // The sum of twelve even numbers is nearly normal; it is the logarithm.
+            // The sum of twelve uniform numbers is approximately normal, and is used as the
+            // logarithm.
             let normal: f64 = (0..12)
                 .map(|_| {
                     random ^= random << 13;
@@ -45,12 +47,12 @@ fn encoding(c: &mut Criterion) {
     {
         let mut scrapes = scrapes(counters, histograms);
         for change in Change::BOTH {
-            let (mut encoder, mut page) = (ProtobufEncoder::new(), Vec::new());
+            let (mut encoder, mut body) = (ProtobufEncoder::new(), Vec::new());
             c.bench_function(&format!("protobuf, {what}, {change}"), |b| {
                 b.iter_custom(|count| {
                     scrapes.time(count, change, |snapshot| {
-                        page.clear();
-                        encoder.encode(snapshot, black_box(&mut page));
+                        body.clear();
+                        encoder.encode(snapshot, black_box(&mut body));
                     })
                 });
             });

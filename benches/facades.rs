@@ -1,16 +1,17 @@
-//! What a facade adds to a record: `cargo bench --bench facades --features metrics,opentelemetry-bound`.
+//! The overhead of the adapters: `cargo bench --bench facades --features
+//! metrics,opentelemetry-bound`.
 //!
-//! "nothing" is a handle of the `metrics` crate whose record does nothing: what the virtual call itself takes. "no recorder"
-//! is a macro whose recorder does nothing: what the making of its key takes.
+//! "nothing" is a `metrics` handle that discards updates, so it measures the virtual call alone.
+//! "no recorder" is a macro with a no-op recorder, so it measures building the key.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use std::sync::Arc;
 use tachometer::{Registry, Unit, facade::metrics::Recorder};
 
-struct Nothing;
+struct NoopCounter;
 
-impl metrics::CounterFn for Nothing {
+impl metrics::CounterFn for NoopCounter {
     fn increment(&self, value: u64) {
         black_box(value);
     }
@@ -21,13 +22,13 @@ impl metrics::CounterFn for Nothing {
 }
 
 fn counters(criterion: &mut Criterion, registry: &Registry) {
-    let own = registry.counter("own_total", "The engine's own.").expect("a new name");
-    let (nothing, kept) =
-        (metrics::Counter::from_arc(Arc::new(Nothing)), metrics::counter!("kept_total"));
+    let native = registry.counter("own_total", "The engine's own.").expect("a new name");
+    let (noop, kept) =
+        (metrics::Counter::from_arc(Arc::new(NoopCounter)), metrics::counter!("kept_total"));
     let (a, b) = (String::from("get"), String::from("/users/{id}"));
     let owned = || (black_box(&a).clone(), black_box(&b).clone());
-    criterion.bench_function("counter own", |b| b.iter(|| black_box(&own).add(1)));
-    criterion.bench_function("counter nothing", |b| b.iter(|| black_box(&nothing).increment(1)));
+    criterion.bench_function("counter own", |b| b.iter(|| black_box(&native).add(1)));
+    criterion.bench_function("counter nothing", |b| b.iter(|| black_box(&noop).increment(1)));
     criterion.bench_function("counter kept", |b| b.iter(|| black_box(&kept).increment(1)));
     criterion.bench_function("counter!", |b| b.iter(|| metrics::counter!("c_total").increment(1)));
     criterion.bench_function("counter! two labels", |b| {
@@ -50,17 +51,17 @@ fn counters(criterion: &mut Criterion, registry: &Registry) {
 }
 
 fn gauges_and_histograms(criterion: &mut Criterion, registry: &Registry) {
-    let own = registry.gauge("own", "The engine's own.").expect("a new name");
+    let native = registry.gauge("own", "The engine's own.").expect("a new name");
     let kept = metrics::gauge!("kept");
-    criterion.bench_function("gauge own", |b| b.iter(|| black_box(&own).set(black_box(1.5))));
+    criterion.bench_function("gauge own", |b| b.iter(|| black_box(&native).set(black_box(1.5))));
     criterion.bench_function("gauge kept", |b| b.iter(|| black_box(&kept).set(black_box(1.5))));
     criterion.bench_function("gauge!", |b| b.iter(|| metrics::gauge!("g").set(black_box(1.5))));
 
     let seconds = registry.metric("own_seconds", "The engine's own.").unit(Unit::Nanoseconds);
-    let own = seconds.histogram().expect("a new name");
+    let native = seconds.histogram().expect("a new name");
     let kept = metrics::histogram!("kept_seconds");
     criterion.bench_function("histogram own", |b| {
-        b.iter(|| black_box(&own).record(black_box(1500)));
+        b.iter(|| black_box(&native).record(black_box(1500)));
     });
     criterion.bench_function("histogram kept", |b| {
         b.iter(|| black_box(&kept).record(black_box(1.5e-6)));

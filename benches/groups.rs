@@ -1,16 +1,21 @@
 //! Many Raft groups in one process, with default settings, a history and the shipped rules.
 //!
-//! `cargo bench --features health,page --bench groups` measures everything. Arguments select one measurement:
+//! `cargo bench --features health,page --bench groups` measures everything. Arguments select one
+//! measurement:
 //!
 //! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
-//! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium shows the dashboard.
+//! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
+//!   shows the dashboard.
 //! - `scrape GROUPS`: the size of `/metrics`, with and without `sum_over`.
-//! - `open GROUPS SECONDS`: the CPU time to open a history directory and replay the rules, as `tacho open` does.
+//! - `open GROUPS SECONDS`: the CPU time to open a history directory and replay the rules, as
+//!   `tacho open` does.
 //!
-//! Each measurement runs in a fresh process. The clock is manual, so snapshots, the history and the rules all run inside
-//! `Engine::refresh`, and the CPU time of that call is what the monitoring threads use in a real process.
+//! Each measurement runs in a fresh process. The clock is manual, so snapshots, the history and the
+//! rules all run inside `Engine::refresh`, and the CPU time of that call is what the monitoring
+//! threads use in a real process.
 //!
-//! Each group leads two followers and commits ten entries per second. One group in a hundred has no leader.
+//! Each group leads two followers and commits ten entries per second. One group in a hundred has no
+//! leader.
 
 use std::error::Error;
 use std::path::Path;
@@ -69,7 +74,7 @@ fn in_fresh_process(args: &[&str]) -> Result {
     if status.success() { Ok(()) } else { Err(format!("{args:?} ended with {status}").into()) }
 }
 
-/// A size in /proc/self/status, in bytes.
+/// Reads a size from /proc/self/status, in bytes.
 fn status_bytes(field: &str) -> Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_suffix("kB"));
@@ -104,12 +109,12 @@ impl Node {
     /// Records one second of work, and returns the CPU time of the snapshot after it.
     fn second(&mut self, second: u64) -> Duration {
         let random = &mut self.random;
-        // Between `least` and four times as much.
-        let mut latency = |least: u64| {
+        // Returns a value between `min` and four times `min`.
+        let mut latency = |min: u64| {
             *random ^= *random << 13;
             *random ^= *random >> 7;
             *random ^= *random << 17;
-            least + *random % (3 * least)
+            min + *random % (3 * min)
         };
         let index = (second * ENTRIES_PER_SECOND) as f64;
         for (raft, peers) in &self.groups {

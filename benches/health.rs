@@ -1,4 +1,4 @@
-//! Health under criterion: what an evaluation costs who evaluates, and what a question costs.
+//! The cost of updating health after a rule evaluation, and of reading it.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -35,7 +35,7 @@ fn health(c: &mut Criterion) {
         let file = RuleFile::parse("rules.yml", RULES).expect("rules");
         let mut rules = Rules::new([file], RuleSettings::default());
         let mut now_ms = NOW_MS;
-        // What the rules cost by themselves, to compare with.
+        // The baseline: evaluating the rules without health.
         c.bench_function(&format!("the rules, {alerts} alerts"), |b| {
             b.iter(|| {
                 now_ms = if now_ms < NOW_MS + 240_000 { now_ms + 1_000 } else { NOW_MS };

@@ -1,7 +1,8 @@
-//! What the history costs: memory, appending a generation, and reading windows.
+//! The cost of the history: memory, appending a snapshot, and reading windows.
 //!
-//! `cargo bench --bench history --features history` prints the tables for memory, appending and reopening first. Memory is
-//! measured with generations 15 s apart, which the coarse tier keeps one by one, and each row runs in a fresh process.
+//! `cargo bench --bench history --features history` first prints the tables for memory, appending
+//! and reopening. Memory is measured with snapshots 15 s apart, so that the coarse tier keeps each
+//! of them. Each row runs in a fresh process.
 
 use bench_workloads::fresh;
 use criterion::Criterion;
@@ -10,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 use tachometer::{Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 
-/// Numbers that are the same in every run.
+/// A random number generator that gives the same sequence in every run.
 struct Random(u64);
 
 impl Random {
@@ -21,29 +22,29 @@ impl Random {
         (self.0.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// About normally distributed.
+    /// Returns an approximately standard normal number.
     fn normal(&mut self) -> f64 {
         (0..12).map(|_| self.next()).sum::<f64>() - 6.0
     }
 
-    /// A latency in nanoseconds: lognormal around 400 µs.
+    /// Returns a lognormal latency around 400 µs, in nanoseconds.
     fn latency(&mut self) -> u64 {
         (400_000.0 * (0.5 * self.normal()).exp()) as u64
     }
 }
 
-struct Host {
+struct Fixture {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
     history: History,
 }
 
-fn host_with(own: bool, directory: Option<&Path>) -> Host {
+fn fixture_with(own_metrics: bool, directory: Option<&Path>) -> Fixture {
     let registry = Registry::new();
-    // A step of the coarse tier begins here.
+    // This time is aligned to a step of the coarse tier.
     let clock = ManualClock::at(Duration::from_secs(1_700_000_010));
-    let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(own);
+    let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(own_metrics);
     let engine = builder.start().expect("its own registry");
     let builder = History::builder().max_bytes(4 << 30).disk_bytes(16 << 30);
     let builder = match directory {
@@ -51,20 +52,21 @@ fn host_with(own: bool, directory: Option<&Path>) -> Host {
         None => builder,
     };
     let history = builder.start(&engine).expect("default settings");
-    Host { registry, clock, engine, history }
+    Fixture { registry, clock, engine, history }
 }
 
-fn host() -> Host {
-    host_with(false, None)
+fn fixture() -> Fixture {
+    fixture_with(false, None)
 }
 
-impl Host {
-    fn step(&self, by: Duration) {
-        self.clock.advance(by);
+impl Fixture {
+    fn step(&self, duration: Duration) {
+        self.clock.advance(duration);
         self.engine.refresh();
     }
 
-    /// Runs a day of generations, 15 s apart. Returns the peak memory while the last two blocks grow and are compressed.
+    /// Takes a day of snapshots, 15 s apart. Returns the peak memory while the last two blocks grow
+    /// and are compressed.
     fn day(&self, mut each: impl FnMut(u64)) -> Bytes {
         let (before, mut peak) = (self.history.bytes(), Bytes { history: 0, resident: 0 });
         for step in 0..5_760 {
@@ -80,67 +82,78 @@ impl Host {
 }
 
 struct Bytes {
-    /// What the history accounts for, without allocator overhead.
+    /// The memory that the history accounts for, without allocator overhead.
     history: usize,
-    /// The whole process.
+    /// The resident memory of the whole process.
     resident: u64,
 }
 
 const SERIES: usize = 20;
 
 fn counters(random: &mut Random, mut grow: impl FnMut(&mut Random) -> f64) -> Bytes {
-    let host = host();
+    let fixture = fixture();
     let counter = |at: usize| {
-        host.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
+        fixture.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
     };
     let all: Vec<_> = (0..SERIES).map(|at| counter(at).expect("a counter")).collect();
-    host.day(|_| all.iter().for_each(|one| one.add(grow(random) as u64)))
+    fixture.day(|_| {
+        for counter in &all {
+            counter.add(grow(random) as u64);
+        }
+    })
 }
 
 fn gauges(random: &mut Random, mut next: impl FnMut(&mut Random, f64) -> f64) -> Bytes {
-    let host = host();
+    let fixture = fixture();
     let gauge =
-        |at: usize| host.registry.metric("level", "Level.").label("at", at.to_string()).gauge();
+        |at: usize| fixture.registry.metric("level", "Level.").label("at", at.to_string()).gauge();
     let all: Vec<Gauge> = (0..SERIES).map(|at| gauge(at).expect("a gauge")).collect();
     let mut levels = [40.0; SERIES];
-    host.day(|_| {
-        for (one, level) in all.iter().zip(&mut levels) {
+    fixture.day(|_| {
+        for (series, level) in all.iter().zip(&mut levels) {
             *level = next(random, *level);
-            one.set(*level);
+            series.set(*level);
         }
     })
 }
 
-/// Of few series, what packs one of them at a time is a part of all that is seen: the more, the nearer to what each takes.
+/// Series are compressed one at a time, and that buffer is part of the total. More series therefore
+/// give a more accurate cost per series.
 fn histograms(series: usize, values: usize, random: &mut Random) -> Bytes {
-    let host = host();
+    let fixture = fixture();
     let histogram = |at: usize| {
-        let metric = host.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
+        let metric = fixture.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         metric.label("at", at.to_string()).histogram()
     };
     let all: Vec<Histogram> = (0..series).map(|at| histogram(at).expect("a histogram")).collect();
-    host.day(|_| {
-        for one in &all {
-            (0..values).for_each(|_| one.record(random.latency()));
+    fixture.day(|_| {
+        for series in &all {
+            for _ in 0..values {
+                series.record(random.latency());
+            }
         }
     })
 }
 
-/// What a small program shows: eight counters and seven gauges.
-fn fifteen(random: &mut Random) -> Bytes {
-    let host = host();
+/// The metrics of a small program: eight counters and seven gauges.
+fn small_program(random: &mut Random) -> Bytes {
+    let fixture = fixture();
     let counter =
-        |at| host.registry.counter(&format!("work{at}_total"), "Work.").expect("a counter");
-    let gauge = |at| host.registry.gauge(&format!("level{at}"), "Level.").expect("a gauge");
+        |at| fixture.registry.counter(&format!("work{at}_total"), "Work.").expect("a counter");
+    let gauge = |at| fixture.registry.gauge(&format!("level{at}"), "Level.").expect("a gauge");
     let (counters, gauges): (Vec<_>, Vec<_>) =
         ((0..8).map(counter).collect(), (0..7).map(gauge).collect());
-    host.day(|_| {
-        counters.iter().for_each(|one| one.add((1_000.0 + 32.0 * random.normal()) as u64));
-        gauges.iter().for_each(|one| one.set((4_000.0 + 500.0 * random.normal()).round() / 100.0));
+    fixture.day(|_| {
+        for series in counters.iter() {
+            series.add((1_000.0 + 32.0 * random.normal()) as u64);
+        }
+        for series in gauges.iter() {
+            series.set((4_000.0 + 500.0 * random.normal()).round() / 100.0);
+        }
     })
 }
 
-/// A row of the memory table: 20 series, unless its name says otherwise.
+/// A row of the memory table. It has 20 series unless its name gives another number.
 type MemoryRow = (&'static str, fn(&mut Random) -> Bytes);
 
 const MEMORY_ROWS: [MemoryRow; 19] = [
@@ -170,7 +183,7 @@ const MEMORY_ROWS: [MemoryRow; 19] = [
     ("histograms, 100 values per step", |r| histograms(SERIES, 100, r)),
     ("histograms, 1,000 values per step", |r| histograms(SERIES, 1_000, r)),
     ("1,000 histograms, 10 values per step", |r| histograms(1_000, 10, r)),
-    ("15 series: 8 counters, 7 gauges", fifteen),
+    ("15 series: 8 counters, 7 gauges", small_program),
 ];
 
 fn memory() {
@@ -192,7 +205,7 @@ fn memory_row(name: &str) {
 
 /// 10,000 scalars, half of them counters, and 1,000 histograms, all of which change.
 struct Busy {
-    host: Host,
+    fixture: Fixture,
     counters: Vec<tachometer::Counter>,
     gauges: Vec<Gauge>,
     histograms: Vec<Histogram>,
@@ -201,67 +214,73 @@ struct Busy {
 
 impl Busy {
     fn new(directory: Option<&Path>) -> Self {
-        let host = host_with(true, directory);
+        let fixture = fixture_with(true, directory);
         let label = |at: usize| at.to_string();
         let counter =
-            |at| host.registry.metric("work_total", "Work.").label("at", label(at)).counter();
-        let gauge = |at| host.registry.metric("level", "Level.").label("at", label(at)).gauge();
-        let metric = || host.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
+            |at| fixture.registry.metric("work_total", "Work.").label("at", label(at)).counter();
+        let gauge = |at| fixture.registry.metric("level", "Level.").label("at", label(at)).gauge();
+        let metric = || fixture.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         let histogram = |at| metric().label("at", label(at)).histogram();
         let counters = (0..5_000).map(|at| counter(at).expect("a counter")).collect();
         let gauges = (0..5_000).map(|at| gauge(at).expect("a gauge")).collect();
         let histograms = (0..1_000).map(|at| histogram(at).expect("a histogram")).collect();
-        Busy { host, counters, gauges, histograms, random: Random(7) }
+        Busy { fixture, counters, gauges, histograms, random: Random(7) }
     }
 
     fn record(&mut self) {
         let random = &mut self.random;
-        self.counters.iter().for_each(|one| one.add((1_000.0 + 100.0 * random.next()) as u64));
-        self.gauges.iter().for_each(|one| one.set((1_000.0 * random.next()).round() / 10.0));
-        for one in &self.histograms {
-            (0..10).for_each(|_| one.record(random.latency()));
+        for series in self.counters.iter() {
+            series.add((1_000.0 + 100.0 * random.next()) as u64);
         }
-    }
-
-    fn generations(&mut self, many: usize) {
-        for _ in 0..many {
-            self.record();
-            self.host.step(Duration::from_secs(1));
+        for series in self.gauges.iter() {
+            series.set((1_000.0 * random.next()).round() / 10.0);
         }
-    }
-
-    /// What the history says itself of how long each append took, of so many generations `by` apart; the rows of both
-    /// tiers that each made, and whether a block closed.
-    fn appends(&mut self, many: u64, by: u64) -> Vec<(Duration, Appended)> {
-        let (mut all, mut last) = (Vec::new(), 0);
-        for at in 0..=many {
-            self.record();
-            self.host.step(Duration::from_secs(by));
-            if at % 100 == 0 {
-                // Generations come faster here than a disk is asked to take them.
-                self.host.history.flush(Duration::from_secs(600)).expect("a disk with room");
+        for series in &self.histograms {
+            for _ in 0..10 {
+                series.record(random.latency());
             }
-            let now = self.host.engine.snapshot();
+        }
+    }
+
+    fn take_snapshots(&mut self, count: usize) {
+        for _ in 0..count {
+            self.record();
+            self.fixture.step(Duration::from_secs(1));
+        }
+    }
+
+    /// Takes `count` snapshots, `interval_s` apart. Returns each append's duration, from the
+    /// history's own metrics, and the kind of work it did.
+    fn appends(&mut self, count: u64, interval_s: u64) -> Vec<(Duration, Appended)> {
+        let (mut all, mut last) = (Vec::new(), 0);
+        for at in 0..=count {
+            self.record();
+            self.fixture.step(Duration::from_secs(interval_s));
+            if at % 100 == 0 {
+                // Let the disk catch up, because snapshots come much faster here than in real time.
+                self.fixture.history.flush(Duration::from_secs(600)).expect("a disk with room");
+            }
+            let now = self.fixture.engine.snapshot();
             let append = now.histogram("tachometer_history_append_seconds").expect("own metrics");
-            // A generation shows how long the one before took.
-            let took = Duration::from_nanos((append.sum() - last) as u64);
+            // Each snapshot contains the duration of the previous append.
+            let elapsed = Duration::from_nanos((append.sum() - last) as u64);
             last = append.sum();
-            let shown = at.saturating_sub(1);
-            let steps = |generations: u64| generations * by / 15;
-            let kind = match (steps(shown + 1) > steps(shown), shown % 240 == 239) {
+            let previous = at.saturating_sub(1);
+            let steps = |snapshots: u64| snapshots * interval_s / 15;
+            let kind = match (steps(previous + 1) > steps(previous), previous % 240 == 239) {
                 (_, true) => Appended::Closed,
                 (true, _) => Appended::Coarse,
                 _ => Appended::Plain,
             };
             if at > 1 {
-                all.push((took, kind));
+                all.push((elapsed, kind));
             }
         }
         all
     }
 }
 
-/// What is due in an append beside the row of the finest tier.
+/// The work that an append does in addition to adding a row to the finest tier.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Appended {
     Plain,
@@ -269,75 +288,87 @@ enum Appended {
     Closed,
 }
 
-/// What the history says itself of appending, with rows of the coarse tier, closed blocks and packing.
+/// Prints the append times, including those that add a coarse row or close and compress a block.
 fn appending(directory: Option<&Path>) {
     let disk = if directory.is_some() { ", on disk too" } else { "" };
     println!(
         "append of a generation of 10,000 scalars and 1,000 histograms, all of them changed{disk}:"
     );
-    // A coarse block closes after an hour; with generations 15 s apart, both tiers' blocks close in one generation.
-    for (many, by) in [(4_000, 1), (1_000, 15)] {
-        let mut appends = Busy::new(directory).appends(many, by);
+    // A coarse block closes after an hour. With snapshots 15 s apart, the blocks of both tiers
+    // close in the same append.
+    for (count, interval_s) in [(4_000, 1), (1_000, 15)] {
+        let mut appends = Busy::new(directory).appends(count, interval_s);
         appends.sort_by_key(|append| append.0);
         let all = |_: &&(Duration, Appended)| true;
-        print_appends(by, "All", appends.iter().filter(all));
+        print_appends(interval_s, "All", appends.iter().filter(all));
         for kind in [Appended::Plain, Appended::Coarse, Appended::Closed] {
-            let of = appends.iter().filter(|append| append.1 == kind);
-            print_appends(by, &format!("{kind:?}"), of);
+            let of_kind = appends.iter().filter(|append| append.1 == kind);
+            print_appends(interval_s, &format!("{kind:?}"), of_kind);
         }
     }
 }
 
-/// Appends by how long they took.
-fn print_appends<'a>(by: u64, kind: &str, of: impl Iterator<Item = &'a (Duration, Appended)>) {
-    let of: Vec<Duration> = of.map(|append| append.0).collect();
+/// Prints the quantiles of append times, which must be sorted.
+fn print_appends<'a>(
+    interval_s: u64,
+    kind: &str,
+    times: impl Iterator<Item = &'a (Duration, Appended)>,
+) {
+    let times: Vec<Duration> = times.map(|append| append.0).collect();
     let at = |part: f64| {
-        let place = (part * of.len().saturating_sub(1) as f64) as usize;
-        of.get(place).copied().unwrap_or_default()
+        let index = (part * times.len().saturating_sub(1) as f64) as usize;
+        times.get(index).copied().unwrap_or_default()
     };
     let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0].map(at);
     println!(
-        "{by:>2} s apart, {kind:<7} {:>5}: p50 {p50:?}, p90 {p90:?}, p99 {p99:?}, max {max:?}",
-        of.len()
+        "{interval_s:>2} s apart, {kind:<7} {:>5}: p50 {p50:?}, p90 {p90:?}, p99 {p99:?}, max {max:?}",
+        times.len()
     );
 }
 
-/// How long it takes to open a day again: 1,000 counters, 1,000 gauges and 100 histograms, all of which change in each of
-/// 5,760 generations 15 s apart.
+/// Times reopening a day of history: 1,000 counters, 1,000 gauges and 100 histograms that all
+/// change in each of 5,760 snapshots, 15 s apart.
 fn reopening(directory: &Path) {
-    let host = host_with(false, Some(directory));
+    let fixture = fixture_with(false, Some(directory));
     let label = |at: usize| at.to_string();
-    let counter = |at| host.registry.metric("work_total", "Work.").label("at", label(at)).counter();
-    let gauge = |at| host.registry.metric("level", "Level.").label("at", label(at)).gauge();
-    let metric = || host.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
+    let counter =
+        |at| fixture.registry.metric("work_total", "Work.").label("at", label(at)).counter();
+    let gauge = |at| fixture.registry.metric("level", "Level.").label("at", label(at)).gauge();
+    let metric = || fixture.registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
     let histogram = |at| metric().label("at", label(at)).histogram();
     let counters: Vec<_> = (0..1_000).map(|at| counter(at).expect("a counter")).collect();
     let gauges: Vec<_> = (0..1_000).map(|at| gauge(at).expect("a gauge")).collect();
     let histograms: Vec<_> = (0..100).map(|at| histogram(at).expect("a histogram")).collect();
     let mut random = Random(23);
-    host.day(|step| {
-        counters.iter().for_each(|one| one.add((1_000.0 + 32.0 * random.normal()) as u64));
-        gauges.iter().for_each(|one| one.set((4_000.0 + 500.0 * random.normal()).round() / 100.0));
-        for one in &histograms {
-            (0..10).for_each(|_| one.record(random.latency()));
+    fixture.day(|step| {
+        for series in counters.iter() {
+            series.add((1_000.0 + 32.0 * random.normal()) as u64);
+        }
+        for series in gauges.iter() {
+            series.set((4_000.0 + 500.0 * random.normal()).round() / 100.0);
+        }
+        for series in &histograms {
+            for _ in 0..10 {
+                series.record(random.latency());
+            }
         }
         if step % 100 == 0 {
-            host.history.flush(Duration::from_secs(600)).expect("a disk with room");
+            fixture.history.flush(Duration::from_secs(600)).expect("a disk with room");
         }
     });
-    host.history.sync(Duration::from_secs(600)).expect("a disk with room");
-    let disk = host.history.persistence().expect("it has a directory");
-    drop(host);
-    let again =
-        host_with(false, Some(directory)).history.persistence().expect("it has a directory");
+    fixture.history.sync(Duration::from_secs(600)).expect("a disk with room");
+    let disk = fixture.history.persistence().expect("it has a directory");
+    drop(fixture);
+    let reopened =
+        fixture_with(false, Some(directory)).history.persistence().expect("it has a directory");
     println!(
         "opening a day of 2,000 scalars and 100 histograms, all of them changed each 15 s: {:?}, {} rows, {} bytes in \
          {} segments",
-        again.replay_time, again.replayed_rows, disk.bytes, disk.segments
+        reopened.replay_time, reopened.replayed_rows, disk.bytes, disk.segments
     );
 }
 
-/// Runs something with a directory that goes afterwards.
+/// Calls `run` with a temporary directory, and removes it afterwards.
 fn on_disk(run: impl FnOnce(&Path)) {
     let path = std::env::temp_dir().join(format!("tachometer-bench-{}", std::process::id()));
     run(&path);
@@ -347,48 +378,56 @@ fn on_disk(run: impl FnOnce(&Path)) {
 fn reading(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("history/reading");
     let mut busy = Busy::new(None);
-    busy.generations(900);
-    let history = &busy.host.history;
+    busy.take_snapshots(900);
+    let history = &busy.fixture.history;
     let minutes = Duration::from_secs(300);
     let at = &[("at", "17")];
     group.bench_function("p99 of one histogram over 5 min, generations of 1 s", |bencher| {
         bencher.iter(|| history.window("wait_seconds", at, black_box(minutes))?.quantile(0.99));
     });
     drop(busy);
-    let many = host();
+    let many = fixture();
     let counter = |at: usize| {
         many.registry.metric("work_total", "Work.").label("at", at.to_string()).counter()
     };
     let counters: Vec<_> = (0..1_000).map(|at| counter(at).expect("a counter")).collect();
     let mut random = Random(13);
     for _ in 0..900 {
-        counters.iter().for_each(|one| one.add((1_000.0 + 100.0 * random.next()) as u64));
+        for series in counters.iter() {
+            series.add((1_000.0 + 100.0 * random.next()) as u64);
+        }
         many.step(Duration::from_secs(1));
     }
     group.bench_function("rate of 1,000 series over 5 min, generations of 1 s", |bencher| {
         let rates = || -> Result<Vec<f64>, tachometer::Error> {
             let window = many.history.window("work_total", &[], black_box(minutes))?;
             let seconds = window.span().as_secs_f64();
-            window.series().map(|one| Ok(one.increase()? as f64 / seconds)).collect()
+            window.series().map(|series| Ok(series.increase()? as f64 / seconds)).collect()
         };
         bencher.iter(rates);
     });
-    let day = host();
+    let day = fixture();
     let wait = day
         .registry
         .metric("wait_seconds", "Wait.")
         .unit(Unit::Nanoseconds)
         .histogram()
         .expect("a histogram");
-    day.day(|_| (0..1_000).for_each(|_| wait.record(random.latency())));
+    day.day(|_| {
+        for _ in 0..1_000 {
+            wait.record(random.latency());
+        }
+    });
     group.bench_function("p99 of one histogram over 24 h, 1,000 values in each 15 s", |bencher| {
         let span = Duration::from_secs(86_000);
         bencher.iter(|| day.history.window("wait_seconds", &[], black_box(span))?.quantile(0.99));
     });
-    // Two hours more, so that the block in which the window begins is one like all others; and windows that begin at each
-    // of its rows in turn.
+    // Add two hours, so that the window starts in a typical block. The benchmark then cycles the
+    // window's start through that block's rows.
     for _ in 0..480 {
-        (0..1_000).for_each(|_| wait.record(random.latency()));
+        for _ in 0..1_000 {
+            wait.record(random.latency());
+        }
         day.step(Duration::from_secs(15));
     }
     let name =
@@ -409,24 +448,26 @@ fn main() {
         return memory_row(&name);
     }
     let mut criterion = Criterion::default().configure_from_args();
-    // `memory`, `append` (or of it `append-memory`, `append-disk`, `reopen`), or a part of a benchmark's name as argument:
-    // nothing else.
-    let asked: Vec<String> = std::env::args().skip(1).filter(|one| !one.starts_with('-')).collect();
-    let wanted = |part: &str| asked.is_empty() || asked.iter().any(|one| one == part);
+    // An argument selects one table (`memory`, `append`, or its parts `append-memory`,
+    // `append-disk` and `reopen`), or is a criterion filter.
+    let arguments: Vec<String> =
+        std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    let wanted =
+        |part: &str| arguments.is_empty() || arguments.iter().any(|argument| argument == part);
     if wanted("memory") {
         memory();
     }
-    if wanted("append") || asked.iter().any(|one| one == "append-memory") {
+    if wanted("append") || arguments.iter().any(|argument| argument == "append-memory") {
         appending(None);
     }
-    if wanted("append") || asked.iter().any(|one| one == "append-disk") {
+    if wanted("append") || arguments.iter().any(|argument| argument == "append-disk") {
         on_disk(|path| appending(Some(path)));
     }
-    if wanted("append") || asked.iter().any(|one| one == "reopen") {
+    if wanted("append") || arguments.iter().any(|argument| argument == "reopen") {
         on_disk(reopening);
     }
     let tables = ["memory", "append", "append-memory", "append-disk", "reopen"];
-    if asked.iter().any(|one| tables.contains(&one.as_str())) {
+    if arguments.iter().any(|argument| tables.contains(&argument.as_str())) {
         return;
     }
     reading(&mut criterion);

@@ -1,7 +1,8 @@
-//! What the HTTP layer adds to a request: `cargo bench --bench http_layer --features axum`.
+//! The overhead of the HTTP layer per request: `cargo bench --bench http_layer --features axum`.
 //!
-//! "bare" is a service that answers at once; the others have the layer around it. "axum" is a request through a router, with
-//! and without the layer: the route template is found in it, not given.
+//! "bare" is a service that responds immediately, and the other cases wrap it in the layer. "axum"
+//! sends the request through a router, with and without the layer, which then has to find the route
+//! template.
 
 use axum::{Router, body::Body, routing::get};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -33,8 +34,8 @@ impl Service<Request<()>> for Bare {
     }
 }
 
-/// Polls a future that is ready.
-fn now<F: Future>(future: F) -> F::Output {
+/// Polls a future that must already be ready.
+fn poll_once<F: Future>(future: F) -> F::Output {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => output,
         Poll::Pending => unreachable!("nothing is waited for"),
@@ -49,12 +50,12 @@ fn layers(criterion: &mut Criterion) {
 
     let mut bare = Bare;
     criterion.bench_function("bare", |b| {
-        b.iter(|| now(bare.call(Request::new(()))).expect("it answers"));
+        b.iter(|| poll_once(bare.call(Request::new(()))).expect("it answers"));
     });
     for (name, layer) in [("layer", &plain), ("layer of the event store", &bundled)] {
         let mut service = layer.layer(Bare);
         criterion.bench_function(name, |b| {
-            b.iter(|| now(service.call(Request::new(()))).expect("it answers"));
+            b.iter(|| poll_once(service.call(Request::new(()))).expect("it answers"));
         });
     }
 
@@ -63,7 +64,7 @@ fn layers(criterion: &mut Criterion) {
         criterion.bench_function(name, |b| {
             b.iter(|| {
                 let request = Request::builder().uri("/users/7").body(Body::empty());
-                now(router.call(request.expect("a request"))).expect("it answers")
+                poll_once(router.call(request.expect("a request"))).expect("it answers")
             });
         });
     }

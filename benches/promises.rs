@@ -1,8 +1,8 @@
-//! Targets that no other benchmark covers: snapshots of a million series, scrapes of 100,000, `/metrics/aggregated`, memory per
-//! Raft group and per thread, memory growth, and alert latency.
+//! Targets that no other benchmark covers: snapshots of a million series, scrapes of 100,000,
+//! `/metrics/aggregated`, memory per Raft group and per thread, memory growth, and alert latency.
 //!
-//! `cargo bench --bench promises --features http,history,notify,promql,rules` runs each case in a fresh process. Name
-//! cases after `--` to run only those.
+//! `cargo bench --bench promises --features http,history,notify,promql,rules` runs each case in a
+//! fresh process. Name cases after `--` to run only those.
 
 use bench_workloads::application::XorShift;
 use bench_workloads::fresh::{self, resident_bytes};
@@ -21,9 +21,9 @@ use tachometer::{
     ProtobufEncoder, Registry, TextEncoder, Unit,
 };
 
-type Outcomes<T> = Result<T, Box<dyn std::error::Error>>;
+type BenchResult<T> = Result<T, Box<dyn std::error::Error>>;
 
-type Case = (&'static str, fn() -> Outcomes<()>);
+type Case = (&'static str, fn() -> BenchResult<()>);
 
 const CASES: [Case; 10] = [
     ("cuts", million),
@@ -38,7 +38,7 @@ const CASES: [Case; 10] = [
     ("alerts", alerts),
 ];
 
-fn main() -> Outcomes<()> {
+fn main() -> BenchResult<()> {
     if let Some(name) = fresh::case() {
         let Some((_, run)) = CASES.iter().find(|case| case.0 == name) else {
             let names: Vec<_> = CASES.iter().map(|case| case.0).collect();
@@ -50,10 +50,13 @@ fn main() -> Outcomes<()> {
     if names.is_empty() {
         names.extend(CASES.map(|case| case.0.to_owned()));
     }
-    Ok(names.iter().try_for_each(|name| fresh::run(name))?)
+    for name in &names {
+        fresh::run(name)?;
+    }
+    Ok(())
 }
 
-/// The median and the maximum time of `runs` calls.
+/// Returns the median and maximum time of `runs` calls.
 fn timed(runs: usize, mut run: impl FnMut()) -> (Duration, Duration) {
     median_and_max((0..runs).map(|_| {
         let began = Instant::now();
@@ -68,14 +71,14 @@ fn median_and_max(times: impl Iterator<Item = Duration>) -> (Duration, Duration)
     (times[times.len() / 2], times[times.len() - 1])
 }
 
-fn by_hand(registry: &Registry) -> Outcomes<(Engine, ManualClock)> {
+fn manual_engine(registry: &Registry) -> BenchResult<(Engine, ManualClock)> {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = Engine::builder().registry(registry).manual(&clock).own_metrics(false).start()?;
     Ok((engine, clock))
 }
 
-/// A cut of as many counters as there may be, by how many were recorded in since the last.
-fn million() -> Outcomes<()> {
+/// Times snapshots of a million counters, for several shares of them updated in between.
+fn million() -> BenchResult<()> {
     const SERIES: usize = 1_000_000;
     let registry = Registry::new();
     let counter = |at: usize| {
@@ -83,18 +86,18 @@ fn million() -> Outcomes<()> {
         metric.label("peer", (at % 1_000).to_string()).counter()
     };
     let counters = (0..SERIES).map(counter).collect::<Result<Vec<_>, _>>()?;
-    let (engine, _clock) = by_hand(&registry)?;
+    let (engine, _clock) = manual_engine(&registry)?;
     let cut = |recorded: &str, record: &mut dyn FnMut()| {
-        let mut took: Vec<Duration> = (0..41)
+        let mut times: Vec<Duration> = (0..41)
             .map(|_| {
                 record();
                 timed(1, || drop(engine.refresh())).0
             })
             .collect();
-        took.sort();
+        times.sort();
         println!(
             "cut of {SERIES} series, {recorded:<22} median {:?}, least {:?}",
-            took[20], took[0]
+            times[20], times[0]
         );
     };
     let mut random = 1_u64;
@@ -115,25 +118,25 @@ fn million() -> Outcomes<()> {
 }
 
 /// Scrapes of 50,000 counters and 50,000 gauges with three labels each, including the snapshot.
-fn export() -> Outcomes<()> {
+fn export() -> BenchResult<()> {
     const SERIES: usize = 100_000;
     let registry = Registry::new();
     let mut series = Series::default();
     for at in 0..SERIES / 2 {
-        let of = |name: &str| {
+        let metric_for = |name: &str| {
             let metric = registry.metric(name, "Of a node's peer.");
             let metric = metric.label("group", (at / 500).to_string());
             metric.label("peer", format!("n{}", at % 500)).label("zone", ["a", "b"][at % 2])
         };
-        series.counters.push(of("messages_total").counter()?);
-        series.gauges.push(of("lag_seconds").gauge()?);
+        series.counters.push(metric_for("messages_total").counter()?);
+        series.gauges.push(metric_for("lag_seconds").gauge()?);
     }
-    let (mut scrapes, mut page) = (Scrapes::new(&registry, series), Vec::new());
+    let (mut scrapes, mut body) = (Scrapes::new(&registry, series), Vec::new());
     let mut show = |name: &str, encoder: &mut dyn Encoder| {
         let mut scrape = |change| {
             scrapes.time(1, change, |snapshot| {
-                page.clear();
-                encoder.encode(snapshot, black_box(&mut page));
+                body.clear();
+                encoder.encode(snapshot, black_box(&mut body));
             })
         };
         // An encoder's first scrape renders the names and labels, which later ones reuse.
@@ -149,8 +152,9 @@ fn export() -> Outcomes<()> {
     Ok(())
 }
 
-/// Counters, gauges and histograms (one in five) over five minutes of generations each second.
-fn aggregated(series: usize) -> Outcomes<()> {
+/// Times `/metrics/aggregated` over five minutes of snapshots, one per second. A fifth of the
+/// series are histograms, and the rest counters and gauges.
+fn aggregated(series: usize) -> BenchResult<()> {
     let registry = Registry::new();
     let metric =
         |name: &str, at: usize| registry.metric(name, "Of a node.").label("at", at.to_string());
@@ -163,43 +167,49 @@ fn aggregated(series: usize) -> Outcomes<()> {
             _ => waits.push(metric("wait_seconds", at).unit(Unit::Nanoseconds).histogram()?),
         }
     }
-    let (engine, clock) = by_hand(&registry)?;
+    let (engine, clock) = manual_engine(&registry)?;
     let history = Arc::new(History::builder().start(&engine)?);
     let settings = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
     let listener = Listener::builder().query(history, settings).bind(&engine, "127.0.0.1:0")?;
     for step in 0..600u64 {
-        counters.iter().zip(1..).for_each(|(one, by)| one.add(step % 17 * by));
-        gauges.iter().zip(1..).for_each(|(one, by)| one.set((step * by % 101) as f64));
-        for (one, by) in waits.iter().zip(1..) {
-            (0..10).for_each(|more| one.record((step * 7_919 + more * by * 104_729) % 900_000));
+        for (series, by) in counters.iter().zip(1..) {
+            series.add(step % 17 * by);
+        }
+        for (series, by) in gauges.iter().zip(1..) {
+            series.set((step * by % 101) as f64);
+        }
+        for (series, by) in waits.iter().zip(1..) {
+            for more in 0..10 {
+                series.record((step * 7_919 + more * by * 104_729) % 900_000);
+            }
         }
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
     let mut length = 0;
     let mut failed = None;
-    let (median, most) = timed(100, || match get(listener.local_addr(), "/metrics/aggregated") {
-        Ok(page) => length = page.len(),
+    let (median, max) = timed(100, || match get(listener.local_addr(), "/metrics/aggregated") {
+        Ok(body) => length = body.len(),
         Err(error) => failed = Some(error),
     });
     if let Some(error) = failed {
         return Err(error);
     }
     println!(
-        "/metrics/aggregated, {series} series, 5 minutes, {length} bytes: median {median:?}, max {most:?}"
+        "/metrics/aggregated, {series} series, 5 minutes, {length} bytes: median {median:?}, max {max:?}"
     );
     Ok(())
 }
 
-fn get(address: SocketAddr, path: &str) -> Outcomes<String> {
+fn get(address: SocketAddr, path: &str) -> BenchResult<String> {
     let mut stream = TcpStream::connect(address)?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    if answer.starts_with("HTTP/1.1 200") { Ok(answer) } else { Err(answer.into()) }
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    if response.starts_with("HTTP/1.1 200") { Ok(response) } else { Err(response.into()) }
 }
 
-/// What a group's leader records of one write.
+/// Records the metrics of one write on a group's leader.
 fn write(raft: &RaftMetrics, peers: &[PeerMetrics], at: u64) {
     raft.proposals.at(Outcome::Ok).inc();
     raft.commit_latency.record(200_000 + at * 7_919 % 900_000);
@@ -217,13 +227,14 @@ fn write(raft: &RaftMetrics, peers: &[PeerMetrics], at: u64) {
     raft.commit_index.set(at as f64);
 }
 
-/// Memory of 200 groups of three nodes, without history. Two threads record to all of them, in each of `intervals` intervals.
+/// Memory of 200 groups of three nodes, without history. Two threads record to all of them, in each
+/// of `intervals` intervals.
 ///
 /// Shards are double-buffered, so a thread that records in more than one interval uses more memory.
-fn raft_groups(intervals: usize) -> Outcomes<()> {
+fn raft_groups(intervals: usize) -> BenchResult<()> {
     const GROUPS: usize = 200;
     let registry = Registry::new();
-    let (engine, clock) = by_hand(&registry)?;
+    let (engine, clock) = manual_engine(&registry)?;
     engine.refresh();
     let before = resident_bytes();
     let mut groups = Vec::new();
@@ -235,7 +246,9 @@ fn raft_groups(intervals: usize) -> Outcomes<()> {
     }
     let work = || {
         for (raft, peers) in &groups {
-            (0..1_000).for_each(|at| write(raft, peers, at));
+            for at in 0..1_000 {
+                write(raft, peers, at);
+            }
         }
     };
     let snapshot = || {
@@ -248,7 +261,9 @@ fn raft_groups(intervals: usize) -> Outcomes<()> {
         |_| work(),
         snapshot,
         || {
-            (0..2).for_each(|_| snapshot());
+            for _ in 0..2 {
+                snapshot();
+            }
             resident_bytes()
         },
     );
@@ -260,7 +275,8 @@ fn raft_groups(intervals: usize) -> Outcomes<()> {
     Ok(())
 }
 
-/// Alternates `record` on each of `threads` threads with `snapshot` on this one. Calls `finish` while the threads are still alive.
+/// Alternates `record` on each of `threads` threads with `snapshot` on this one. Calls `finish`
+/// while the threads are still alive.
 fn with_threads<T>(
     threads: usize,
     intervals: usize,
@@ -292,11 +308,12 @@ fn with_threads<T>(
     })
 }
 
-/// Memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies between two snapshots, ten per histogram.
-fn threads(threads: usize) -> Outcomes<()> {
+/// Memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies between two
+/// snapshots, ten per histogram.
+fn threads(threads: usize) -> BenchResult<()> {
     const INTERVALS: usize = 40;
     let registry = Registry::new();
-    let (engine, _clock) = by_hand(&registry)?;
+    let (engine, _clock) = manual_engine(&registry)?;
     let before = resident_bytes();
     let histogram = |at: usize| {
         let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
@@ -304,12 +321,16 @@ fn threads(threads: usize) -> Outcomes<()> {
     };
     let histograms = (0..1_000).map(histogram).collect::<Result<Vec<_>, _>>()?;
     let record = |random: &mut XorShift| {
-        histograms.iter().cycle().take(10_000).for_each(|one| one.record(random.latency_ns()));
+        for series in histograms.iter().cycle().take(10_000) {
+            series.record(random.latency_ns());
+        }
     };
     let mut times = Vec::new();
     let snapshot = || times.push(timed(1, || drop(engine.refresh())).0);
     let alive = with_threads(threads, INTERVALS, record, snapshot, resident_bytes);
-    (0..4).for_each(|_| drop(engine.refresh()));
+    for _ in 0..4 {
+        drop(engine.refresh());
+    }
     let mib = |bytes: u64| bytes.saturating_sub(before) >> 20;
     let (median, max) = median_and_max(times.into_iter());
     println!(
@@ -321,19 +342,19 @@ fn threads(threads: usize) -> Outcomes<()> {
     Ok(())
 }
 
-/// A million events more, after a million.
-fn events() -> Outcomes<()> {
+/// Measures memory growth over five million events, after a million for warm-up.
+fn events() -> BenchResult<()> {
     let registry = Registry::new();
-    let (engine, clock) = by_hand(&registry)?;
+    let (engine, clock) = manual_engine(&registry)?;
     let raft = RaftMetrics::register(&registry)?;
     let peers = [raft.peer("n2"), raft.peer("n3")];
     let mut at = 0;
     let mut million = || {
         for _ in 0..100 {
-            (0..10_000).for_each(|_| {
+            for _ in 0..10_000 {
                 at += 1;
                 write(&raft, &peers, at);
-            });
+            }
             clock.advance(Duration::from_secs(1));
             engine.refresh();
         }
@@ -350,34 +371,34 @@ fn events() -> Outcomes<()> {
     Ok(())
 }
 
-/// From the moment at which a generation is asked for that meets a rule, until the webhook has the alert: 10,000 other series
-/// beside it.
-fn alerts() -> Outcomes<()> {
+/// Times an alert from the start of the snapshot that triggers it until the webhook receives it,
+/// with 10,000 other series in the registry.
+fn alerts() -> BenchResult<()> {
     let registry = Registry::new();
     let others = (0..10_000).map(|at| {
         registry.metric("work_total", "Of a node.").label("at", at.to_string()).counter()
     });
     let others = others.collect::<Result<Vec<Counter>, _>>()?;
     let broken: Gauge = registry.gauge("broken", "Whether it is.")?;
-    let (engine, clock) = by_hand(&registry)?;
+    let (engine, clock) = manual_engine(&registry)?;
     let history = History::builder().start(&engine)?;
     let receiver = TcpListener::bind("127.0.0.1:0")?;
     let url = format!("http://{}/", receiver.local_addr()?);
-    let (said, heard) = mpsc::channel();
+    let (sender, arrivals) = mpsc::channel();
     std::thread::spawn(move || -> std::io::Result<()> {
         for stream in receiver.incoming() {
-            let (mut stream, said) = (stream?, said.clone());
-            // One thread for each connection: the notifier may keep it.
+            let (mut stream, sender) = (stream?, sender.clone());
+            // Use a thread per connection, because the notifier may keep connections open.
             std::thread::spawn(move || -> std::io::Result<()> {
-                let (mut bytes, mut some) = (Vec::new(), [0; 4096]);
+                let (mut bytes, mut buffer) = (Vec::new(), [0; 4096]);
                 loop {
-                    let read = stream.read(&mut some)?;
+                    let read = stream.read(&mut buffer)?;
                     if read == 0 {
                         return Ok(());
                     }
-                    bytes.extend_from_slice(&some[..read]);
-                    if is_whole(&bytes) {
-                        said.send(Instant::now()).unwrap_or_default();
+                    bytes.extend_from_slice(&buffer[..read]);
+                    if is_complete_request(&bytes) {
+                        sender.send(Instant::now()).unwrap_or_default();
                         bytes.clear();
                         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")?;
                     }
@@ -390,27 +411,29 @@ fn alerts() -> Outcomes<()> {
     let file = "groups: [{name: g, rules: [{alert: Broken, expr: broken > 0}]}]";
     let file = RuleFile::parse("rules.yml", file)?;
     let _rules = RuleManager::builder().file(file).observer(notifier).start(&engine, &history)?;
-    let mut took = Vec::new();
+    let mut times = Vec::new();
     for at in 0..100u32 {
-        others.iter().for_each(Counter::inc);
-        // It fires and resolves in turn: both are told.
+        for counter in &others {
+            counter.inc();
+        }
+        // The alert alternately fires and resolves, and both changes are sent.
         broken.set(f64::from((at + 1) % 2));
         clock.advance(Duration::from_secs(1));
         let began = Instant::now();
         engine.refresh();
-        took.push(heard.recv_timeout(Duration::from_secs(60))?.duration_since(began));
+        times.push(arrivals.recv_timeout(Duration::from_secs(60))?.duration_since(began));
     }
-    took.sort();
+    times.sort();
     println!(
         "a generation of 10,001 series that meets a rule, to the webhook that has it: median {:?}, max {:?}",
-        took[took.len() / 2],
-        took[took.len() - 1]
+        times[times.len() / 2],
+        times[times.len() - 1]
     );
     Ok(())
 }
 
-/// Whether a request is here with its body.
-fn is_whole(bytes: &[u8]) -> bool {
+/// Returns `true` if `bytes` holds a complete request, including its body.
+fn is_complete_request(bytes: &[u8]) -> bool {
     let text = String::from_utf8_lossy(bytes).to_lowercase();
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return false };
     let length = head.lines().find_map(|line| line.strip_prefix("content-length:"));

@@ -1,4 +1,5 @@
-//! PromQL under criterion: over series in memory, what the evaluator itself costs; over a history, what a query costs a process.
+//! PromQL benchmarks. Those over in-memory series measure the evaluator alone, and those over a
+//! history measure a whole query.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -10,7 +11,8 @@ use test_support::promql::memory::Memory;
 
 const END: i64 = 1_700_003_600_000;
 
-/// Counters and gauges, a sample each 15 s for an hour; one histogram for each hundred of them.
+/// Creates `count` counters with a sample every 15 s for an hour, and one histogram per hundred
+/// counters.
 fn series(count: usize) -> Memory {
     let mut memory = Memory::default();
     for index in 0..count {
@@ -78,11 +80,13 @@ fn range(c: &mut Criterion) {
     }
 }
 
-/// A history of `generations`, each `every` after the one before, in which `record` is called before each: asked at its end, to
-/// which it is as old as the generations.
-fn over_a_history(
+/// Fills a history with `snapshots` snapshots that are `every` apart, and times each query at the
+/// last one. `fill` registers the metrics, and returns a function that updates them before each
+/// snapshot.
+fn bench_over_history(
     c: &mut Criterion,
-    (generations, every): (u64, Duration),
+    snapshots: u64,
+    every: Duration,
     fill: impl FnOnce(&Registry) -> Box<dyn FnMut(u64)>,
     queries: &[(&str, usize)],
 ) {
@@ -91,8 +95,8 @@ fn over_a_history(
     let engine = engine.start().expect("its own registry");
     let history = History::builder().max_bytes(4 << 30).start(&engine).expect("default settings");
     let mut record = fill(&registry);
-    for generation in 0..generations {
-        record(generation);
+    for snapshot in 0..snapshots {
+        record(snapshot);
         clock.advance(every);
         engine.refresh();
     }
@@ -111,7 +115,7 @@ fn over_a_history(
     }
 }
 
-/// What a latency is in nanoseconds, about 100 µs to 10 ms and mostly below 1 ms; the same in every run.
+/// Returns a reproducible latency in nanoseconds, from 100 µs to 10 ms and mostly below 1 ms.
 fn latency(seed: &mut u64) -> u64 {
     *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     let part = (*seed >> 33) as f64 / (1u64 << 31) as f64;
@@ -125,35 +129,39 @@ fn history(c: &mut Criterion) {
             metric.counter().expect("a counter")
         };
         let all: Vec<_> = (0..1_000).map(counter).collect();
-        Box::new(move |generation| {
-            (0u64..)
-                .zip(&all)
-                .for_each(|(at, one)| one.add(900 + (generation * 31 + at * 17) % 200));
+        Box::new(move |snapshot| {
+            for (at, one) in (0u64..).zip(&all) {
+                one.add(900 + (snapshot * 31 + at * 17) % 200);
+            }
         })
     };
     let queries = [("rate(work_total[5m])", 1_000), ("sum(rate(work_total[5m]))", 1)];
-    over_a_history(c, (900, Duration::from_secs(1)), counters, &queries);
+    bench_over_history(c, 900, Duration::from_secs(1), counters, &queries);
     let wait = |values: u64| {
         move |registry: &Registry| -> Box<dyn FnMut(u64)> {
             let metric = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
             let (wait, mut seed) = (metric.histogram().expect("a histogram"), 7);
-            Box::new(move |_| (0..values).for_each(|_| wait.record(latency(&mut seed))))
+            Box::new(move |_| {
+                for _ in 0..values {
+                    wait.record(latency(&mut seed));
+                }
+            })
         }
     };
     let five_minutes = [("histogram_quantile(0.99, increase(wait_seconds[5m]))", 1)];
-    over_a_history(c, (900, Duration::from_secs(1)), wait(100), &five_minutes);
+    bench_over_history(c, 900, Duration::from_secs(1), wait(100), &five_minutes);
     let day = [
         ("histogram_quantile(0.99, increase(wait_seconds[24h]))", 1),
         ("histogram_quantile(0.99, rate(wait_seconds[24h]))", 1),
-        // Both ends within packed blocks.
+        // Both ends of this window are inside compressed blocks.
         ("histogram_quantile(0.99, rate(wait_seconds[22h] offset 100m))", 1),
     ];
-    over_a_history(c, (5_760, Duration::from_secs(15)), wait(1_000), &day);
+    bench_over_history(c, 5_760, Duration::from_secs(15), wait(1_000), &day);
 }
 
-/// All that the live page asks with each generation for the panels of a Raft group's leader: the answers, and as a page that sends its
-/// expressions anew each time has them, read first.
-fn page(c: &mut Criterion) {
+/// Times all queries of one dashboard update for a Raft leader, both parsed in advance and parsed
+/// on every update.
+fn dashboard(c: &mut Criterion) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).start();
     let engine = engine.expect("its own registry");
@@ -161,7 +169,7 @@ fn page(c: &mut Criterion) {
     let raft = RaftMetrics::register(&registry).expect("a new registry");
     let peers = [raft.peer("n2"), raft.peer("n3")];
     let mut seed = 7;
-    for generation in 0..900u64 {
+    for snapshot in 0..900u64 {
         for _ in 0..100 {
             raft.proposals.at(Outcome::Ok).inc();
             raft.commit_latency.record(latency(&mut seed));
@@ -172,7 +180,7 @@ fn page(c: &mut Criterion) {
                 peer.requests(Rpc::AppendEntries).ok.inc();
             }
         }
-        raft.commit_index.set(generation as f64 * 100.0);
+        raft.commit_index.set(snapshot as f64 * 100.0);
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
@@ -189,14 +197,16 @@ fn page(c: &mut Criterion) {
         .collect();
     texts.sort();
     texts.dedup();
-    let read = |text: &String| Query::parse(text).expect(text);
-    let queries: Vec<Query> = texts.iter().map(read).collect();
-    let ask = |query: &Query| black_box(query.instant(&history, end, &settings).is_ok());
+    let parse = |text: &String| Query::parse(text).expect(text);
+    let queries: Vec<Query> = texts.iter().map(parse).collect();
+    let evaluate = |query: &Query| black_box(query.instant(&history, end, &settings).is_ok());
     let name = format!("a tick of the live page, {} expressions", texts.len());
-    c.bench_function(&name, |b| b.iter(|| queries.iter().filter(|query| ask(query)).count()));
+    c.bench_function(&name, |b| b.iter(|| queries.iter().filter(|query| evaluate(query)).count()));
     let name = format!("{name}, read each time");
-    c.bench_function(&name, |b| b.iter(|| texts.iter().filter(|text| ask(&read(text))).count()));
+    c.bench_function(&name, |b| {
+        b.iter(|| texts.iter().filter(|text| evaluate(&parse(text))).count())
+    });
 }
 
-criterion_group!(benches, instant, range, history, page);
+criterion_group!(benches, instant, range, history, dashboard);
 criterion_main!(benches);

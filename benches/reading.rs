@@ -1,4 +1,5 @@
-//! Reading metrics: taking a snapshot, computing a quantile, and a Prometheus text scrape with its snapshot.
+//! Reading metrics: taking a snapshot, computing a quantile, and a Prometheus text scrape with its
+//! snapshot.
 
 use bench_workloads::scrape::{Change, Scrapes, Series};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -16,7 +17,9 @@ fn scrapes(counters: usize, histograms: usize) -> Scrapes {
         let metric =
             registry.metric(format!("h{i}_seconds"), "A histogram.").unit(Unit::Nanoseconds);
         let histogram = metric.histogram().expect("fresh");
-        (1..1_000).for_each(|i| histogram.record(i * i));
+        for i in 1..1_000 {
+            histogram.record(i * i);
+        }
         series.histograms.push(histogram);
     }
     Scrapes::new(&registry, series)
@@ -40,20 +43,20 @@ fn snapshots(c: &mut Criterion) {
     c.bench_function("latest snapshot", |b| b.iter(|| large.engine().snapshot()));
 }
 
-fn pages(c: &mut Criterion) {
-    let (mut scrapes, mut encoder, mut page) =
+fn text_scrapes(c: &mut Criterion) {
+    let (mut scrapes, mut encoder, mut body) =
         (scrapes(10_000, 1_000), TextEncoder::new(), Vec::new());
     for change in Change::BOTH {
         c.bench_function(&format!("text, 10,000 counters and 1,000 histograms, {change}"), |b| {
             b.iter_custom(|count| {
                 scrapes.time(count, change, |snapshot| {
-                    page.clear();
-                    encoder.encode(snapshot, black_box(&mut page));
+                    body.clear();
+                    encoder.encode(snapshot, black_box(&mut body));
                 })
             });
         });
     }
 }
 
-criterion_group!(benches, snapshots, pages);
+criterion_group!(benches, snapshots, text_scrapes);
 criterion_main!(benches);

@@ -1,5 +1,5 @@
-//! The recording paths under criterion: for profiles and for following a change. The figures that are held to limits are
-//! those of `tacho bench`, which times path and baseline in turns.
+//! Criterion benchmarks of the recording paths, for profiling and tracking a change. The figures
+//! that have limits come from `tacho bench`, which interleaves each path with its baseline.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
@@ -59,8 +59,8 @@ fn groups_and_families(c: &mut Criterion) {
     });
 }
 
-/// What the processor itself asks for: the least that a protocol with a mark before and one after the record can cost, and
-/// that a span which is written to memory can.
+/// Hardware lower bounds: for an update with a store before and after it, and for timing a span and
+/// storing the result.
 #[cfg(target_arch = "x86_64")]
 fn floors(c: &mut Criterion) {
     // SAFETY: every x86-64 processor has the instruction.

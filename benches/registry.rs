@@ -1,6 +1,8 @@
-//! The cost of many Raft groups in one registry: registration, memory, and snapshots while groups come and go.
+//! The cost of many Raft groups in one registry: registration, memory, and snapshots while groups
+//! come and go.
 //!
-//! A group is the Raft bundle in a scope of its own, with two peers. Each case runs in a fresh process. Times are CPU time.
+//! A group is the Raft bundle in a scope of its own, with two peers. Each case runs in a fresh
+//! process. Times are CPU time.
 //!
 //! `cargo bench --bench registry`
 
@@ -26,7 +28,7 @@ impl Group {
         Ok(Group { peers: ["2", "3"].map(|peer| raft.peer(peer)), raft })
     }
 
-    /// Updates what a leader updates for each write.
+    /// Records the metrics of one write on a leader.
     fn write(&self) {
         let raft = &self.raft;
         raft.commit_index.add(1.0);
@@ -36,7 +38,9 @@ impl Group {
         raft.apply_duration.record(20_000);
         raft.log_append_duration.record(400_000);
         raft.rpc_duration.at(Rpc::AppendEntries).record(300_000);
-        self.peers.iter().for_each(|peer| peer.append_entries_sent.inc());
+        for peer in self.peers.iter() {
+            peer.append_entries_sent.inc();
+        }
     }
 }
 
@@ -55,7 +59,8 @@ fn start(registry: &Registry, node: &str) -> Result<Engine> {
     Ok(builder.manual(&ManualClock::at(Duration::ZERO)).start()?)
 }
 
-/// Registers `count` groups, and then adds and removes single ones. An empty `node` means that the engine adds no label.
+/// Registers `count` groups, and then adds and removes single ones. An empty `node` means that the
+/// engine adds no label.
 fn scale(count: usize, node: &str) -> Result<()> {
     let registry = Registry::new();
     let engine = start(&registry, node)?;
@@ -67,10 +72,14 @@ fn scale(count: usize, node: &str) -> Result<()> {
     let per_group = || (resident_bytes() - before) as f64 / count as f64 / 1e3;
     let registered = per_group();
     let (series, first) = timed(|| engine.refresh().len());
-    (0..3).for_each(|_| drop(engine.refresh()));
+    for _ in 0..3 {
+        drop(engine.refresh());
+    }
     let idle = per_group();
     for _ in 0..3 {
-        groups.iter().for_each(Group::write);
+        for group in &groups {
+            group.write();
+        }
         engine.refresh();
     }
     let active = per_group();
@@ -78,7 +87,9 @@ fn scale(count: usize, node: &str) -> Result<()> {
     let refresh = || timed(|| drop(engine.refresh())).1;
     let (mut unchanged, mut added, mut removed, mut ended) = (vec![], vec![], vec![], vec![]);
     for id in count..count + 5 {
-        (0..3).for_each(|_| drop(engine.refresh()));
+        for _ in 0..3 {
+            drop(engine.refresh());
+        }
         unchanged.push(refresh());
         let group = Group::register(&registry, id)?;
         added.push(refresh());
@@ -116,8 +127,11 @@ fn churn() -> Result<()> {
         if id.is_multiple_of(100) {
             engine.refresh();
         }
-        if let gone @ (5_000 | 10_000 | 50_000 | 100_000) = id.saturating_sub(1_000) {
-            println!("  resident after {gone} have gone: {:.1} MB", resident_bytes() as f64 / 1e6);
+        if let removed_count @ (5_000 | 10_000 | 50_000 | 100_000) = id.saturating_sub(1_000) {
+            println!(
+                "  resident after {removed_count} have gone: {:.1} MB",
+                resident_bytes() as f64 / 1e6
+            );
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! The cost of each update that cannot take the fast path; see "Slow paths" in docs/recording.md.
 //!
-//! `cargo bench --bench slow_paths`. Each case is timed call by call, so the times include two readings of the clock.
+//! `cargo bench --bench slow_paths`. Each case is timed call by call, so the times include two
+//! readings of the clock.
 
 use std::hint::black_box;
 use std::sync::Barrier;
@@ -28,7 +29,8 @@ fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
     );
 }
 
-/// Runs `measure` on one new thread after the other. They all stay alive, so none reuses another's shard.
+/// Runs `measure` on several new threads, one at a time. They all stay alive, so that no shard is
+/// reused.
 fn on_new_threads(measure: impl Fn() -> Duration + Sync) -> Vec<Duration> {
     let (end, (sender, results)) = (Barrier::new(THREADS + 1), std::sync::mpsc::channel());
     std::thread::scope(|scope| {

@@ -1,8 +1,9 @@
-//! What a poll costs of a source that answers at once: another engine's listener with 1,000 series and 10 histograms in each
-//! format, the machine, a command; and what a set adds that makes it series of an engine.
+//! The cost of polling a source that responds immediately: another engine's listener with 1,000
+//! counters and 10 histograms in each format, the local machine, and a command. Also measures the
+//! cost of turning the samples into an engine's series.
 //!
-//! Not criterion: a poll is a conversation, so its median and its tail count. `cargo bench --features source,http --bench
-//! sources`.
+//! This does not use criterion, because the tail of a poll's latency matters as well as its median.
+//! Run it with `cargo bench --features source,http --bench sources`.
 
 use std::time::{Duration, Instant};
 use tachometer::source::{
@@ -23,7 +24,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for at in 0..10u64 {
         let metric = registry.metric("wait_seconds", "Waited.").label("peer", format!("n{at}"));
         let wait = metric.unit(Unit::Nanoseconds).histogram()?;
-        (1..10_000u64).for_each(|value| wait.record(value * value * (at + 1)));
+        for value in 1..10_000u64 {
+            wait.record(value * value * (at + 1));
+        }
     }
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
@@ -37,27 +40,28 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf, PageFormat::Json]
     {
         let mut source = PageSource::builder("peer", &url).formats([format]).build()?;
-        show(&format!("page of 1,010 series, {format:?}"), || {
+        report(&format!("page of 1,010 series, {format:?}"), || {
             last = source.poll(&limits).expect("a page");
         });
     }
     let mut host = HostSource::new("host");
-    show("the machine", || drop(host.poll(&limits).expect("this machine")));
+    report("the machine", || drop(host.poll(&limits).expect("this machine")));
     let mut echo = CommandSource::new("echo", "/bin/echo", ["up 1"])?;
-    show("a command that prints a line", || drop(echo.poll(&limits).expect("a line")));
-    // What a set adds: from samples to series, the same ones again and again.
-    let here = Registry::new();
-    let engine = Engine::builder().registry(&here).manual(&clock).start()?;
-    let given = last.clone();
+    report("a command that prints a line", || drop(echo.poll(&limits).expect("a line")));
+    // Measure only the conversion to series, by returning the same samples each time.
+    let local_registry = Registry::new();
+    let engine = Engine::builder().registry(&local_registry).manual(&clock).start()?;
+    let samples = last.clone();
     let sources = Sources::builder();
-    let sources = sources.source(from_fn("given", move |_| Ok(given.clone())), PollSettings::new());
+    let sources =
+        sources.source(from_fn("given", move |_| Ok(samples.clone())), PollSettings::new());
     let sources = sources.start(&engine)?;
-    show("samples of 1,010 series to an engine", || sources.poll_all());
+    report("samples of 1,010 series to an engine", || sources.poll_all());
     assert_eq!(engine.refresh().len(), 1_010);
     Ok(())
 }
 
-fn show(what: &str, mut poll: impl FnMut()) {
+fn report(what: &str, mut poll: impl FnMut()) {
     poll();
     let mut all: Vec<Duration> = (0..POLLS)
         .map(|_| {

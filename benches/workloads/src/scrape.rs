@@ -1,8 +1,9 @@
 //! Scrapes of series that change.
 //!
 //! The aggregator skips series that did not change, and several encoders cache their bytes, so
-//! encoding one snapshot repeatedly measures the caches. Here series are updated before each scrape,
-//! and the time includes everything that makes the new values visible: the snapshot and the encoding.
+//! encoding one snapshot repeatedly measures the caches. Here series are updated before each
+//! scrape, and the time includes everything that makes the new values visible: the snapshot and the
+//! encoding.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
-//! What a metrics library implements to be measured, and the implementations that need no other crate.
+//! The trait that a metrics library implements to be measured, and the implementations that need no
+//! other crate.
 //!
-//! The recording methods are `#[inline]` and [`register`] is generic, so a step is compiled into the
-//! benchmark's executable, as it would be in an application.
+//! The recording methods are `#[inline]` and [`register`] is generic, so a step is compiled into
+//! the benchmark's executable, as it would be in an application.
 
 use std::array;
 
@@ -29,7 +30,7 @@ pub trait Library: Sized + 'static {
     fn record(histogram: &mut Self::Histogram, ns: u64);
     fn set(gauge: &mut Self::Gauge, value: u64);
 
-    /// How many values a reader finds in all histograms.
+    /// Returns the number of values that a reader sees in all histograms.
     fn observations(&self, groups: &[Group<Self>]) -> u64;
 }
 
@@ -53,7 +54,8 @@ pub trait Metrics {
     /// Records one write of `group`.
     fn step(&mut self, group: usize, values: &[u64]);
 
-    /// How many values a reader finds in all histograms, or `None` if nothing is recorded.
+    /// Returns the number of values that a reader sees in all histograms, or `None` if nothing is
+    /// recorded.
     fn observations(&self) -> Option<u64>;
 }
 
@@ -161,7 +163,8 @@ impl Library for PlainStruct {
     }
 }
 
-/// tachometer with its default settings: a background aggregator that takes a snapshot every second.
+/// tachometer with its default settings: a background aggregator that takes a snapshot every
+/// second.
 #[derive(Debug)]
 pub struct Tachometer {
     engine: Engine,
@@ -173,7 +176,7 @@ impl Tachometer {
         self.engine.registry()
     }
 
-    /// How many values a fresh snapshot has in the histograms with these names.
+    /// Returns the number of values in the histograms with these names, from a fresh snapshot.
     pub fn observations_in(&self, name: impl Fn(usize) -> String) -> u64 {
         let snapshot = self.engine.refresh();
         (0..HISTOGRAMS).map(|index| snapshot.histogram(&name(index)).expect(VALID).count()).sum()

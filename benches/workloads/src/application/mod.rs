@@ -1,7 +1,7 @@
 //! The cost of recording inside an application whose own work evicts the metrics from the caches.
 //!
-//! One step is what a consensus loop records for one write: 8 counters, 5 histograms and 2 gauges of
-//! one group. Each step is timed on its own, with its stores drained. The library [`Nothing`]
+//! One step is what a consensus loop records for one write: 8 counters, 5 histograms and 2 gauges
+//! of one group. Each step is timed on its own, with its stores drained. The library [`Nothing`]
 //! measures the overhead of that timing.
 //!
 //! This workload is the yardstick for changes to the recording core. Do not change it to meet a

@@ -36,8 +36,10 @@ impl Figures {
 
 impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut cells = self.0.iter().zip(COLUMNS);
-        cells.try_for_each(|(value, (_, decimals))| write!(f, " {value:>12.decimals$}"))
+        for (value, (_, decimals)) in self.0.iter().zip(COLUMNS) {
+            write!(f, " {value:>12.decimals$}")?;
+        }
+        Ok(())
     }
 }
 

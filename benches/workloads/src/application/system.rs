@@ -44,11 +44,11 @@ impl Usage {
         Self::of(libc::RUSAGE_THREAD)
     }
 
-    fn of(who: libc::c_int) -> Self {
+    fn of(scope: libc::c_int) -> Self {
         // SAFETY: `rusage` consists of integers, for which zero is valid.
         let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
         // SAFETY: the pointer is valid for writing one `rusage`.
-        let result = unsafe { libc::getrusage(who, &raw mut usage) };
+        let result = unsafe { libc::getrusage(scope, &raw mut usage) };
         assert_eq!(result, 0, "getrusage: {}", std::io::Error::last_os_error());
         let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 * 1e-6;
         Self {
