@@ -1,4 +1,4 @@
-//! Hands the program the compiler's version and flags, so that results can say what built them.
+//! Passes the compiler's version and flags to the program, so that its results can record them.
 
 use std::env;
 use std::process::Command;

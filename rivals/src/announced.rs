@@ -1,7 +1,8 @@
-//! The least that any engine of a kind can do:
+//! Lower bounds for two kinds of metrics library:
 //!
-//! - a record that a consistent cut can rely on, [by hand](tacho_bench::by_hand);
-//! - the same cells behind the handles of `metrics`, without an announcement: what that crate's calls cost by themselves.
+//! - a [hand-written](tacho_bench::by_hand) update that supports a consistent cut;
+//! - the same cells behind `metrics` handles, without a critical section, which shows the cost of
+//!   that crate's calls alone.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -15,7 +16,7 @@ use tacho_bench::by_hand::{announced, unannounced, with_cells};
 
 use crate::harness::{Recording, Rival};
 
-/// See the module.
+/// Hand-written updates inside a critical section.
 pub struct AnnouncedSlot;
 
 impl Rival for AnnouncedSlot {
@@ -51,7 +52,7 @@ impl Rival for AnnouncedSlot {
     }
 }
 
-/// A recorder of `metrics` that keeps the thread's own cells.
+/// A `metrics` recorder that writes to the thread's own cells.
 struct Slots;
 
 struct Slot(usize);
@@ -88,7 +89,7 @@ impl Recorder for Slots {
     }
 }
 
-/// See the module.
+/// Thread-local cells behind `metrics` handles.
 pub struct SlotThroughMetrics;
 
 impl Rival for SlotThroughMetrics {

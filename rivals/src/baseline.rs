@@ -1,12 +1,12 @@
-//! What the hardware allows: loops that do the least a metric can do, without being one.
+//! Hardware lower bounds: loops that do the minimum work of a metric.
 //!
-//! - the empty loop is what the harness itself costs, and is contained in every other number;
-//! - a slot in a block of the thread's own is what a counter without read-modify-writes costs;
-//! - a shared atomic is what most crates do;
-//! - plain histograms behind `&mut` show the cost of the bucket index alone.
+//! - The empty loop is the overhead of the harness, which every other figure includes.
+//! - A thread-local slot is the cost of a counter without read-modify-write operations.
+//! - A shared atomic is what most crates use.
+//! - Plain histograms behind `&mut` show the cost of computing the bucket index.
 //!
-//! Every atomic operation is relaxed: a count orders nothing, and the harness joins the threads
-//! before it reads.
+//! All atomic operations are relaxed, because the counts publish no other data and the harness
+//! joins the threads before reading them.
 
 use std::cell::Cell;
 use std::hash::Hash;
@@ -19,7 +19,7 @@ use hashbrown::{Equivalent, HashMap};
 use crate::harness::workload::label_pairs;
 use crate::harness::{Recording, Rival};
 
-/// The harness alone: the call, the handle through `black_box`, the next latency or pair of labels.
+/// The harness alone: the call, `black_box` on the handle, and fetching the next latency or labels.
 pub struct EmptyLoop;
 
 impl Rival for EmptyLoop {
@@ -46,8 +46,8 @@ impl Rival for EmptyLoop {
     }
 }
 
-/// A pointer in a thread-local, a check that it is set, and one load, add and store of a slot that
-/// the thread alone writes and anybody may read.
+/// Checks a thread-local pointer, then does one load, add and store on a slot that only this thread
+/// writes but any thread may read.
 pub struct ThreadLocalSlot;
 
 const SLOTS: usize = 128;
@@ -75,7 +75,7 @@ fn add_to_slot(slot: usize) {
     cell.store(cell.load(Relaxed).wrapping_add(1), Relaxed);
 }
 
-/// Gives the thread a block for the time of `work`, and adds its slots to `total` afterwards.
+/// Gives the thread a block while `work` runs, and then adds its slots to `total`.
 fn with_block(total: &AtomicU64, work: impl FnOnce()) {
     let block = Box::new(Block([const { AtomicU64::new(0) }; SLOTS]));
     BLOCK.set(&raw const *block);
@@ -84,7 +84,7 @@ fn with_block(total: &AtomicU64, work: impl FnOnce()) {
     total.fetch_add(block.0.iter().map(|slot| slot.load(Relaxed)).sum(), Relaxed);
 }
 
-/// Two label values that somebody else owns, to look up a pair that the map owns.
+/// Two borrowed label values, for looking up an owned pair in a map.
 #[derive(Hash)]
 struct Borrowed<'a>(&'a str, &'a str);
 
@@ -132,14 +132,13 @@ impl Rival for ThreadLocalSlot {
 /// One atomic that all threads add to; for a histogram, shared buckets 0.8 % wide and a shared sum.
 pub struct SharedAtomic;
 
-/// The buckets of an octave; the index is that of `hdrhistogram` with two significant figures.
+/// Each power-of-two range has 2^7 buckets, as in `hdrhistogram` with two significant figures.
 const SUB_BUCKET_BITS: u32 = 7;
 
 #[inline(always)]
 fn bucket_of(value: u64) -> usize {
-    let octave =
-        63 - SUB_BUCKET_BITS - (value | ((1 << (SUB_BUCKET_BITS + 1)) - 1)).leading_zeros();
-    ((octave as usize) << SUB_BUCKET_BITS) + (value >> octave) as usize
+    let shift = 63 - SUB_BUCKET_BITS - (value | ((1 << (SUB_BUCKET_BITS + 1)) - 1)).leading_zeros();
+    ((shift as usize) << SUB_BUCKET_BITS) + (value >> shift) as usize
 }
 
 impl Rival for SharedAtomic {
@@ -176,7 +175,7 @@ impl Rival for SharedAtomic {
     }
 }
 
-/// `hdrhistogram::Histogram` behind `&mut`: a histogram that nobody else can read meanwhile.
+/// `hdrhistogram::Histogram` behind `&mut`, so that no other thread can read it while it records.
 pub struct HdrHistogramMut;
 
 impl Rival for HdrHistogramMut {

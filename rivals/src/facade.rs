@@ -1,4 +1,4 @@
-//! tachometer through the macros of `metrics`: what a program that is instrumented with them gets.
+//! tachometer through the macros of `metrics`, as used by a program that is instrumented with them.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::harness::{Recording, Rival};
 
 pub struct Facade;
 
-/// A recorder, and an engine that makes snapshots when it is asked to.
+/// Creates a recorder, and an engine that takes snapshots only on request.
 fn recorder() -> (Recorder, Engine) {
     let registry = Registry::new();
     let recorder = Recorder::new(&registry).expect("a fresh registry");
@@ -57,7 +57,7 @@ impl Rival for Facade {
         ))
     }
 
-    /// The `counter!` macro, with owned copies of the lent values, as in the row `metrics`.
+    /// Uses the `counter!` macro with owned copies of the borrowed values, as in the row `metrics`.
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             recorder(),

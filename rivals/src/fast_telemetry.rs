@@ -1,9 +1,9 @@
 //! `fast-telemetry`: counters and histograms of padded atomics, one per thread modulo the number of
 //! shards.
 //!
-//! Counters and histograms are used directly, which is the crate's hottest path. Labels that are
-//! known only at run time go through `DynamicCounter::inc`, whose cache of 64 entries a thread is
-//! part of what is measured.
+//! Counters and histograms are used directly, which is the crate's fastest path. Labels that are
+//! known only at run time go through `DynamicCounter::inc`, so the measurement includes its
+//! 64-entry per-thread cache.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::harness::workload::{
 };
 use crate::harness::{Recording, Rival, Scrape};
 
-/// What the crate's own `Default` uses; enough for the two threads here.
+/// The crate's default, which is enough for the two threads used here.
 const SHARDS: usize = 4;
 
 pub struct FastTelemetry;

@@ -1,6 +1,6 @@
-//! `hdrhistogram`'s `Recorder`: a histogram per thread, sent to the reader when it asks for it.
+//! `hdrhistogram`'s `Recorder`: a histogram per thread, sent to the reader on request.
 //!
-//! The crate has histograms only: no counters, no labels, no pages.
+//! The crate has only histograms, without counters, labels or an exporter.
 
 use std::sync::Mutex;
 

@@ -1,8 +1,8 @@
 //! Measures tachometer's workloads through the crates a user would choose instead, and prints the
 //! results as tables.
 //!
-//! `cargo run --release` runs the tight loops and scrapes; `-- --help` lists the rest. The README says
-//! what each row uses of its crate and why.
+//! `cargo run --release` runs the tight loops and scrapes, and `-- --help` lists the other options.
+//! The README explains how each row uses its crate.
 
 mod harness;
 
@@ -34,7 +34,7 @@ use harness::{Rival, machine, measure};
 #[global_allocator]
 static ALLOCATOR: tacho_bench::CountingAllocator = tacho_bench::CountingAllocator;
 
-/// The rows from top to bottom: the hardware's own limits, then the crates.
+/// The rows from top to bottom: the lower bounds, then the crates.
 fn rivals() -> Vec<Box<dyn Rival>> {
     vec![
         Box::new(baseline::EmptyLoop),
@@ -147,7 +147,7 @@ fn main() -> ExitCode {
         }
     };
     if options.application {
-        return match in_an_application(&options) {
+        return match run_application_workload(&options) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
                 eprintln!("{error}");
@@ -180,7 +180,7 @@ fn main() -> ExitCode {
 }
 
 /// Prints the table of the application workload, or measures one case of it in a child process.
-fn in_an_application(options: &Options) -> std::io::Result<()> {
+fn run_application_workload(options: &Options) -> std::io::Result<()> {
     let mut libraries: Vec<(&str, Register)> = vec![("nothing", Nothing::register)];
     if options.wants("plain struct") {
         libraries.push(("plain struct", register::<PlainStruct>));
@@ -193,7 +193,7 @@ fn in_an_application(options: &Options) -> std::io::Result<()> {
     }
 }
 
-/// The rows that were asked for, each workload with its number of calls and no sample yet.
+/// Returns the selected rows, with the number of calls for each workload but no samples yet.
 fn calibrated(options: &Options) -> Vec<Row> {
     let calibrate = |rival: Box<dyn Rival>| {
         eprintln!("calibrating {}", rival.name());
@@ -207,9 +207,8 @@ fn calibrated(options: &Options) -> Vec<Row> {
     rivals().into_iter().filter(|rival| options.wants(rival.name())).map(calibrate).collect()
 }
 
-/// One lap for every cell. All rivals run the same workload one after the other, and each round
-/// starts with another of them, so that a slow moment of the machine does not hit the same row
-/// every time.
+/// Runs one lap for every cell. All rivals run the same workload consecutively, and each round
+/// starts with a different rival, so that a slow period does not always hit the same row.
 fn measure_round(rows: &mut [Row], round: usize) {
     for (column, workload) in WORKLOADS.iter().enumerate() {
         for position in 0..rows.len() {

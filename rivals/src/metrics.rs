@@ -1,12 +1,12 @@
 //! `metrics` with `metrics-exporter-prometheus`.
 //!
-//! Counters and histograms are recorded through handles kept by the caller, the crate's faster way.
-//! Labels that the caller only borrows cannot be kept in a handle and go through the `counter!`
-//! macro and the process's global recorder, as an application would install it.
+//! Counters and histograms use handles that the caller keeps, which is the crate's faster way.
+//! Borrowed labels cannot be kept in a handle, so they go through the `counter!` macro and a global
+//! recorder, as in an application.
 //!
-//! The exporter keeps every sample of a histogram until its upkeep runs. No upkeep runs during a
-//! lap: its time, which an application pays elsewhere, is not in the recording columns. A page
-//! sorts the samples since the last one into buckets.
+//! The exporter keeps every histogram sample until its upkeep runs. No upkeep runs during a lap, so
+//! the recording columns omit that cost, which an application pays elsewhere. A scrape sorts the
+//! samples since the previous one into buckets.
 
 use std::sync::OnceLock;
 
@@ -26,7 +26,7 @@ fn recorder() -> PrometheusRecorder {
     builder.expect("there are bounds").build_recorder()
 }
 
-/// The process's recorder, installed once and used by the look-up of labels alone.
+/// Returns the global recorder, which is installed once and used only by the label lookup workload.
 fn global() -> &'static PrometheusHandle {
     static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
     HANDLE.get_or_init(|| {

@@ -1,11 +1,11 @@
 //! `metriken` with `metriken-exposition`.
 //!
-//! The sharded kinds are used in the tight loops and pages: they are the crate's own for many threads. A histogram is
-//! recorded with buckets 0.8 % wide, as in the crate's examples, and without a sum; the page's
-//! histograms have 16 buckets of an octave each, in microseconds, and sums that the exposition
+//! The tight loops and scrapes use the sharded types, which the crate provides for many threads.
+//! The recording histogram has buckets 0.8 % wide, as in the crate's examples, and no sum. The
+//! scraped histograms have 16 power-of-two buckets in microseconds, and sums that the exposition
 //! estimates.
 //!
-//! A family's member is created from labels and then kept; there is no look-up by labels.
+//! A family's member is created from labels and then kept, so there is no lookup by labels.
 
 use std::collections::HashMap;
 
@@ -90,7 +90,7 @@ fn observations(histogram: &ShardedCounterHistogram) -> u64 {
     histogram.load().map_or(0, |loaded| loaded.as_slice().iter().sum())
 }
 
-/// In the process's registry for as long as it lives.
+/// Adds a metric to the global registry until the result is dropped.
 fn registered<M: Metric>(name: String, metric: M) -> DynBoxedMetric<M> {
     MetricBuilder::new(name).description(workload::HELP).build(metric)
 }
@@ -99,7 +99,7 @@ fn labels(rpc: &str, peer: &str) -> HashMap<String, String> {
     LABEL_NAMES.map(str::to_owned).into_iter().zip([rpc.to_owned(), peer.to_owned()]).collect()
 }
 
-/// The registry is global: the page has the metrics that are alive, which `update` owns.
+/// The registry is global, so a scrape contains the live metrics, which `update` owns.
 fn scrape(update: Update) -> Scrape {
     let options = PrometheusOptions::default();
     Scrape {
@@ -108,7 +108,8 @@ fn scrape(update: Update) -> Scrape {
     }
 }
 
-// Plain counters: one thread records, and a sharded one would take a cache line for each of 256 shards.
+// This uses plain counters, because one thread records and a sharded counter would take a cache
+// line for each of 256 shards.
 impl Library for Metriken {
     type Counter = Counter;
     type Histogram = Box<ShardedCounterHistogram>;

@@ -1,11 +1,10 @@
 //! `nm`: events that belong to one thread, read by a report over all threads.
 //!
-//! A pull event can be read at any time. A push event is cheaper, and invisible until the thread
-//! publishes it by hand. Both keep a count and a sum, so a counter is already more than a counter.
-//! An event is normally a `thread_local!`; here the lap owns its events, which spares them that
-//! look-up.
+//! A pull event can be read at any time. A push event is cheaper, but invisible until the thread
+//! publishes it explicitly. Both keep a count and a sum, so they do more than a plain counter. An
+//! event is normally a `thread_local!`, but here the lap owns its events, which saves that lookup.
 //!
-//! No labels, and a report for terminals instead of a page of Prometheus text.
+//! The crate has no labels, and prints a report for terminals instead of Prometheus text.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -28,7 +27,7 @@ static BOUNDS: [Magnitude; BUCKETS] = {
     bounds
 };
 
-/// A name that no other recording has: the crate's registry is global and never forgets.
+/// Returns a unique name, because the crate's registry is global and never removes an event.
 fn fresh_name() -> String {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     format!("recording_{:06}", NEXT.fetch_add(1, Relaxed))

@@ -4,8 +4,8 @@
 //! Two rows: instruments bound to their attributes beforehand (an experimental feature, and the
 //! fastest way), and plain instruments that are given their attributes at each call.
 //!
-//! Attributes whose values the caller only borrows need an owned copy each, and cannot be bound.
-//! The page leaves out the label with the meter's name, which no other page has.
+//! Borrowed attribute values each need an owned copy, and cannot be bound. The scrape omits the
+//! label with the meter's name, which the other crates do not have.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -96,7 +96,7 @@ fn histogram(meter: &Meter, name: String) -> Histogram<f64> {
     histogram.with_unit("s").with_boundaries(bounds_seconds().to_vec()).build()
 }
 
-/// A reader that provider and page share.
+/// A reader that the provider and the scrape share.
 #[derive(Clone, Debug)]
 struct Reader(Arc<ManualReader>);
 
@@ -122,7 +122,8 @@ impl MetricReader for Reader {
     }
 }
 
-/// The series as an exporter sends them: collected, converted to messages and encoded.
+/// Renders the series as an exporter does: collects them, converts them to messages and encodes
+/// those.
 fn otlp(series: fn(&Meter) -> Update) -> Scrape {
     let reader = Reader(Arc::new(ManualReader::default()));
     let provider = SdkMeterProvider::builder().with_reader(reader.clone()).build();
@@ -130,7 +131,7 @@ fn otlp(series: fn(&Meter) -> Update) -> Scrape {
     Scrape {
         update: series(&provider.meter("rivals")),
         render: Box::new(move |deliver| {
-            // Kept alive, since the reader reads it.
+            // Capture the provider, because the reader needs it to stay alive.
             let _alive = &provider;
             reader.collect(&mut collected).expect("a pipeline");
             page.clear();

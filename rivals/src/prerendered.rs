@@ -1,6 +1,6 @@
-//! What a page costs at least: its every byte but the numbers was written beforehand.
+//! The lower bound for a scrape: everything except the numbers is rendered in advance.
 //!
-//! The values are relaxed loads: a page of a metrics crate orders nothing either.
+//! The values are read with relaxed loads, as in the measured crates.
 
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -11,7 +11,7 @@ use crate::harness::workload::{
 };
 use crate::harness::{Rival, Scrape};
 
-/// Prefixes and `itoa`.
+/// Copies pre-rendered prefixes and formats the numbers with `itoa`.
 pub struct Prerendered;
 
 impl Rival for Prerendered {
@@ -85,7 +85,7 @@ fn append(page: &mut Vec<u8>, prefix: &str, value: u64) {
     page.push(b'\n');
 }
 
-/// A histogram's values, and the text that stands before each of them.
+/// A histogram's values, each with the text that precedes it.
 struct PrerenderedHistogram {
     buckets: [(String, AtomicU64); BUCKETS + 1],
     sum: (String, AtomicU64),
@@ -121,7 +121,7 @@ impl PrerenderedHistogram {
             count += value.load(Relaxed);
             append(page, prefix, count);
         }
-        // Nanoseconds as seconds: digits and a decimal exponent, without a floating-point number.
+        // Write nanoseconds as seconds with a decimal exponent, which avoids formatting a float.
         append(page, &self.sum.0, self.sum.1.load(Relaxed));
         page.pop();
         page.extend_from_slice(b"e-9\n");

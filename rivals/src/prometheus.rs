@@ -1,7 +1,7 @@
 //! `prometheus` (tikv/rust-prometheus), with its default feature `protobuf`.
 //!
-//! Two rows: shared metrics, and the `local()` ones that a thread buffers and that no scrape sees
-//! until the thread flushes them by hand. The local row flushes once, after the clock has stopped.
+//! There are two rows: shared metrics, and `local()` ones, which a thread buffers and no scrape
+//! sees until the thread flushes them. The local row flushes once, after the clock has stopped.
 
 use std::sync::Arc;
 

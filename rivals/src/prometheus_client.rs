@@ -116,7 +116,7 @@ impl Rival for PrometheusClient {
         Some(scrape(registry, Box::new(update)))
     }
 
-    /// The crate's text is OpenMetrics, which Prometheus text's readers take too.
+    /// The crate's text format is OpenMetrics, which parsers of Prometheus text also accept.
     fn encode_counters(&self, format: Format) -> Option<Scrape> {
         (format == Format::OpenMetrics).then(|| self.scrape_counters()).flatten()
     }

@@ -1,7 +1,8 @@
 //! `tachometer`, this repository's engine, without features.
 //!
-//! Handles are kept where the crate's documentation keeps them; families are looked up by lent strings. A reader takes a
-//! fresh snapshot, a causal cut over all threads; a page is rendered from one, as a scrape would, cut and merge included.
+//! Handles are kept as the documentation recommends, and families are looked up by borrowed
+//! strings. Each read takes a fresh snapshot, which is a consistent cut over all threads. Scrape
+//! times include that snapshot.
 
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::harness::{Format, Recording, Rival, Scrape, Update};
 
 pub struct Tachometer;
 
-/// An engine that makes snapshots when it is asked to, and only then.
+/// Creates an engine that takes snapshots only on request.
 fn engine(registry: &Registry) -> Engine {
     let clock = ManualClock::at(Duration::ZERO);
     Engine::builder().registry(registry).manual(&clock).start().expect("a fresh registry")
@@ -128,7 +129,7 @@ fn page_of_histograms() -> (Registry, Update) {
 
 fn encode(series: (Registry, Update), format: Format) -> Scrape {
     match format {
-        // Without `_created`, which the others leave out.
+        // Omit `_created`, as the other crates do.
         Format::OpenMetrics => scrape(series, OpenMetricsEncoder::new().created(false)),
         Format::Protobuf => scrape(series, ProtobufEncoder::new()),
         Format::Otlp => scrape(series, OtlpEncoder::protobuf()),

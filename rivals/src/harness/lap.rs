@@ -1,10 +1,11 @@
-//! One thread's timed loop.
+//! A lap: one thread's timed loop.
 //!
 //! A rival's closure is called `calls` times between two readings of the clock. All threads of a
-//! workload warm up first and start at a barrier; one that is done keeps calling, untimed, until
-//! all are done, so that contention lasts as long as anybody's clock runs. The handle goes through
-//! `black_box` at every call: nothing can be hoisted out of the loop, and every store must reach
-//! memory.
+//! workload warm up first and start at a barrier. A thread that finishes keeps calling, untimed,
+//! until all have finished, so that contention lasts for every thread's whole lap.
+//!
+//! The handle goes through `black_box` on every call, so nothing can be hoisted out of the loop and
+//! every store must reach memory.
 
 use std::hint::black_box;
 use std::sync::Barrier;
@@ -20,45 +21,45 @@ use super::workload::{LABEL_PAIRS, LATENCIES, label_pairs, latencies_ns, latenci
 /// state.
 const WARM_UP_CALLS: usize = 4_096;
 
-/// Untimed calls between two looks at whether the other threads are done.
+/// The number of untimed calls between checks of whether the other threads have finished.
 const OVERRUN_CALLS: usize = 256;
 
-/// What the threads of one measurement share.
-pub struct Course {
+/// Synchronizes the threads of one measurement.
+pub struct LapSync {
     start: Barrier,
     timed: AtomicUsize,
 }
 
-impl Course {
+impl LapSync {
     pub fn new(threads: usize) -> Self {
         Self { start: Barrier::new(threads), timed: AtomicUsize::new(threads) }
     }
 }
 
-/// What one thread's lap came to.
+/// The result of one thread's lap.
 #[derive(Clone, Copy)]
-pub struct Time {
+pub struct LapResult {
     pub elapsed: Duration,
     pub allocations: u64,
-    /// How often the thread lost its processor while the clock ran.
+    /// The number of times that the thread was preempted during the timed calls.
     pub preemptions: u64,
-    /// All calls, timed or not: what a reader has to find.
+    /// The number of calls, timed or not, all of which a reader must see.
     pub all_calls: u64,
 }
 
-/// One thread's share of a measurement; a rival calls exactly one of its methods.
+/// One thread's share of a measurement. A rival calls exactly one of its methods.
 pub struct Lap<'a> {
-    course: &'a Course,
+    sync: &'a LapSync,
     calls: usize,
-    time: Option<Time>,
+    time: Option<LapResult>,
 }
 
 impl<'a> Lap<'a> {
-    pub fn new(course: &'a Course, calls: usize) -> Self {
-        Self { course, calls, time: None }
+    pub fn new(sync: &'a LapSync, calls: usize) -> Self {
+        Self { sync, calls, time: None }
     }
 
-    pub fn time(&self) -> Time {
+    pub fn time(&self) -> LapResult {
         self.time.expect("the rival ran its lap")
     }
 
@@ -78,25 +79,25 @@ impl<'a> Lap<'a> {
         self.run(|turn| call(black_box(&handles[turn & (N - 1)])));
     }
 
-    /// Calls `call` with a shared handle and one latency after the other, in nanoseconds.
+    /// Calls `call` with a shared handle and successive latencies, in nanoseconds.
     pub fn latencies<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, u64)) {
         let values = latencies_ns();
         self.run(|turn| call(black_box(handle), values[turn & (LATENCIES - 1)]));
     }
 
-    /// The same with a handle that the thread owns.
+    /// Like [`Lap::latencies`], with a handle that the thread owns.
     pub fn latencies_mut<H: ?Sized>(&mut self, handle: &mut H, call: impl Fn(&mut H, u64)) {
         let values = latencies_ns();
         self.run(|turn| call(black_box(&mut *handle), values[turn & (LATENCIES - 1)]));
     }
 
-    /// The same with the latencies in seconds.
+    /// Like [`Lap::latencies`], with the latencies in seconds.
     pub fn latencies_in_seconds<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, f64)) {
         let values = latencies_seconds();
         self.run(|turn| call(black_box(handle), values[turn & (LATENCIES - 1)]));
     }
 
-    /// Calls `call` with one combination of label values after the other.
+    /// Calls `call` with successive combinations of label values.
     pub fn label_pairs(&mut self, mut call: impl FnMut(&str, &str)) {
         let pairs = label_pairs();
         let mut next = 0;
@@ -109,7 +110,7 @@ impl<'a> Lap<'a> {
 
     fn run(&mut self, mut call: impl FnMut(usize)) {
         call = repeat(call, WARM_UP_CALLS);
-        self.course.start.wait();
+        self.sync.start.wait();
         let (allocations, preemptions) = (allocated(), processor::preemptions());
         let started = Instant::now();
         call = repeat(call, self.calls);
@@ -117,14 +118,15 @@ impl<'a> Lap<'a> {
         let preemptions = processor::preemptions() - preemptions;
         let allocations = allocated() - allocations;
         let mut all_calls = WARM_UP_CALLS + self.calls;
-        // Relaxed: the count only says when to stop; the threads are joined before anything is
-        // read.
-        self.course.timed.fetch_sub(1, Ordering::Relaxed);
-        while self.course.timed.load(Ordering::Relaxed) > 0 {
+        // Relaxed is enough: the count only signals when to stop, and the threads are joined before
+        // any result is read.
+        self.sync.timed.fetch_sub(1, Ordering::Relaxed);
+        while self.sync.timed.load(Ordering::Relaxed) > 0 {
             call = repeat(call, OVERRUN_CALLS);
             all_calls += OVERRUN_CALLS;
         }
-        self.time = Some(Time { elapsed, allocations, preemptions, all_calls: all_calls as u64 });
+        self.time =
+            Some(LapResult { elapsed, allocations, preemptions, all_calls: all_calls as u64 });
     }
 }
 

@@ -1,4 +1,4 @@
-//! Where, when and with what a run was made.
+//! Describes the machine, time and build of a run.
 
 use std::fs;
 use std::thread;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 const LOCK_FILE: &str = include_str!("../../Cargo.lock");
 
-/// The machine: processor, cores, kernel.
+/// Describes the CPU, cores and kernel.
 pub fn machine() -> Value {
     json!({
         "cpu": cpu_model(),
@@ -20,7 +20,7 @@ pub fn machine() -> Value {
     })
 }
 
-/// The compiler and how it was used.
+/// Describes the compiler and its settings.
 pub fn build() -> Value {
     json!({
         "rustc": env!("RIVALS_RUSTC"),
@@ -43,7 +43,7 @@ fn is_virtual() -> bool {
     fs::read_to_string("/proc/cpuinfo").is_ok_and(|info| info.contains(" hypervisor"))
 }
 
-/// The load averages, which tell whether the machine had other work.
+/// Returns the load averages, which show whether the machine had other work.
 pub fn load() -> String {
     first_line("/proc/loadavg")
 }
@@ -53,7 +53,7 @@ fn first_line(path: &str) -> String {
     text.lines().next().unwrap_or("unknown").trim().to_owned()
 }
 
-/// The time now in UTC, as in `2025-01-31T23:59:59Z`.
+/// Returns the current time in UTC, such as `2025-01-31T23:59:59Z`.
 pub fn now() -> String {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let (year, month, day) = civil_date((seconds / 86_400) as i64);
@@ -61,7 +61,8 @@ pub fn now() -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
 }
 
-/// The Gregorian date of a day counted from 1970-01-01, in years that begin in March.
+/// Converts days since 1970-01-01 to a Gregorian date. The calculation uses years that begin in
+/// March.
 fn civil_date(days: i64) -> (i64, i64, i64) {
     let shifted = days + 719_468;
     let era = shifted.div_euclid(146_097);
@@ -75,10 +76,9 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
     (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
-/// The version of a direct dependency according to the lock file; `None` for this package's own
-/// code.
+/// Returns the locked version of a direct dependency, or `None` if `name` is not one.
 pub fn version_of(name: &str) -> Option<String> {
-    // Where two versions are locked, this package's own entry says which of them is the direct one.
+    // If two versions are locked, this package's entry names the one that it uses directly.
     let own = package("tachometer-rivals")?;
     let direct = own.lines().find_map(|line| {
         let dependency = line.trim().trim_end_matches(',').trim_matches('"');
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates() {
+    fn days_convert_to_gregorian_dates() {
         assert_eq!(civil_date(0), (1970, 1, 1));
         assert_eq!(civil_date(19_782), (2024, 2, 29));
         assert_eq!(civil_date(20_819), (2027, 1, 1));
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn versions() {
+    fn direct_dependency_versions_come_from_the_lock_file() {
         assert!(version_of("prometheus").is_some_and(|version| version.starts_with("0.14")));
         assert!(version_of("hashbrown").is_some_and(|version| version.starts_with("0.17")));
         assert_eq!(version_of("no-such-crate"), None);

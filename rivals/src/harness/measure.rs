@@ -1,31 +1,31 @@
-//! One cell of the table: how many calls a lap has, and what one lap costs.
+//! Measures one cell of the table: calibrates the number of calls per lap, and times the laps.
 
 use std::thread;
 use std::time::Duration;
 
-use super::lap::{Course, Time};
+use super::lap::{LapResult, LapSync};
 use super::scrape::Scraper;
 use super::workload::{Kind, Workload};
 use super::{Lap, Recording, Rival, processor};
 
-/// What one round measured in one cell.
+/// The measurements of one cell in one round.
 pub struct Sample {
-    /// Nanoseconds per call (or page), one number per thread.
+    /// Nanoseconds per call or scrape, for each thread.
     pub ns: Vec<f64>,
-    /// Allocations per call (or page), over all threads.
+    /// Allocations per call or scrape, over all threads.
     pub allocations: f64,
-    /// How often a thread lost its processor while its clock ran.
+    /// The number of preemptions during the timed calls.
     pub preemptions: u64,
 }
 
 impl Sample {
-    /// The mean over the threads, each on its own clock.
+    /// Returns the mean of the threads' separately measured times.
     pub fn mean_ns(&self) -> f64 {
         self.ns.iter().sum::<f64>() / self.ns.len() as f64
     }
 }
 
-/// What a rival has built for a workload.
+/// The state that a rival has built for a workload.
 enum Subject {
     Recording(Recording),
     Scrape(Scraper),
@@ -42,12 +42,12 @@ fn subject(rival: &dyn Rival, workload: &Workload) -> Option<Subject> {
     }
 }
 
-/// How many calls fill a lap of `length`; `None` if the rival does not offer the workload. Also
-/// checks, for a page, that it has the latest values.
+/// Returns the number of calls that fill a lap of `length`, or `None` if the rival does not support
+/// the workload. For a scrape, also checks that it has the latest values.
 pub fn calibrate(rival: &dyn Rival, workload: &Workload, length: Duration) -> Option<usize> {
     let mut subject = subject(rival, workload)?;
-    // Long enough for the clock and the first page faults not to matter, short enough to be
-    // repeated.
+    // The trial is long enough to hide clock overhead and initial page faults, and short enough to
+    // repeat.
     let trial = length / 8;
     let mut calls = if workload.is_scrape() { 1 } else { 10_000 };
     loop {
@@ -76,17 +76,17 @@ fn time(subject: &mut Subject, workload: &Workload, calls: usize) -> Sample {
     }
 }
 
-/// Fresh threads for every lap: some crates allow a thread to register a name only once.
+/// Each lap uses new threads, because some crates let a thread register a name only once.
 fn time_recording(recording: &Recording, threads: usize, calls: usize) -> Sample {
     let before = recording.recorded();
-    let course = Course::new(threads);
-    let times: Vec<Time> = thread::scope(|scope| {
-        let course = &course;
+    let sync = LapSync::new(threads);
+    let times: Vec<LapResult> = thread::scope(|scope| {
+        let sync = &sync;
         let run = move |thread| {
             if threads > 1 {
                 processor::pin_to(thread);
             }
-            let mut lap = Lap::new(course, calls);
+            let mut lap = Lap::new(sync, calls);
             recording.work(&mut lap);
             lap.time()
         };

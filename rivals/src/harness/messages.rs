@@ -1,4 +1,4 @@
-//! Reads a page in any format just far enough to check that it has every series and value.
+//! Parses a scrape response in any format, to check that it has every series and value.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
@@ -9,10 +9,10 @@ use prost::Message as _;
 use super::workload::Page;
 use super::{Format, page};
 
-/// How many series there are, and the sum of their values, or of their histograms' counts.
+/// The number of series, and the sum of their values or histogram counts.
 type Found = (usize, u64);
 
-/// Panics unless the page has all of its series, and their values or counts add up to `total`.
+/// Panics unless the response has all series, and their values or counts add up to `total`.
 pub fn check(page: Page, format: Option<Format>, bytes: &[u8], total: u64) {
     let value = |metric: &Metric| match page {
         Page::Counters => metric.get_counter().value() as u64,
@@ -31,7 +31,7 @@ fn found(values: impl Iterator<Item = u64>) -> Found {
     values.fold((0, 0), |(series, sum), value| (series + 1, sum + value))
 }
 
-/// The series with the two labels, which the crates' own do not have.
+/// Returns the series that have two labels, which excludes each crate's internal metrics.
 fn prometheus_series(bytes: &[u8]) -> Vec<Metric> {
     let mut input = protobuf::CodedInputStream::from_bytes(bytes);
     let mut series = Vec::new();
@@ -43,7 +43,7 @@ fn prometheus_series(bytes: &[u8]) -> Vec<Metric> {
     series
 }
 
-/// The value of each point with two attributes, or its count.
+/// Returns the value or count of each point that has two attributes.
 fn otlp_series(bytes: &[u8]) -> Vec<u64> {
     let request = ExportMetricsServiceRequest::decode(bytes).expect("an export request");
     let scopes = request.resource_metrics.iter().flat_map(|part| &part.scope_metrics);

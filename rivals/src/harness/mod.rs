@@ -1,5 +1,5 @@
-//! The measuring side, which knows no crate: the contract a rival fulfils, the timed loop, the
-//! plan of a run and its report.
+//! The harness, which is independent of any measured crate: the trait that rivals implement, the
+//! timed loop, the workloads and the report.
 
 pub mod lap;
 pub mod machine;

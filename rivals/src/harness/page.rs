@@ -1,8 +1,8 @@
-//! Reads a page of Prometheus text just far enough to check that it says what it should.
+//! A minimal parser of Prometheus text, for checking a scrape response.
 
 use super::workload::BUCKETS;
 
-/// One line of a page: the name, the labels between braces, the value.
+/// One sample line: the name, the labels between the braces, and the value.
 struct Sample<'a> {
     name: &'a str,
     labels: &'a str,
@@ -17,25 +17,25 @@ fn samples(page: &str) -> impl Iterator<Item = Sample<'_>> {
     })
 }
 
-/// The sum of the values of all series whose name ends with `suffix`.
+/// Returns the sum of all series whose name ends with `suffix`.
 pub fn sum_of(page: &str, suffix: &str) -> u64 {
     samples(page).filter(|sample| sample.name.ends_with(suffix)).map(|s| s.value as u64).sum()
 }
 
-/// The labelled samples whose name ends with `suffix`, and the sum of their values.
+/// Returns the number and sum of the labelled samples whose name ends with `suffix`.
 fn labelled(page: &str, suffix: &str) -> (usize, u64) {
     samples(page)
         .filter(|sample| sample.labels.contains("peer=\"") && sample.name.ends_with(suffix))
         .fold((0, 0), |(count, sum), sample| (count + 1, sum + sample.value as u64))
 }
 
-/// The number of counters on a page, and the sum of their values.
+/// Returns the number of counters in a response, and the sum of their values.
 pub fn counters(page: &[u8]) -> (usize, u64) {
     labelled(std::str::from_utf8(page).expect("UTF-8"), "")
 }
 
-/// The number of histograms on a page, and the sum of their counts. Panics unless they have sums and
-/// at least 16 buckets each.
+/// Returns the number of histograms in a response, and the sum of their counts. Panics unless each
+/// has a sum and at least 16 buckets.
 pub fn histograms(page: &[u8]) -> (usize, u64) {
     let page = std::str::from_utf8(page).expect("UTF-8");
     let (histograms, values) = labelled(page, "_count");
@@ -61,7 +61,7 @@ latency_count 5
 ";
 
     #[test]
-    fn sums() {
+    fn samples_are_summed_by_suffix() {
         assert_eq!(sum_of(PAGE, "calls_total"), 7);
         assert_eq!(sum_of(PAGE, "_count"), 5);
         assert_eq!(labelled(PAGE, ""), (2, 7));

@@ -1,17 +1,17 @@
-//! The processor a thread runs on: keeping threads apart, and noticing that one was pushed off.
+//! Pins threads to cores and counts preemptions.
 //!
-//! Two threads that a busy scheduler puts on one core do not contend at all, and would make a
-//! shared atomic look free. So the threads of a workload with more than one are tied to cores of
-//! their own. A single thread is left free to flee from other work.
+//! Two threads that a busy scheduler puts on one core do not contend at all, which would make a
+//! shared atomic look free. So each thread of a multi-threaded workload is pinned to its own core.
+//! A single thread is not pinned, so that it can move away from other work.
 
 #[cfg(target_os = "linux")]
 mod system {
     use std::mem::{MaybeUninit, size_of};
 
-    /// Ties the calling thread to the `index`th of the cores it may use; `false` if there are not
-    /// so many.
+    /// Pins the calling thread to the `index`th core that it may use. Returns `false` if there is
+    /// no such core.
     pub fn pin_to(index: usize) -> bool {
-        // SAFETY: a `cpu_set_t` is an array of integers, for which all zeros is a value.
+        // SAFETY: a `cpu_set_t` is an array of integers, for which zero is valid.
         let mut allowed: libc::cpu_set_t = unsafe { MaybeUninit::zeroed().assume_init() };
         // SAFETY: the kernel writes at most the given size into `allowed`, which has that size.
         if unsafe { libc::sched_getaffinity(0, size_of::<libc::cpu_set_t>(), &mut allowed) } != 0 {
@@ -32,11 +32,11 @@ mod system {
         }
     }
 
-    /// How often the kernel has taken the processor from the calling thread so far.
+    /// Returns the number of times that the calling thread has been preempted.
     pub fn preemptions() -> u64 {
         let mut usage = MaybeUninit::<libc::rusage>::zeroed();
-        // SAFETY: the kernel fills the structure it is given; all zeros is a value, should the call
-        // fail.
+        // SAFETY: the kernel fills in the structure. If the call fails, it stays zeroed, which is
+        // valid.
         let usage = unsafe {
             libc::getrusage(libc::RUSAGE_THREAD, usage.as_mut_ptr());
             usage.assume_init()
@@ -47,12 +47,12 @@ mod system {
 
 #[cfg(not(target_os = "linux"))]
 mod system {
-    /// Not available here: threads go where the system puts them.
+    /// Does nothing, because pinning is only implemented for Linux.
     pub fn pin_to(_index: usize) -> bool {
         false
     }
 
-    /// Not available here.
+    /// Returns 0, because counting is only implemented for Linux.
     pub fn preemptions() -> u64 {
         0
     }

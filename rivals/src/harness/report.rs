@@ -1,4 +1,4 @@
-//! A run's results: the table for people, the raw samples for files.
+//! Formats the results of a run: as Markdown tables, and as raw samples in JSON.
 
 use std::fmt::Write;
 
@@ -9,7 +9,7 @@ use super::measure::Sample;
 use super::workload::{WORKLOADS, Workload};
 use super::{Rival, machine};
 
-/// One cell: the calls in a lap, and a sample per round.
+/// One cell of the table: the calls per lap, and one sample per round.
 pub struct Cell {
     pub calls: usize,
     pub samples: Vec<Sample>,
@@ -33,13 +33,13 @@ fn median(mut values: Vec<f64>) -> f64 {
     if values.len() % 2 == 1 { values[middle] } else { (values[middle - 1] + values[middle]) / 2.0 }
 }
 
-/// One row: a rival and its cells, `None` where it does not offer the workload.
+/// One row of the table. A cell is `None` if the rival does not support its workload.
 pub struct Row {
     pub rival: Box<dyn Rival>,
     pub cells: Vec<Option<Cell>>,
 }
 
-/// How and when the run was made.
+/// The settings and start time of a run.
 pub struct Run {
     pub quick: bool,
     pub rounds: usize,
@@ -48,8 +48,8 @@ pub struct Run {
     pub load_at_start: String,
 }
 
-/// The tables, in Markdown: calls, then pages for each share of changed series. A table lists the
-/// rivals that offer any of its workloads.
+/// Formats the Markdown tables: one for recording, and one for scrapes at each share of changed
+/// series. A table lists the rivals that support any of its workloads.
 pub fn table(rows: &[Row]) -> String {
     let mut tables = format!("Recording, ns:\n\n{}", part(rows, |workload| !workload.is_scrape()));
     for change in Change::BOTH {
@@ -59,8 +59,8 @@ pub fn table(rows: &[Row]) -> String {
     tables
 }
 
-fn part(rows: &[Row], is_in_it: impl Fn(&Workload) -> bool) -> String {
-    let columns = || WORKLOADS.iter().enumerate().filter(|(_, workload)| is_in_it(workload));
+fn part(rows: &[Row], include: impl Fn(&Workload) -> bool) -> String {
+    let columns = || WORKLOADS.iter().enumerate().filter(|(_, workload)| include(workload));
     let mut lines = vec![vec![String::from("rival")]];
     lines[0].extend(columns().map(|(_, workload)| workload.title.to_owned()));
     for row in rows.iter().filter(|row| columns().any(|(at, _)| row.cells[at].is_some())) {
@@ -74,7 +74,7 @@ fn part(rows: &[Row], is_in_it: impl Fn(&Workload) -> bool) -> String {
     render(&lines)
 }
 
-/// A number with three significant figures, followed by its allocations if there are any.
+/// Formats a cell with three significant figures, followed by its allocations if there are any.
 fn text(cell: &Cell, workload: &Workload) -> String {
     let scale = if workload.is_scrape() { 1e-6 } else { 1.0 };
     let value = cell.median_ns() * scale;
@@ -120,7 +120,7 @@ fn render(lines: &[Vec<String>]) -> String {
     table
 }
 
-/// Everything, samples included, as JSON.
+/// Returns all results as JSON, including the individual samples.
 pub fn raw(run: &Run, rows: &[Row]) -> Value {
     json!({
         "date": run.started,
@@ -162,7 +162,7 @@ fn raw_cell(cell: &Cell) -> Value {
     })
 }
 
-/// Picoseconds are enough.
+/// Rounds nanoseconds to picoseconds.
 fn rounded(value: f64) -> f64 {
     (value * 1e3).round() / 1e3
 }
@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn medians() {
+    fn median_handles_odd_and_even_lengths() {
         assert_eq!(median(vec![3.0, 1.0, 2.0]), 2.0);
         assert_eq!(median(vec![4.0, 1.0, 2.0, 3.0]), 2.5);
     }

@@ -1,7 +1,7 @@
-//! The contract: what a rival offers to be measured.
+//! The trait that each measured crate implements.
 //!
-//! A rival builds what a workload needs afresh each time it is asked, so that no measurement
-//! inherits the state of another and the luck of one memory layout does not decide a row.
+//! A rival builds new state for every measurement, so that none inherits the state of another and
+//! no row depends on one lucky memory layout.
 
 use bench_workloads::application::Register;
 
@@ -9,8 +9,7 @@ use super::Lap;
 
 /// One row of the table: a crate, used in one of the ways its documentation recommends.
 ///
-/// Every method stands for a group of columns and returns `None` where the crate has no such
-/// feature.
+/// Each method covers a group of columns, and returns `None` if the crate has no such feature.
 pub trait Rival {
     /// The row's name.
     fn name(&self) -> &'static str;
@@ -18,7 +17,7 @@ pub trait Rival {
     /// The crates that the row measures; their versions go into the results.
     fn crates(&self) -> &'static [&'static str];
 
-    /// `count` counters, to each of which one is added in turn.
+    /// `count` counters, which are incremented in turn.
     fn counters(&self, _count: usize) -> Option<Recording> {
         None
     }
@@ -28,8 +27,8 @@ pub trait Rival {
         None
     }
 
-    /// One counter family with the labels `rpc` and `peer`, whose series is looked up at each call
-    /// by two strings that the caller only lends.
+    /// One counter family with the labels `rpc` and `peer`. Each call looks up a series by two
+    /// borrowed strings.
     fn labels(&self) -> Option<Recording> {
         None
     }
@@ -45,13 +44,13 @@ pub trait Rival {
         None
     }
 
-    /// As `scrape_counters`, in another format.
+    /// Like `scrape_counters`, in another format.
     fn encode_counters(&self, _format: Format) -> Option<Scrape> {
         None
     }
 
-    /// As `scrape_histograms`, in another format. Formats that have exponential histograms may have
-    /// the crate's own buckets instead of the 16.
+    /// Like `scrape_histograms`, in another format. Formats with exponential histograms may use the
+    /// crate's own buckets instead of the 16.
     fn encode_histograms(&self, _format: Format) -> Option<Scrape> {
         None
     }
@@ -73,21 +72,21 @@ pub enum Format {
     Otlp,
 }
 
-/// The series of a page. They start empty, and the harness updates them.
+/// The series of a scrape. They start empty, and the harness updates them.
 pub struct Scrape {
     pub update: Update,
     pub render: Render,
 }
 
-/// Records to one series. The arguments are the family, the index of the label pair and the value.
+/// Updates one series. The arguments are the family, the index of the label pair and the value.
 pub type Update = Box<dyn Fn(usize, usize, u64)>;
 
-/// Does everything needed to get the current values onto a page, and passes the page to the
-/// caller's function. It may keep buffers from one page to the next.
+/// Does everything needed to render the current values, and passes the response to the caller's
+/// function. It may reuse buffers between calls.
 pub type Render = Box<dyn FnMut(&mut dyn FnMut(&[u8]))>;
 
-/// What a workload records into: state that threads share, what each thread does with it, and how a
-/// reader sees afterwards that all of it arrived.
+/// A recording workload: the state that threads share, the work of each thread, and a way to count
+/// the updates that arrived.
 pub struct Recording(Box<dyn Task>);
 
 trait Task: Sync {
@@ -128,7 +127,7 @@ impl Recording {
         Self(Box::new(Parts { state, work, read: move |state: &S| Some(read(state)) }))
     }
 
-    /// A recording that keeps nothing, so that there is nothing to check: the empty loop.
+    /// Creates a recording that stores nothing and so cannot be checked, for the empty loop.
     pub fn unchecked(work: impl Fn(&mut Lap<'_>) + Sync + 'static) -> Self {
         Self(Box::new(Parts {
             state: (),
@@ -142,7 +141,7 @@ impl Recording {
         self.0.work(lap);
     }
 
-    /// How many calls a reader sees now; `None` if nothing is kept.
+    /// Returns the number of calls that a reader sees, or `None` if nothing is stored.
     pub fn recorded(&self) -> Option<u64> {
         self.0.recorded()
     }

@@ -1,7 +1,7 @@
-//! Times pages whose series are updated before each one.
+//! Times scrapes, with the series updated before each one.
 //!
-//! The updates are not timed: the recording columns have their cost. Everything after them is,
-//! whatever a crate needs to do to get the new values onto the page.
+//! The updates are not timed, because the recording columns cover them. Everything that a crate
+//! then does to render the new values is timed.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -13,10 +13,10 @@ use super::measure::Sample;
 use super::workload::{LABEL_PAIRS, LATENCIES, Page, VALUES_PER_HISTOGRAM, latencies_ns};
 use super::{Format, Rival, Scrape, messages, processor};
 
-/// Untimed pages before a lap, which size the buffers and fill the caches that a crate keeps.
+/// The number of untimed scrapes before a lap, which size a crate's buffers and fill its caches.
 const WARM_UP_PAGES: usize = 3;
 
-/// A rival's page, and what it must show.
+/// A rival's scrape, and the total that it must report.
 pub struct Scraper {
     scrape: Scrape,
     page: Page,
@@ -28,7 +28,7 @@ pub struct Scraper {
 }
 
 impl Scraper {
-    /// Builds and fills the page; `None` if the rival does not offer it.
+    /// Creates and fills the series. Returns `None` if the rival does not support this scrape.
     pub fn new(
         rival: &dyn Rival,
         page: Page,
@@ -44,7 +44,7 @@ impl Scraper {
         let mut scraper = Self { scrape, page, format, change, pages: 0, total: 0 };
         for series in 0..page.series() {
             match page {
-                // Numbers of one to eight digits.
+                // Use values of one to eight digits.
                 Page::Counters => {
                     let value = 1 + series as u64 * 7_919 % 10_u64.pow(1 + series as u32 % 8);
                     scraper.add(series, value);
@@ -55,7 +55,7 @@ impl Scraper {
         Some(scraper)
     }
 
-    /// Times `pages` pages.
+    /// Times `pages` scrapes.
     pub fn time(&mut self, pages: usize) -> Sample {
         for _ in 0..WARM_UP_PAGES {
             self.update();
@@ -78,7 +78,7 @@ impl Scraper {
         }
     }
 
-    /// Updates the series once more, and panics unless the next page has every update so far.
+    /// Updates the series once more, and panics unless the next scrape has every update so far.
     pub fn check(&mut self) {
         self.update();
         let (page, format, total) = (self.page, self.format, self.total);

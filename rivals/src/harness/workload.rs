@@ -1,4 +1,5 @@
-//! The workloads, which are the table's columns, and the data they use: the same for every rival.
+//! The workloads, which are the table's columns, and their input data, which is the same for every
+//! rival.
 
 use std::sync::LazyLock;
 
@@ -7,38 +8,38 @@ use bench_workloads::scrape::Change::{self, All, OnePercent};
 use super::Format::{self, OpenMetrics, Otlp, Protobuf};
 use Page::{Counters, Histograms};
 
-/// How many latencies the histogram workloads go through; a power of two.
+/// The number of distinct latencies in the histogram workloads. It must be a power of two.
 pub const LATENCIES: usize = 1 << 16;
 
-/// How many finite bucket bounds an explicit histogram has.
+/// The number of finite bounds in a histogram with explicit buckets.
 pub const BUCKETS: usize = 16;
 
-/// How many combinations of label values there are: ten procedures times ten peers.
+/// The number of label value combinations: ten procedures times ten peers.
 pub const LABEL_PAIRS: usize = 100;
 
-/// How many families the page of counters has: 100 series each, 10,000 in all.
+/// The number of families in the counter scrape. Each has 100 series, for 10,000 in all.
 pub const COUNTER_FAMILIES: usize = 100;
 
-/// How many families the page of histograms has: 100 series each, 1,000 in all.
+/// The number of families in the histogram scrape. Each has 100 series, for 1,000 in all.
 pub const HISTOGRAM_FAMILIES: usize = 10;
 
-/// How many values each histogram of the page of histograms starts with.
+/// The initial number of values in each histogram of the histogram scrape.
 pub const VALUES_PER_HISTOGRAM: usize = 64;
 
-/// What a column measures.
+/// The operation that a column measures.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// Adding one to `count` counters in turn.
     Counters { count: usize },
     /// Recording a latency.
     Histogram,
-    /// Adding one to the counter of two label values that the caller borrows.
+    /// Incrementing a counter that is looked up by two borrowed label values.
     Labels,
     /// Updating series and rendering them: as Prometheus text, unless there is a format.
     Scrape { page: Page, format: Option<Format>, change: Change },
 }
 
-/// The series on a page.
+/// The series in a scrape.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Page {
     /// 10,000 counters.
@@ -69,12 +70,13 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// Whether the column is a page in milliseconds and not a call in nanoseconds.
+    /// Returns `true` for a scrape, reported in milliseconds, and `false` for a call, in
+    /// nanoseconds.
     pub fn is_scrape(&self) -> bool {
         self.change().is_some()
     }
 
-    /// How many series change between two pages; `None` if the column is not a page.
+    /// Returns the share of series that change between scrapes, or `None` if this is not a scrape.
     pub fn change(&self) -> Option<Change> {
         match self.kind {
             Kind::Scrape { change, .. } => Some(change),
@@ -160,7 +162,7 @@ pub fn latencies_ns() -> &'static [u64; LATENCIES] {
             (state >> 11) as f64 / (1_u64 << 53) as f64
         };
         let mut lognormal = || {
-            // The sum of twelve uniform numbers, less six, is near enough to a standard normal one.
+            // The sum of twelve uniform numbers, minus six, approximates a standard normal one.
             let normal = (0..12).map(|_| uniform()).sum::<f64>() - 6.0;
             ((normal * 0.8).exp() * 50_000.0) as u64
         };
@@ -170,7 +172,7 @@ pub fn latencies_ns() -> &'static [u64; LATENCIES] {
     &TABLE
 }
 
-/// Nanoseconds as seconds.
+/// Converts nanoseconds to seconds.
 pub fn seconds(ns: u64) -> f64 {
     ns as f64 / 1e9
 }
@@ -203,7 +205,7 @@ pub fn bounds_seconds() -> [f64; BUCKETS] {
 /// The names of the two labels.
 pub const LABEL_NAMES: [&str; 2] = ["rpc", "peer"];
 
-/// The combinations of label values, as strings that the caller owns and lends.
+/// The combinations of label values, which rivals only borrow.
 pub fn label_pairs() -> &'static [(String, String); LABEL_PAIRS] {
     const RPCS: [&str; 10] = [
         "append_entries",
@@ -226,12 +228,12 @@ pub fn label_pairs() -> &'static [(String, String); LABEL_PAIRS] {
     &TABLE
 }
 
-/// The name of a family on the page of counters, without `_total`.
+/// The name of a family in the counter scrape, without `_total`.
 pub fn counter_family(family: usize) -> String {
     format!("component_{family:02}_requests")
 }
 
-/// The name of a family on the page of histograms, without its unit.
+/// The name of a family in the histogram scrape, without its unit.
 pub fn histogram_family(family: usize) -> String {
     format!("component_{family:02}_latency")
 }
