@@ -1,9 +1,14 @@
-//! A soak of engine, history, rules and queries: `cargo run --release --example history_soak --features history,rules -- SECONDS`.
+//! A soak test of the engine, history, rules and queries: `cargo run --release --example
+//! history_soak --features history,rules -- SECONDS`.
 //!
-//! 10,000 series live at a time (9,000 counters and gauges, 1,000 histograms), a tenth of which come and go, in a generation each
-//! 100 ms; rules are evaluated each second, and queries run all the time. Each ten seconds (a quarter of a shorter run) a line of
-//! JSON says what there is. It fails if memory grows, after a third of the run, by more than what the history may still take
-//! and [`SLACK_BYTES`]; if the history takes more than it may; if a rule or query fails; or if generations are not made.
+//! It keeps 10,000 live series (9,000 counters and gauges, and 1,000 histograms), a tenth of which
+//! are continually replaced. It takes a snapshot every 100 ms, evaluates rules every second, and
+//! runs queries throughout. Every ten seconds, or every quarter of a shorter run, it prints its
+//! status as a line of JSON.
+//!
+//! It fails if a rule or query fails, if snapshots stop, or if the history exceeds its limit. It
+//! also fails if, after the first third of the run, memory grows by more than the history's
+//! remaining capacity plus [`SLACK_BYTES`].
 
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,12 +20,12 @@ use tachometer::{
 };
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Of counters, of gauges, of histograms at a time; a tenth of each comes and goes.
+/// The number of live counters, gauges and histograms. A tenth of each is continually replaced.
 const SERIES: [usize; 3] = [4_500, 4_500, 1_000];
-/// How long a series is idle until it goes.
+/// The idle time after which a series expires.
 const IDLE: Duration = Duration::from_secs(2);
 const HISTORY_BYTES: usize = 256 << 20;
-/// What memory may grow by besides: allocators keep some of what they are given back.
+/// The additional memory growth that is allowed, because allocators retain some freed memory.
 const SLACK_BYTES: usize = 64 << 20;
 
 const RULES: &str = "
@@ -44,23 +49,23 @@ const QUERIES: [&str; 5] = [
     "max_over_time(sum(soak_level)[5s:1s])",
 ];
 
-/// Numbers that are the same in every run (xorshift).
+/// An xorshift generator that gives the same sequence in every run.
 struct Random(u64);
 
 impl Random {
-    fn below(&mut self, most: u64) -> u64 {
+    fn below(&mut self, max: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        self.0 % most
+        self.0 % max
     }
 }
 
-/// A family of which nine tenths stay, and of the rest each second other ones are used.
+/// A family in which nine tenths of the series are permanent and the rest are gradually replaced.
 struct Churning<M: Metric> {
     family: Family<M, 1>,
-    stay: Vec<String>,
-    come: usize,
+    permanent: Vec<String>,
+    temporary: usize,
 }
 
 impl<M: Metric> Churning<M> {
@@ -71,23 +76,28 @@ impl<M: Metric> Churning<M> {
         unit: Option<Unit>,
     ) -> Result<Self, tachometer::Error> {
         let metric = registry.metric(name, "Of the soak.").expire_after(IDLE);
-        // Room for those that go but are not yet gone.
+        // Leave capacity for series that are no longer used but have not expired yet.
         let metric =
             unit.into_iter().fold(metric.limit(2 * count), |metric, unit| metric.unit(unit));
-        let come = count / 10;
-        let stay = (0..count - come).map(|at| format!("stays-{at}")).collect();
-        Ok(Churning { family: metric.family(["key"])?, stay, come })
+        let temporary = count / 10;
+        let permanent = (0..count - temporary).map(|at| format!("stays-{at}")).collect();
+        Ok(Churning { family: metric.family(["key"])?, permanent, temporary })
     }
 
-    /// All of this moment: those that stay, and others that move on by a hundredth of them each second.
+    /// Calls `record` for each live series. A twentieth of the temporary ones is replaced every
+    /// second.
     fn each(&self, second: usize, mut record: impl FnMut(&Family<M, 1>, &str)) {
-        self.stay.iter().for_each(|key| record(&self.family, key));
-        let first = second * (self.come / 20).max(1);
-        (first..first + self.come).for_each(|at| record(&self.family, &format!("comes-{at}")));
+        for key in self.permanent.iter() {
+            record(&self.family, key);
+        }
+        let first = second * (self.temporary / 20).max(1);
+        for at in first..first + self.temporary {
+            record(&self.family, &format!("comes-{at}"));
+        }
     }
 }
 
-/// Bytes of memory that the process has.
+/// Returns the resident memory of the process, in bytes.
 fn resident() -> Result<usize, Box<dyn Error>> {
     let text = std::fs::read_to_string("/proc/self/status")?;
     let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).ok_or("no VmRSS")?;
@@ -105,7 +115,7 @@ struct Running<'a> {
     failures: &'a AtomicU64,
 }
 
-/// Stops the others also where this thread ends by an error or a panic.
+/// Stops the other threads when dropped, even after an error or a panic.
 struct StopAll<'a>(&'a AtomicBool);
 
 impl Drop for StopAll<'_> {
@@ -115,25 +125,25 @@ impl Drop for StopAll<'_> {
 }
 
 impl Running<'_> {
-    fn goes_on(&self) -> bool {
+    fn is_running(&self) -> bool {
         !self.stop.load(Ordering::Relaxed)
     }
 
     fn rules(&self, file: RuleFile) {
         let mut rules = Rules::new([file], RuleSettings::default());
-        while self.goes_on() {
+        while self.is_running() {
             rules.evaluate(now_ms(), self.history);
             std::thread::sleep(Duration::from_secs(1));
         }
         let failures: u64 =
-            rules.status().flat_map(|(_, _, all)| all).map(|one| one.failures).sum();
+            rules.status().flat_map(|(_, _, all)| all).map(|rule| rule.failures).sum();
         self.failures.fetch_add(failures, Ordering::Relaxed);
     }
 
-    fn queries(&self, made: &AtomicU64) {
+    fn queries(&self, completed: &AtomicU64) {
         let settings = Settings::default();
         for text in QUERIES.iter().cycle() {
-            if !self.goes_on() {
+            if !self.is_running() {
                 return;
             }
             let answer = Query::parse(text)
@@ -142,7 +152,7 @@ impl Running<'_> {
                 eprintln!("{text}: {error}");
                 self.failures.fetch_add(1, Ordering::Relaxed);
             }
-            made.fetch_add(1, Ordering::Relaxed);
+            completed.fetch_add(1, Ordering::Relaxed);
             std::thread::sleep(Duration::from_millis(50));
         }
     }
@@ -162,7 +172,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let engine =
         Engine::builder().registry(&registry).interval(INTERVAL).own_metrics(true).start()?;
-    // As long as it takes that old blocks go, too: a block of the finest tier has 24 s.
+    // The spans are short enough that old blocks are evicted. A block of the finest tier covers 24
+    // s.
     let history = History::builder()
         .tier(INTERVAL, Duration::from_secs(60))
         .tier(Duration::from_secs(1), Duration::from_secs(300))
@@ -177,14 +188,16 @@ fn main() -> Result<(), Box<dyn Error>> {
         scope.spawn(|| running.queries(&queries));
         scope.spawn(|| {
             let (began, mut random) = (Instant::now(), Random(88_172_645_463_325_252));
-            while running.goes_on() {
+            while running.is_running() {
                 let second = began.elapsed().as_secs() as usize;
                 requests.each(second, |family, key| family.at([key]).add(1 + random.below(9)));
                 levels.each(second, |family, key| {
                     family.at([key]).set(random.below(1_000) as f64 / 10.0)
                 });
                 waits.each(second, |family, key| {
-                    (0..5).for_each(|_| family.at([key]).record(100_000 + random.below(1_000_000)));
+                    for _ in 0..5 {
+                        family.at([key]).record(100_000 + random.below(1_000_000));
+                    }
                 });
                 std::thread::sleep(INTERVAL);
             }
@@ -198,7 +211,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     result
 }
 
-/// Writes lines until the time is over.
+/// Prints status lines and checks the limits until `total` has elapsed.
 fn watch(
     engine: &Engine,
     history: &History,
@@ -208,13 +221,13 @@ fn watch(
 ) -> Result<(), Box<dyn Error>> {
     let began = Instant::now();
     let mut earlier = engine.refresh();
-    // Of memory and history at the end of the warm-up.
+    // The resident memory and the history's size at the end of the warm-up.
     let mut warm: Option<(usize, usize)> = None;
     while began.elapsed() < total {
         std::thread::sleep(every.min(total.saturating_sub(began.elapsed())));
         let now = engine.refresh();
         let (memory, bytes) = (resident()?, history.bytes());
-        println!("{}", line(began.elapsed(), &now, &earlier, history, memory, queries)?);
+        println!("{}", status_line(began.elapsed(), &now, &earlier, history, memory, queries)?);
         if bytes > HISTORY_BYTES {
             return Err(format!("the history takes {bytes} bytes of {HISTORY_BYTES}").into());
         }
@@ -222,12 +235,12 @@ fn watch(
             return Err("no generation was made but the one that was asked for".into());
         }
         if began.elapsed() >= total / 3 {
-            let (before, then) = *warm.get_or_insert((memory, bytes));
-            // What its bytes are counted as, and a quarter for how they are allocated.
-            let most = before + HISTORY_BYTES.saturating_sub(then) / 4 * 5 + SLACK_BYTES;
-            if memory > most {
+            let (before, history_before) = *warm.get_or_insert((memory, bytes));
+            // Allow for the history's remaining capacity, plus a quarter for allocator overhead.
+            let max = before + HISTORY_BYTES.saturating_sub(history_before) / 4 * 5 + SLACK_BYTES;
+            if memory > max {
                 return Err(
-                    format!("memory grew from {before} to {memory} bytes; at most {most}").into()
+                    format!("memory grew from {before} to {memory} bytes; at most {max}").into()
                 );
             }
         }
@@ -236,7 +249,7 @@ fn watch(
     Ok(())
 }
 
-fn line(
+fn status_line(
     elapsed: Duration,
     now: &Snapshot,
     earlier: &Snapshot,

@@ -1,6 +1,8 @@
-//! One recording path, so many times: what `.ci/instructions` runs under callgrind to count instructions a call.
+//! Runs one recording path repeatedly. `.ci/instructions` runs this under callgrind to count the
+//! instructions per call.
 //!
-//! `hot_paths PATH N`; the difference between two values of N leaves start-up and loops' ends out.
+//! Usage: `hot_paths PATH N`. The difference between two values of N cancels the cost of startup
+//! and loop setup.
 
 use std::hint::black_box;
 use std::process::ExitCode;
@@ -12,7 +14,7 @@ labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
 static STATIC: Counter = Counter::new("static_total", "A static counter.");
 
 struct Handles {
-    /// New series of a family join it: without it they would be of no registry.
+    /// Keeps the registry alive, so that new series of a family can be added to it.
     _registry: Registry,
     counters: [Counter; 4],
     histogram: Histogram,
@@ -57,7 +59,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// `.ci/instructions` counts only what runs inside this function. Each path gets its own copy, so paths do not compete for registers.
+/// `.ci/instructions` counts only what runs inside this function. Each path gets its own copy, so
+/// paths do not compete for registers.
 #[inline(never)]
 fn repeat(n: u64, path: impl FnMut(u64)) {
     (0..n).for_each(path);
@@ -65,7 +68,7 @@ fn repeat(n: u64, path: impl FnMut(u64)) {
 
 fn run(handles: &Handles, path: &str, n: u64) -> ExitCode {
     let Handles { counters, histogram, by_enum, by_name, facade, .. } = handles;
-    // Every value once before, so that what is counted is never a first record.
+    // Record each value once in advance, so that no counted update takes the first-use path.
     (0..1_000).for_each(|value| histogram.record(value));
     (0..1_000).for_each(|value| facade.1.record(f64::from(value) / 1e9));
     match path {

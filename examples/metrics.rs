@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer::{Engine, Error, ManualClock, Registry, TextEncoder, facade::metrics::Recorder};
 
 /// Library code that uses only the `metrics` crate.
-fn somebody_elses_library() {
+fn third_party_library() {
     describe_histogram!("query.duration", Unit::Milliseconds, "How long queries take.");
     for i in 0..100_u32 {
         counter!("queries.total", "table" => if i % 3 == 0 { "users" } else { "orders" })
@@ -20,7 +20,7 @@ fn main() -> Result<(), Error> {
     let registry = Registry::new();
     // A series that is idle for an hour is no longer exported, until its next update.
     Recorder::new(&registry)?.idle_timeout(Duration::from_secs(3600)).install()?;
-    somebody_elses_library();
+    third_party_library();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let mut page = Vec::new();

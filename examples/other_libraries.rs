@@ -1,5 +1,5 @@
-//! Shows the metrics of `prometheus`, `prometheus-client` and `metrics` on one page, with the series that each library's own
-//! exporter would give them.
+//! Exports the metrics of `prometheus`, `prometheus-client` and `metrics` in one scrape, with the
+//! same series that each library's own exporter would produce.
 //!
 //! `cargo run --example other_libraries --features metrics,source`
 

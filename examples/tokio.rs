@@ -1,4 +1,4 @@
-//! What a tokio runtime does: `cargo run --example tokio --features tokio`.
+//! The metrics of a tokio runtime: `cargo run --example tokio --features tokio`.
 
 use std::time::Duration;
 use tachometer::{Engine, ManualClock, Registry, TextEncoder, facade};

@@ -15,7 +15,9 @@ fn main() -> Result<(), Error> {
     let registry = Registry::new();
     let layer = MetricsLayer::builder().field("table").build(&registry)?;
     tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
-        (0..100).for_each(|i| query(if i % 4 == 0 { "users" } else { "orders" }));
+        for i in 0..100 {
+            query(if i % 4 == 0 { "users" } else { "orders" });
+        }
     });
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;

@@ -128,7 +128,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     registry.counter("orders_total", "Orders placed.")?.add(3);
     let latency = registry.metric("order_seconds", "From click to mail.").unit(Unit::Nanoseconds);
     let latency = latency.histogram()?;
-    (1..=1_000).for_each(|value| latency.record(value * 1_000));
+    for value in 1..=1_000 {
+        latency.record(value * 1_000);
+    }
     let engine = Engine::builder().registry(&registry).start()?;
     match way.as_deref() {
         None => formats(&engine),

@@ -11,13 +11,13 @@ const ROUNDS: u64 = 100;
 pub type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The labels under which a request should be counted: method, route template and status.
-pub type Seen = (&'static str, &'static str, u16);
+pub type RequestLabels = (&'static str, &'static str, u16);
 
 /// A client and the counts of its requests.
 pub struct Client {
     agent: ureq::Agent,
     base: String,
-    pub done: BTreeMap<Seen, u64>,
+    pub counts: BTreeMap<RequestLabels, u64>,
 }
 
 impl Client {
@@ -26,14 +26,15 @@ impl Client {
             .http_status_as_error(false)
             .allow_non_standard_methods(true)
             .timeout_global(Some(Duration::from_secs(30)));
-        Client { agent: config.build().into(), base, done: BTreeMap::new() }
+        Client { agent: config.build().into(), base, counts: BTreeMap::new() }
     }
 
     /// Sends a request for `path`, whose template is `route`.
-    pub fn ask(
+    pub fn request(
         &mut self,
         method: &'static str,
-        (route, path): (&'static str, &str),
+        route: &'static str,
+        path: &str,
         body: &str,
     ) -> Result<(u16, String), Error> {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.base));
@@ -44,57 +45,72 @@ impl Client {
             _ => self.agent.run(request.body(())?)?,
         };
         let status = response.status().as_u16();
-        let answer = response.body_mut().read_to_string()?;
+        let response_body = response.body_mut().read_to_string()?;
         let method = if method == "BREW" { "other" } else { method };
-        *self.done.entry((method, route, status)).or_default() += 1;
-        Ok((status, answer))
+        *self.counts.entry((method, route, status)).or_default() += 1;
+        Ok((status, response_body))
     }
 
     /// Exercises the store repeatedly until `end`.
-    pub fn work(mut self, number: u64, end: Instant) -> Result<BTreeMap<Seen, u64>, Error> {
+    pub fn work(
+        mut self,
+        number: u64,
+        end: Instant,
+    ) -> Result<BTreeMap<RequestLabels, u64>, Error> {
         const EVENTS: &str = "/api/v1/events";
         let entity = format!("order-{number}");
-        let of = |action: &str| format!("/api/v1/entities/{entity}/{action}");
-        let (total, snapshots) = (of("total"), of("snapshots"));
-        self.ask("POST", ("/api/v1/schemas/{subject}", "/api/v1/schemas/placed"), "[\"amount\"]")?;
+        let entity_path = |action: &str| format!("/api/v1/entities/{entity}/{action}");
+        let (total, snapshots) = (entity_path("total"), entity_path("snapshots"));
+        self.request(
+            "POST",
+            "/api/v1/schemas/{subject}",
+            "/api/v1/schemas/placed",
+            "[\"amount\"]",
+        )?;
         for round in 0_u64.. {
             let amount = (round * 37 + number) % 1_000;
             let placed =
                 format!("{{\"type\":\"placed\",\"entity\":\"{entity}\",\"amount\":{amount}}}");
-            let (_, count) = self.ask("POST", (EVENTS, EVENTS), &placed)?;
+            let (_, count) = self.request("POST", EVENTS, EVENTS, &placed)?;
             let shipped = format!("{{\"type\":\"shipped\",\"entity\":\"{entity}\"}}");
-            self.ask("POST", (EVENTS, EVENTS), &shipped)?;
-            self.ask("GET", ("/api/v1/entities/{entity}/total", &total), "")?;
-            self.ask("GET", (EVENTS, &format!("{EVENTS}?entity={entity}")), "")?;
+            self.request("POST", EVENTS, EVENTS, &shipped)?;
+            self.request("GET", "/api/v1/entities/{entity}/total", &total, "")?;
+            self.request("GET", EVENTS, &format!("{EVENTS}?entity={entity}"), "")?;
             if round % 16 == 0 {
-                self.rare(round, &entity, &snapshots, count.parse::<u64>()?)?;
+                self.send_rare_requests(round, &entity, &snapshots, count.parse::<u64>()?)?;
             }
             // On a slow machine, continue past `end` until every kind of request has been sent.
             if round >= ROUNDS && Instant::now() >= end {
                 break;
             }
         }
-        Ok(self.done)
+        Ok(self.counts)
     }
 
     /// Sends the less frequent requests, including invalid ones.
-    fn rare(&mut self, round: u64, entity: &str, snapshots: &str, count: u64) -> Result<(), Error> {
+    fn send_rare_requests(
+        &mut self,
+        round: u64,
+        entity: &str,
+        snapshots: &str,
+        count: u64,
+    ) -> Result<(), Error> {
         const EVENTS: &str = "/api/v1/events";
         const LISTEN: &str = "/api/v1/listen/{from}";
-        let without = format!("{{\"type\":\"placed\",\"entity\":\"{entity}\"}}");
-        self.ask("POST", (EVENTS, EVENTS), &without)?;
-        self.ask("POST", (EVENTS, EVENTS), "no event")?;
-        self.ask("GET", (EVENTS, &format!("{EVENTS}?type=shipped")), "")?;
-        self.ask("GET", (EVENTS, EVENTS), "")?;
-        self.ask("POST", ("/api/v1/entities/{entity}/snapshots", snapshots), "")?;
-        self.ask("POST", ("/api/v1/replays/{projection}", "/api/v1/replays/totals"), "")?;
-        self.ask("POST", ("/api/v1/replays/{projection}", "/api/v1/replays/none"), "")?;
-        self.ask("POST", ("/api/v1/compactions", "/api/v1/compactions"), "")?;
-        self.ask("GET", (LISTEN, &format!("/api/v1/listen/{}", count - 1)), "")?;
-        self.ask("GET", (LISTEN, "/api/v1/listen/1000000000"), "")?;
+        let without_amount = format!("{{\"type\":\"placed\",\"entity\":\"{entity}\"}}");
+        self.request("POST", EVENTS, EVENTS, &without_amount)?;
+        self.request("POST", EVENTS, EVENTS, "no event")?;
+        self.request("GET", EVENTS, &format!("{EVENTS}?type=shipped"), "")?;
+        self.request("GET", EVENTS, EVENTS, "")?;
+        self.request("POST", "/api/v1/entities/{entity}/snapshots", snapshots, "")?;
+        self.request("POST", "/api/v1/replays/{projection}", "/api/v1/replays/totals", "")?;
+        self.request("POST", "/api/v1/replays/{projection}", "/api/v1/replays/none", "")?;
+        self.request("POST", "/api/v1/compactions", "/api/v1/compactions", "")?;
+        self.request("GET", LISTEN, &format!("/api/v1/listen/{}", count - 1), "")?;
+        self.request("GET", LISTEN, "/api/v1/listen/1000000000", "")?;
         // Neither an unknown route nor an unknown method may create a series.
-        self.ask("GET", ("unmatched", &format!("/nowhere/{entity}/{round}")), "")?;
-        self.ask("BREW", (EVENTS, EVENTS), "")?;
+        self.request("GET", "unmatched", &format!("/nowhere/{entity}/{round}"), "")?;
+        self.request("BREW", EVENTS, EVENTS, "")?;
         Ok(())
     }
 }

@@ -1,5 +1,5 @@
-//! An event store with axum whose HTTP is recorded by the `tower` layer and everything else by its handlers, all through the
-//! catalogue's bundle, under load from clients over real connections:
+//! An event store built with axum, under load from clients over real connections. The `tower` layer
+//! records its HTTP metrics and its handlers record the rest, all in the catalogue's bundle:
 //!
 //! `cargo run --release --example event_store --features axum -- --for 10s`
 //!
@@ -12,8 +12,8 @@ mod page;
 mod routes;
 mod store;
 
-use client::{Client, Error, Seen};
-use page::Page;
+use client::{Client, Error, RequestLabels};
+use page::Scrape;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ const CLIENTS: u64 = 4;
 const OVERVIEW: &str = "/api/v1/dashboard/overview";
 
 fn main() -> Result<(), Error> {
-    let span = span()?;
+    let run_time = run_time()?;
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).start()?;
     let store = EventStoreMetrics::register(&registry)?;
@@ -41,39 +41,39 @@ fn main() -> Result<(), Error> {
     println!("http://{core}/metrics");
 
     let began = Instant::now();
-    let mut done = work(core, began + span)?;
-    let asked: u64 = done.values().sum();
+    let mut counts = work(core, began + run_time)?;
+    let requests: u64 = counts.values().sum();
     let seconds = began.elapsed().as_secs_f64();
-    println!("{asked} requests in {seconds:.1} s: {:.0} a second", asked as f64 / seconds);
+    println!("{requests} requests in {seconds:.1} s: {:.0} a second", requests as f64 / seconds);
 
     // The control plane monitors the only core node.
     let node = control.core_node("core-1");
     let mut client = Client::new(format!("http://{core}"));
-    let (status, count) = client.ask("GET", ("/api/v1/events", "/api/v1/events"), "")?;
+    let (status, count) = client.request("GET", "/api/v1/events", "/api/v1/events", "")?;
     node.health_status.set(f64::from(u8::from(status == 200)));
     node.events.set(count.parse()?);
-    add(&mut done, client.done);
+    add(&mut counts, client.counts);
     let mut client = Client::new(format!("http://{plane}"));
-    client.ask("GET", (OVERVIEW, OVERVIEW), "")?;
+    client.request("GET", OVERVIEW, OVERVIEW, "")?;
 
     engine.refresh();
     let (_, text) =
-        Client::new(format!("http://{core}")).ask("GET", ("/metrics", "/metrics"), "")?;
-    let page = Page::read(&text);
-    check_http(&page, &done)?;
+        Client::new(format!("http://{core}")).request("GET", "/metrics", "/metrics", "")?;
+    let page = Scrape::read(&text);
+    check_http(&page, &counts)?;
     page.equals("allsource_control_plane_http_requests_total", &[OVERVIEW, "200"], 1)?;
-    check_store(&page, &done)?;
+    check_store(&page, &counts)?;
     check_names(&page)?;
     println!("{} counts on the page are what the clients did", page.compared());
     Ok(())
 }
 
 /// Returns the value of `--for` in seconds, which defaults to 2.
-fn span() -> Result<Duration, Error> {
+fn run_time() -> Result<Duration, Error> {
     let mut arguments = std::env::args().skip(1);
     let text = match (arguments.next().as_deref(), arguments.next()) {
         (None, _) => "2s".to_owned(),
-        (Some("--for"), Some(span)) => span,
+        (Some("--for"), Some(run_time)) => run_time,
         _ => return Err("usage: event_store [--for 10s]".into()),
     };
     let seconds = text.strip_suffix('s').unwrap_or(&text).parse::<f64>();
@@ -88,8 +88,8 @@ fn serve_on(runtime: &tokio::runtime::Runtime, router: axum::Router) -> Result<S
 }
 
 /// Runs all clients until `end`, and returns their combined counts.
-fn work(address: SocketAddr, end: Instant) -> Result<BTreeMap<Seen, u64>, Error> {
-    let mut done = BTreeMap::new();
+fn work(address: SocketAddr, end: Instant) -> Result<BTreeMap<RequestLabels, u64>, Error> {
+    let mut counts = BTreeMap::new();
     std::thread::scope(|scope| {
         let client = |number| {
             let client = Client::new(format!("http://{address}"));
@@ -97,23 +97,23 @@ fn work(address: SocketAddr, end: Instant) -> Result<BTreeMap<Seen, u64>, Error>
         };
         let clients: Vec<_> = (0..CLIENTS).map(client).collect();
         for client in clients {
-            add(&mut done, client.join().map_err(|_| "a client panicked")??);
+            add(&mut counts, client.join().map_err(|_| "a client panicked")??);
         }
-        Ok(done)
+        Ok(counts)
     })
 }
 
-fn add(all: &mut BTreeMap<Seen, u64>, more: BTreeMap<Seen, u64>) {
-    for (seen, count) in more {
-        *all.entry(seen).or_default() += count;
+fn add(all: &mut BTreeMap<RequestLabels, u64>, more: BTreeMap<RequestLabels, u64>) {
+    for (labels, count) in more {
+        *all.entry(labels).or_default() += count;
     }
 }
 
-/// Every request is counted once under its route template, has a duration, and is no longer in
-/// flight.
-fn check_http(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
+/// Checks that every request is counted once under its route template, has a duration, and is no
+/// longer in flight.
+fn check_http(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
     let mut by_route = BTreeMap::<_, u64>::new();
-    for ((method, route, status), count) in done {
+    for ((method, route, status), count) in counts {
         let labels = [*method, route, &status.to_string()];
         page.equals("allsource_http_requests_total", &labels, *count)?;
         *by_route.entry((*method, *route)).or_default() += count;
@@ -122,33 +122,34 @@ fn check_http(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
         page.equals("allsource_http_request_duration_seconds_count", &[method, route], *count)?;
     }
     page.equals("allsource_http_requests_in_flight", &[], 0)?;
-    // Paths and methods that a client invented have no series.
-    page.has_series("allsource_http_requests_total", done.len())?;
+    // Unknown paths and methods must not create series.
+    page.has_series("allsource_http_requests_total", counts.len())?;
     page.has_series("allsource_http_request_duration_seconds_count", by_route.len())
 }
 
-/// The store's metrics match the responses that the clients received.
-fn check_store(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
-    let of = |method: &str, route: &str, wanted: u16| -> u64 {
-        let of = done.iter().filter(|((m, r, s), _)| (*m, *r, *s) == (method, route, wanted));
-        of.map(|(_, count)| *count).sum()
+/// Checks that the store's metrics match the responses that the clients received.
+fn check_store(page: &Scrape, counts: &BTreeMap<RequestLabels, u64>) -> Result<(), Error> {
+    let count_of = |method: &str, route: &str, status: u16| -> u64 {
+        let matching =
+            counts.iter().filter(|((m, r, s), _)| (*m, *r, *s) == (method, route, status));
+        matching.map(|(_, count)| *count).sum()
     };
-    let events = of("POST", "/api/v1/events", 201);
+    let events = count_of("POST", "/api/v1/events", 201);
     let (invalid, no_event) =
-        (of("POST", "/api/v1/events", 422), of("POST", "/api/v1/events", 400));
-    let replays = of("POST", "/api/v1/replays/{projection}", 200);
-    let failed = of("POST", "/api/v1/replays/{projection}", 404);
-    let listened = of("GET", "/api/v1/listen/{from}", 200);
-    let conflicts = of("GET", "/api/v1/listen/{from}", 409);
-    let waited = of("GET", "/api/v1/listen/{from}", 204);
+        (count_of("POST", "/api/v1/events", 422), count_of("POST", "/api/v1/events", 400));
+    let replays = count_of("POST", "/api/v1/replays/{projection}", 200);
+    let failed = count_of("POST", "/api/v1/replays/{projection}", 404);
+    let listened = count_of("GET", "/api/v1/listen/{from}", 200);
+    let conflicts = count_of("GET", "/api/v1/listen/{from}", 409);
+    let waited = count_of("GET", "/api/v1/listen/{from}", 204);
     let replayed = page.sum("allsource_replay_events_processed");
     for (name, expected) in [
         ("events_ingested_total", events),
         ("events_ingested_by_type", events),
         ("ingestion_errors_total", invalid + no_event),
         ("ingestion_duration_seconds_count", events + invalid + no_event),
-        ("queries_total", of("GET", "/api/v1/events", 200)),
-        ("query_duration_seconds_count", of("GET", "/api/v1/events", 200)),
+        ("queries_total", count_of("GET", "/api/v1/events", 200)),
+        ("query_duration_seconds_count", count_of("GET", "/api/v1/events", 200)),
         ("storage_events_total", events),
         ("storage_entities_total", CLIENTS),
         ("schemas_registered_total", 1),
@@ -158,9 +159,9 @@ fn check_store(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
         ("replays_completed_total", replays),
         ("replays_failed_total", failed),
         ("replay_duration_seconds_count", replays),
-        ("snapshots_created_total", of("POST", "/api/v1/entities/{entity}/snapshots", 200)),
+        ("snapshots_created_total", count_of("POST", "/api/v1/entities/{entity}/snapshots", 200)),
         ("snapshots_total", CLIENTS),
-        ("compactions_total", of("POST", "/api/v1/compactions", 200)),
+        ("compactions_total", count_of("POST", "/api/v1/compactions", 200)),
         ("websocket_connections_total", listened + conflicts + waited),
         ("websocket_connections_active", 0),
         ("websocket_messages_sent", listened),
@@ -168,20 +169,24 @@ fn check_store(page: &Page, done: &BTreeMap<Seen, u64>) -> Result<(), Error> {
         ("control_plane_core_events_total", events),
         ("control_plane_core_health_status", 1),
     ] {
-        page.adds_up(&format!("allsource_{name}"), expected)?;
+        page.sums_to(&format!("allsource_{name}"), expected)?;
     }
     page.equals("allsource_schema_validations_total", &["placed", "invalid"], invalid)
 }
 
-/// Every series of both bundles has a value.
-fn check_names(page: &Page) -> Result<(), Error> {
+/// Checks that every series of both bundles has a value.
+fn check_names(page: &Scrape) -> Result<(), Error> {
     // At the end, no request is in flight and no client is subscribed.
     let is_zero =
         |name: &&str| matches!(*name, "http_requests_in_flight" | "websocket_connections_active");
     let names = EventStoreMetrics::NAMES.iter().chain(ControlPlaneMetrics::NAMES);
-    let silent: Vec<&str> = names
-        .filter(|name| !is_zero(name) && !page.tells(&format!("allsource_{name}")))
+    let unrecorded: Vec<&str> = names
+        .filter(|name| !is_zero(name) && !page.has_nonzero(&format!("allsource_{name}")))
         .copied()
         .collect();
-    if silent.is_empty() { Ok(()) } else { Err(format!("never recorded: {silent:?}").into()) }
+    if unrecorded.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("never recorded: {unrecorded:?}").into())
+    }
 }

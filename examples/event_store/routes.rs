@@ -1,6 +1,6 @@
 //! The axum routes of the store and its control plane.
 
-use crate::store::{Refused, Store};
+use crate::store::{Rejection, Store};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
@@ -12,11 +12,11 @@ use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics}
 use tachometer::facade::tower::HttpLayer;
 
 /// How long a subscriber waits for the next event.
-const LISTEN: Duration = Duration::from_millis(200);
+const LISTEN_TIMEOUT: Duration = Duration::from_millis(200);
 
-type Answer = (StatusCode, String);
+type Reply = (StatusCode, String);
 
-/// The store's routes; every request to them is recorded.
+/// Builds the store's routes, with a layer that records every request.
 pub fn store(metrics: &EventStoreMetrics) -> Router {
     let store = Arc::new(Store::new(metrics.clone()));
     Router::new()
@@ -32,18 +32,18 @@ pub fn store(metrics: &EventStoreMetrics) -> Router {
         .layer(HttpLayer::event_store(metrics))
 }
 
-/// The control plane's routes.
+/// Builds the control plane's routes.
 pub fn control_plane(metrics: &ControlPlaneMetrics) -> Router {
     Router::new()
         .route("/api/v1/dashboard/overview", get(|| async { "{\"cluster\":{\"nodes\":1}}" }))
         .layer(HttpLayer::control_plane(metrics))
 }
 
-fn ok(what: impl ToString) -> Answer {
+fn ok(what: impl ToString) -> Reply {
     (StatusCode::OK, what.to_string())
 }
 
-fn found(what: Option<impl ToString>) -> Answer {
+fn found(what: Option<impl ToString>) -> Reply {
     what.map_or((StatusCode::NOT_FOUND, String::new()), ok)
 }
 
@@ -51,7 +51,7 @@ async fn register_schema(
     State(store): State<Arc<Store>>,
     Path(subject): Path<String>,
     body: Bytes,
-) -> Answer {
+) -> Reply {
     match serde_json::from_slice(&body) {
         Ok(required) => store.register_schema(&subject, required),
         Err(error) => return (StatusCode::BAD_REQUEST, error.to_string()),
@@ -59,40 +59,40 @@ async fn register_schema(
     (StatusCode::CREATED, String::new())
 }
 
-async fn ingest(State(store): State<Arc<Store>>, body: Bytes) -> Answer {
+async fn ingest(State(store): State<Arc<Store>>, body: Bytes) -> Reply {
     match store.ingest(&body) {
         Ok(count) => (StatusCode::CREATED, count.to_string()),
-        Err(Refused::NoEvent) => (StatusCode::BAD_REQUEST, "no event".to_owned()),
-        Err(Refused::AgainstSchema) => {
+        Err(Rejection::Malformed) => (StatusCode::BAD_REQUEST, "no event".to_owned()),
+        Err(Rejection::SchemaViolation) => {
             (StatusCode::UNPROCESSABLE_ENTITY, "a field is missing".to_owned())
         }
     }
 }
 
-async fn query(State(store): State<Arc<Store>>, RawQuery(query): RawQuery) -> Answer {
+async fn query(State(store): State<Arc<Store>>, RawQuery(query): RawQuery) -> Reply {
     let query = query.unwrap_or_default();
     let (by, value) = query.split_once('=').unwrap_or(("", ""));
     ok(store.query(by, value))
 }
 
-async fn total(State(store): State<Arc<Store>>, Path(entity): Path<String>) -> Answer {
+async fn total(State(store): State<Arc<Store>>, Path(entity): Path<String>) -> Reply {
     found(store.total(&entity))
 }
 
-async fn take_snapshot(State(store): State<Arc<Store>>, Path(entity): Path<String>) -> Answer {
+async fn take_snapshot(State(store): State<Arc<Store>>, Path(entity): Path<String>) -> Reply {
     found(store.take_snapshot(&entity))
 }
 
-async fn replay(State(store): State<Arc<Store>>, Path(projection): Path<String>) -> Answer {
+async fn replay(State(store): State<Arc<Store>>, Path(projection): Path<String>) -> Reply {
     found(store.replay(&projection))
 }
 
-async fn compact(State(store): State<Arc<Store>>) -> Answer {
+async fn compact(State(store): State<Arc<Store>>) -> Reply {
     ok(store.compact())
 }
 
-async fn listen(State(store): State<Arc<Store>>, Path(from): Path<usize>) -> Answer {
-    match tokio::time::timeout(LISTEN, store.listen(from)).await {
+async fn listen(State(store): State<Arc<Store>>, Path(from): Path<usize>) -> Reply {
+    match tokio::time::timeout(LISTEN_TIMEOUT, store.listen(from)).await {
         Ok(Some(count)) => ok(count),
         Ok(None) => (StatusCode::CONFLICT, String::new()),
         Err(_) => (StatusCode::NO_CONTENT, String::new()),

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 const SEGMENT_BYTES: usize = 4 << 10;
 
 /// The header of a file.
-const FILE_HEAD: &[u8; 32] = b"event store in miniature, file\r\n";
+const FILE_HEADER: &[u8; 32] = b"event store in miniature, file\r\n";
 
 /// The pipeline filters out orders below this amount.
 const LARGE: i64 = 500;
@@ -32,7 +32,7 @@ struct Inner {
     /// The open segment of the write-ahead log, and those that are closed.
     segment: Vec<u8>,
     files: Vec<Vec<u8>>,
-    /// Fields that events of a type must have.
+    /// The required fields for each event type.
     schemas: BTreeMap<String, Vec<String>>,
     totals: BTreeMap<String, i64>,
     snapshots: BTreeMap<String, i64>,
@@ -45,29 +45,29 @@ pub struct Store {
     large: PipelineMetrics,
     inner: Mutex<Inner>,
     /// The number of events, which subscribers watch.
-    news: watch::Sender<usize>,
+    event_count: watch::Sender<usize>,
 }
 
-/// Why an event was refused.
+/// The reason why an event was rejected.
 #[derive(Debug)]
-pub enum Refused {
-    NoEvent,
-    AgainstSchema,
+pub enum Rejection {
+    Malformed,
+    SchemaViolation,
 }
 
 impl Store {
     pub fn new(metrics: EventStoreMetrics) -> Store {
         let (totals, large) = (metrics.projection("totals"), metrics.pipeline("large_orders"));
         metrics.pipelines_registered.set(1.0);
-        let (inner, news) = (Mutex::default(), watch::Sender::new(0));
-        Store { metrics, totals, large, inner, news }
+        let (inner, event_count) = (Mutex::default(), watch::Sender::new(0));
+        Store { metrics, totals, large, inner, event_count }
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Events of type `subject` must have the fields `required` from now on.
+    /// Requires future events of type `subject` to have the fields in `required`.
     pub fn register_schema(&self, subject: &str, required: Vec<String>) {
         let mut inner = self.inner();
         inner.schemas.insert(subject.to_owned(), required);
@@ -75,13 +75,13 @@ impl Store {
     }
 
     /// Stores the event in `body`, and returns the number of events.
-    pub fn ingest(&self, body: &[u8]) -> Result<usize, Refused> {
+    pub fn ingest(&self, body: &[u8]) -> Result<usize, Rejection> {
         let _timer = self.metrics.ingestion_duration.start();
         let stored = self.parse(body).and_then(|(event, value)| self.store(event, &value, body));
         match &stored {
             Ok(count) => {
                 self.metrics.events_ingested.inc();
-                self.news.send_if_modified(|latest| {
+                self.event_count.send_if_modified(|latest| {
                     let is_later = *count > *latest;
                     *latest = (*latest).max(*count);
                     is_later
@@ -92,24 +92,24 @@ impl Store {
         stored
     }
 
-    fn parse(&self, body: &[u8]) -> Result<(Event, Value), Refused> {
-        let value: Value = serde_json::from_slice(body).map_err(|_| Refused::NoEvent)?;
+    fn parse(&self, body: &[u8]) -> Result<(Event, Value), Rejection> {
+        let value: Value = serde_json::from_slice(body).map_err(|_| Rejection::Malformed)?;
         let text = |field: &str| value.get(field).and_then(Value::as_str).map(str::to_owned);
-        let (kind, entity) = text("type").zip(text("entity")).ok_or(Refused::NoEvent)?;
+        let (kind, entity) = text("type").zip(text("entity")).ok_or(Rejection::Malformed)?;
         let amount = value.get("amount").and_then(Value::as_i64);
         Ok((Event { kind, entity, amount }, value))
     }
 
-    fn store(&self, event: Event, value: &Value, body: &[u8]) -> Result<usize, Refused> {
+    fn store(&self, event: Event, value: &Value, body: &[u8]) -> Result<usize, Rejection> {
         let mut inner = self.inner();
         if let Some(required) = inner.schemas.get(&event.kind) {
             let timer = self.metrics.schema_validation_duration.start();
-            let fits = required.iter().all(|field| value.get(field).is_some());
+            let is_valid = required.iter().all(|field| value.get(field).is_some());
             timer.stop();
-            let result = if fits { Validation::Valid } else { Validation::Invalid };
+            let result = if is_valid { Validation::Valid } else { Validation::Invalid };
             self.metrics.validated(&event.kind, result);
-            if !fits {
-                return Err(Refused::AgainstSchema);
+            if !is_valid {
+                return Err(Rejection::SchemaViolation);
             }
         }
         self.log(&mut inner, body);
@@ -128,12 +128,12 @@ impl Store {
         inner.segment.push(b'\n');
         if inner.segment.len() >= SEGMENT_BYTES {
             let segment = std::mem::take(&mut inner.segment);
-            inner.files.push([FILE_HEAD, &segment[..]].concat());
+            inner.files.push([FILE_HEADER, &segment[..]].concat());
         }
-        self.weigh(inner);
+        self.update_size_gauges(inner);
     }
 
-    fn weigh(&self, inner: &Inner) {
+    fn update_size_gauges(&self, inner: &Inner) {
         let files: usize = inner.files.iter().map(Vec::len).sum();
         self.metrics.storage_size.set((files + inner.segment.len()) as f64);
         self.metrics.parquet_files.set(inner.files.len() as f64);
@@ -195,7 +195,9 @@ impl Store {
         let mut inner = self.inner();
         inner.totals.clear();
         let events = std::mem::take(&mut inner.events);
-        events.iter().for_each(|event| self.project(&mut inner, event));
+        for event in events.iter() {
+            self.project(&mut inner, event);
+        }
         inner.events = events;
         self.metrics.replay_events_processed.add(inner.events.len() as u64);
         self.metrics.replays_completed.inc();
@@ -220,16 +222,16 @@ impl Store {
         let mut inner = self.inner();
         let files = std::mem::take(&mut inner.files);
         if !files.is_empty() {
-            let bodies = files.iter().map(|file| &file[FILE_HEAD.len()..]);
+            let bodies = files.iter().map(|file| &file[FILE_HEADER.len()..]);
             inner
                 .files
-                .push(bodies.fold(FILE_HEAD.to_vec(), |all, body| [&all[..], body].concat()));
+                .push(bodies.fold(FILE_HEADER.to_vec(), |all, body| [&all[..], body].concat()));
         }
-        let saved = files.len().saturating_sub(1) * FILE_HEAD.len();
+        let saved = files.len().saturating_sub(1) * FILE_HEADER.len();
         self.metrics.compactions.inc();
         self.metrics.compaction_files_merged.add(files.len() as u64);
         self.metrics.compaction_bytes_saved.add(saved as u64);
-        self.weigh(&inner);
+        self.update_size_gauges(&inner);
         files.len()
     }
 
@@ -237,12 +239,12 @@ impl Store {
     /// number of events.
     pub async fn listen(&self, from: usize) -> Option<usize> {
         let _connection = Connection::open(&self.metrics);
-        let mut news = self.news.subscribe();
-        if *news.borrow() < from {
+        let mut event_count = self.event_count.subscribe();
+        if *event_count.borrow() < from {
             self.metrics.websocket_errors.inc();
             return None;
         }
-        let count = *news.wait_for(|count| *count > from).await.ok()?;
+        let count = *event_count.wait_for(|count| *count > from).await.ok()?;
         self.metrics.websocket_messages_sent.inc();
         Some(count)
     }

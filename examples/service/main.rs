@@ -1,4 +1,5 @@
-//! A complete service, small enough to copy. It counts and times orders by shop, and has a dashboard and an alert.
+//! A complete service, small enough to copy. It counts and times orders by shop, and has a
+//! dashboard and an alert.
 //!
 //! ```sh
 //! cargo run --example service --all-features             # then open http://127.0.0.1:9464/
@@ -6,8 +7,9 @@
 //! cargo test --example service --all-features            # tests its metrics
 //! ```
 //!
-//! A program like this needs the `full` feature, and the `testing` feature in its `[dev-dependencies]`. The operator configures it
-//! with environment variables, or with the file that `METRICS_CONFIG` names:
+//! A program like this needs the `full` feature, and the `testing` feature in its
+//! `[dev-dependencies]`. The operator configures it with environment variables, or with the file
+//! that `METRICS_CONFIG` names:
 //!
 //! | Variables | Effect |
 //! |---|---|
