@@ -11,6 +11,7 @@
 //! | [`family_key`] | any label values | one series for each, no two in one |
 //! | [`facade_names`] | any names, labels and units, through the facades for `metrics` and OpenTelemetry | a page that the strict parser reads, each metric by itself on it with all that it recorded, or counted as refused |
 //! | [`lines`] | any definitions, labels and values | Influx, Graphite, StatsD, CSV and JSON that independent readers read back |
+//! | [`floats`] | any operations on float counters, float histograms and summaries; any fields of JSON version 2 | in every format, what a plain model says; an error, or a consistent histogram |
 //! | [`json`] | any bytes as a JSON page or a compressed histogram | an error, or what the `hdrhistogram` crate reads too |
 //! | [`alert_config`] | any thresholds and recipes of alerts | an error that says what was expected, or rules whose YAML and TOML are read back the same |
 //! | [`api_parameters`] | any parameters of the query API | JSON that says whether it worked, the same by form and by query; a calendar that counts days |
@@ -43,6 +44,7 @@ pub mod config;
 pub mod exposition;
 pub mod facade_names;
 pub mod family_key;
+pub mod floats;
 pub mod histogram;
 pub mod history_log;
 pub mod history_pack;

@@ -160,6 +160,7 @@ fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
     let suffixes: &[&str] = match family.kind.as_str() {
         "counter" => &["_total", "_created"],
         "histogram" => &["_bucket", "_count", "_sum", "_created"],
+        "summary" => &["", "_count", "_sum", "_created"],
         "info" => &["_info"],
         "gauge" | "stateset" | "unknown" => &[""],
         other => return Err(format!("type {other:?}")),
@@ -186,6 +187,7 @@ fn check(family: &Family, taken: &mut BTreeSet<String>) -> Result<()> {
         match family.kind.as_str() {
             "stateset" => drop(own.remove(&family.name).ok_or("a state without its label")?),
             "histogram" if suffix == "_bucket" => drop(own.remove("le").ok_or("no le")?),
+            "summary" if suffix.is_empty() => drop(own.remove("quantile").ok_or("no quantile")?),
             _ => {}
         }
         if group.as_ref() != Some(&own) && !groups.insert(own.clone()) {
@@ -202,7 +204,8 @@ fn check_value(family: &Family, suffix: &str, sample: &Sample) -> Result<()> {
         ("info", _) => value == 1.0,
         ("stateset", _) => value == 0.0 || value == 1.0,
         ("histogram", "_bucket" | "_count") => value >= 0.0 && value.fract() == 0.0,
-        ("counter" | "histogram", _) => value >= 0.0,
+        ("summary", "") => value >= 0.0 || value.is_nan(),
+        ("counter" | "histogram" | "summary", _) => value >= 0.0,
         _ => true,
     };
     let may_have_exemplar = ["_bucket", "_total"].contains(&suffix);
@@ -220,7 +223,7 @@ fn check_histograms(family: &Family) -> Result<()> {
                 let le = number(&sample.labels["le"])?;
                 let is_canonical = sample.labels["le"].contains(['.', 'e', 'I']);
                 let from = bound.unwrap_or(f64::NEG_INFINITY);
-                if !is_canonical || le <= from || sample.value < below {
+                if !is_canonical || le < 0.0 || le <= from || sample.value < below {
                     return Err(format!("bucket {:?} of {} values", sample.labels, sample.value));
                 }
                 // Both are rounded to floats on the way here.

@@ -123,33 +123,40 @@ impl Metric {
 }
 
 fn check(now: &Snapshot, families: &[Family], created: bool) {
-    let values = |suffixes: &'static [&'static str]| {
-        let all =
-            families.iter().flat_map(|family| family.samples.iter().map(move |s| (family, s)));
-        all.filter(|(family, sample)| suffixes.contains(&&sample.name[family.name.len()..])).count()
-    };
-    assert_eq!(values(&["", "_total", "_info", "_count"]), now.len(), "a line for each series");
     // Families are in the order of the names that were registered, whatever they are called on the page.
     let mut shown = families.iter();
-    let mut current: Option<(&Definition, &Family)> = None;
-    let mut since = 0;
-    for series in now.series() {
-        let family = match current {
-            Some((definition, family)) if definition.name == series.definition.name => family,
-            _ => {
-                let family = shown.next().expect("a family for each definition");
-                check_name(series.definition, family, families);
-                assert_eq!(family.help.as_deref().unwrap_or(""), series.definition.help);
-                family
-            }
-        };
-        current = Some((series.definition, family));
-        // One whose name belongs to another is of unknown type, and does not say since when.
-        since += usize::from(["counter", "histogram"].contains(&family.kind.as_str()));
-        check_series(family, &series);
+    let mut all = now.series().peekable();
+    while let Some(definition) = all.peek().map(|series| series.definition) {
+        let series = std::iter::from_fn(|| all.next_if(|it| it.definition.name == definition.name));
+        let series = Vec::from_iter(series);
+        let first = shown.next().expect("a family for each definition");
+        assert_eq!(first.help.as_deref().unwrap_or(""), definition.help);
+        let mut samples = first.samples.clone();
+        if definition.kind == Kind::Histogram && first.kind == "unknown" {
+            // Its counts and its sums are families of their own.
+            samples.extend(shown.by_ref().take(2).flat_map(|family| family.samples.clone()));
+        }
+        check_type(definition, first, families);
+        let name = sample_name(definition, first);
+        assert_eq!(samples.iter().filter(|sample| sample.name == name).count(), series.len());
+        let has_created = created && ["counter", "histogram"].contains(&first.kind.as_str());
+        let created_name = format!("{}_created", first.name);
+        let created_lines = samples.iter().filter(|sample| sample.name == created_name).count();
+        assert_eq!(created_lines, if has_created { series.len() } else { 0 });
+        for series in &series {
+            check_series(&samples, &name, series, first.kind == "histogram");
+        }
     }
     assert!(shown.next().is_none(), "families that nobody registered");
-    assert_eq!(values(&["_created"]), if created { since } else { 0 });
+}
+
+/// The sample that has the value of a series, or its count. Only a typed info metric can get a suffix that it was not given.
+fn sample_name(definition: &Definition, family: &Family) -> String {
+    match definition.kind {
+        Kind::Histogram => format!("{}_count", definition.name),
+        _ if family.kind == "info" => format!("{}_info", family.name),
+        _ => definition.name.clone(),
+    }
 }
 
 /// What the names of a family's samples can end in.
@@ -166,10 +173,8 @@ fn names(name: &str, kind: &str) -> BTreeSet<String> {
     suffixes(kind).iter().map(|suffix| format!("{name}{suffix}")).collect()
 }
 
-/// A family is called as its type asks for: a counter `x_total` as `x`; a counter `x` as it was registered, as of unknown type. If that
-/// leads to a name of another family, as of two such counters one does, it goes by the name that was registered, as of unknown type, and with
-/// `_value` behind it as often as that is another's too.
-fn check_name(definition: &Definition, family: &Family, all: &[Family]) {
+/// A family has its type unless it is a counter without `_total`, or the type needs a name of another family.
+fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
     let name = definition.name.as_str();
     let stem = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty()).unwrap_or(name);
     let natural = match definition.kind {
@@ -180,43 +185,27 @@ fn check_name(definition: &Definition, family: &Family, all: &[Family]) {
         Kind::StateSet => (name, "stateset"),
         _ => (name, "gauge"),
     };
-    let others = all.iter().filter(|other| other.name != family.name);
-    let mut taken: BTreeSet<String> =
-        others.flat_map(|other| names(&other.name, &other.kind)).collect();
-    // Of the engine's own, there or not.
-    taken.extend(names("tachometer_rejected_records", "counter"));
-    let is_taken = |name: &str, kind: &str| !names(name, kind).is_disjoint(&taken);
     let seen = (family.name.as_str(), family.kind.as_str());
     if seen == natural {
         return;
     }
-    assert!(is_taken(natural.0, natural.1), "{definition} is shown as {seen:?} for no reason");
-    let kind = if natural.1 == "histogram" { "histogram" } else { "unknown" };
-    assert_eq!(seen.1, kind, "{definition}");
-    let mut renamed = name.to_owned();
-    while renamed != seen.0 {
-        assert!(is_taken(&renamed, kind), "{definition} is shown as {seen:?}, not as {renamed}");
-        renamed.push_str("_value");
-        assert!(renamed.len() <= seen.0.len(), "{definition} is shown as {seen:?}");
-    }
+    let suffixes: &[&str] =
+        if natural.1 == "histogram" { &["_bucket", "_count", "_sum"] } else { &[""] };
+    let own = Vec::from_iter(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
+    assert_eq!(seen, (own[0].as_str(), "unknown"), "{definition}");
+    let others = all.iter().filter(|other| !own.contains(&other.name));
+    let mut taken: BTreeSet<String> =
+        others.flat_map(|other| names(&other.name, &other.kind)).collect();
+    // Of the engine's own, there or not.
+    taken.extend(names("tachometer_rejected_records", "counter"));
+    let is_free = names(natural.0, natural.1).is_disjoint(&taken);
+    assert!(!is_free, "{definition} has no type for no reason");
 }
 
-/// The line of a series that has its value, or its count.
-fn find<'a>(family: &'a Family, series: &SeriesView<'_>) -> &'a Sample {
+fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exemplars: bool) {
     let labels: Labels = series.labels.iter().cloned().collect();
-    let suffix = match family.kind.as_str() {
-        "counter" => "_total",
-        "histogram" => "_count",
-        "info" => "_info",
-        _ => "",
-    };
-    let wanted = format!("{}{suffix}", family.name);
-    let found = family.samples.iter().find(|s| s.name == wanted && s.labels == labels);
-    found.unwrap_or_else(|| panic!("{} {labels:?} is not on the page", series.definition))
-}
-
-fn check_series(family: &Family, series: &SeriesView<'_>) {
-    let sample = find(family, series);
+    let sample = samples.iter().find(|sample| sample.name == name && sample.labels == labels);
+    let sample = sample.unwrap_or_else(|| panic!("{name} {labels:?} is not on the page"));
     let divisor = series.definition.unit.divisor() as f64;
     let near = |seen: f64, wanted: f64| {
         let same = seen == wanted || seen.is_nan() && wanted.is_nan();
@@ -234,8 +223,8 @@ fn check_series(family: &Family, series: &SeriesView<'_>) {
                 labels == sample.labels
             };
             let shown: Vec<_> =
-                family.samples.iter().filter(mine).filter_map(|s| s.exemplar.as_ref()).collect();
-            assert_eq!(shown.is_empty(), series.exemplars().is_empty(), "some exemplars are shown");
+                samples.iter().filter(mine).filter_map(|s| s.exemplar.as_ref()).collect();
+            assert_eq!(shown.is_empty(), series.exemplars().is_empty() || !has_exemplars);
             for exemplar in shown {
                 check_exemplar(series, exemplar, divisor);
             }

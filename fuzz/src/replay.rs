@@ -3,8 +3,9 @@
 
 use crate::{
     alert_config, api_parameters, artifact, backend_answer, config, exposition, facade_names,
-    family_key, histogram, history_log, history_pack, http, json, lines, openmetrics, operations,
-    otlp, protobuf, push, push_answer, push_grpc, query, rule_file, source_page, traceparent,
+    family_key, floats, histogram, history_log, history_pack, http, json, lines, openmetrics,
+    operations, otlp, protobuf, push, push_answer, push_grpc, query, rule_file, source_page,
+    traceparent,
 };
 use arbitrary::{Arbitrary, Unstructured};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -54,6 +55,7 @@ fn replay_all() {
         replay("exposition", exposition::run),
         replay("facade_names", facade_names::run),
         replay("family_key", family_key::run),
+        replay("floats", floats::run),
         replay("history_log", history_log::run),
         replay("history_pack", history_pack::run),
         replay("http", http::run),

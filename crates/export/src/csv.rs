@@ -1,10 +1,11 @@
 //! Comma-separated values (RFC 4180): one row for each statistic of each series.
 
-use super::quantiles::{Quantiles, with_quantiles};
-use super::rows::{Named, Rows, rejected};
+use super::quantiles::{Quantiles, Statistic, with_quantiles};
+use super::rows::{Named, Rows, bound_texts, rejected};
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::is_histogram;
 use tachometer_engine::{Kind, Snapshot, Unit};
 
 /// Encodes snapshots as comma-separated values.
@@ -20,13 +21,14 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// |---|---|
 /// | `unix_time_ns` | The snapshot's timestamp, in nanoseconds since the Unix epoch |
 /// | `name` | The metric name |
-/// | `type` | `counter`, `up_down_counter`, `gauge`, `info`, `state_set` or `histogram` |
+/// | `type` | `counter`, `up_down_counter`, `gauge`, `info`, `state_set`, `histogram` or `summary` |
 /// | `unit` | The value's unit: `seconds`, `bytes`, `ratio`, or empty |
 /// | `labels` | For example `path="/a",peer="n1"`, with backslashes, quotes and newlines escaped as in Prometheus text |
-/// | `statistic` | `value`, or for a histogram `count`, `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999` or `hdr` |
-/// | `value` | A decimal number, exact for all counted values; `NaN`, `+Inf` or `-Inf` for a gauge that is not finite |
+/// | `statistic` | `value`, or for a histogram `count`, `sum`, `min`, `max`, `p50`, `p90`, `p99`, `p999` or `hdr`; for a float histogram also a cumulative count for each bound, such as `le_0.5` |
+/// | `value` | A decimal number, exact for all counted values; `NaN`, `+Inf` or `-Inf` for a float that is not finite |
 ///
-/// An empty histogram has only `count` and `sum`. The `hdr` row contains all buckets, and is
+/// A float histogram has no extremes, quantiles or `hdr` row if some of its values are known only
+/// by their bucket. An empty histogram has only `count` and `sum`. The `hdr` row contains all buckets, and is
 /// written only if enabled with
 #[cfg_attr(feature = "json", doc = "[`CsvEncoder::with_hdr`].")]
 #[cfg_attr(not(feature = "json"), doc = "`CsvEncoder::with_hdr` (feature `json`).")]
@@ -48,6 +50,8 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 pub struct CsvEncoder {
     rows: Rows,
     quantiles: Quantiles,
+    /// For each family of float histograms, the names of its buckets' statistics.
+    bucket_names: Vec<Vec<String>>,
     /// The snapshot's time, as rows begin with it.
     time: Vec<u8>,
     #[cfg(feature = "json")]
@@ -78,7 +82,11 @@ impl Encoder for CsvEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        self.rows.fit(&snapshot.columns().layout, usize::MAX, identity);
+        let layout = &snapshot.columns().layout;
+        if self.rows.fit(layout, usize::MAX, identity) {
+            let name = |bound| format!("le_{bound}");
+            self.bucket_names = bound_texts(layout, |kind| kind == Kind::FloatHistogram, name);
+        }
         self.time.clear();
         number::decimal(&mut self.time, snapshot.unix_time().as_nanos(), 1);
         self.time.push(b',');
@@ -89,17 +97,23 @@ impl Encoder for CsvEncoder {
                 let parts = [&self.time[..], identity, statistic.as_bytes(), b","];
                 parts.into_iter().for_each(|part| out.extend_from_slice(part));
             };
-            if row.kind == Kind::Histogram {
+            if is_histogram(row.kind) {
                 let histogram = &*snapshot.columns().histograms[row.at];
-                let mut write = |name: &str, value, divisor| {
+                let mut write = |name: &str, value: Statistic| {
                     begin(out, name);
-                    number::decimal(out, value, divisor);
+                    value.write(out);
                     out.extend_from_slice(b"\r\n");
                 };
-                write("count", histogram.count().into(), 1);
-                self.quantiles.each(histogram, None, write);
+                write("count", Statistic::count(histogram.count()));
+                self.quantiles.each(histogram, None, &mut write);
+                let counts = &*snapshot.columns().cumulative[row.at];
+                for (name, &count) in self.bucket_names[row.family].iter().zip(counts) {
+                    write(name, Statistic::count(count));
+                }
                 #[cfg(feature = "json")]
-                if let Some(hdr) = &mut self.hdr {
+                if let Some(hdr) = &mut self.hdr
+                    && tachometer_engine::columns::HistogramExt::has_detail(histogram)
+                {
                     begin(out, "hdr");
                     hdr.write_base64(histogram, out);
                     out.extend_from_slice(b"\r\n");
@@ -128,7 +142,9 @@ impl Encoder for CsvEncoder {
 /// `name,type,unit,labels,`
 fn identity(out: &mut Vec<u8>, named: Named<'_>) {
     let unit = Unit::suffix(named.unit).unwrap_or("");
-    for text in [named.name, name_of(&KINDS, named.kind), unit] {
+    // Values are decimal numbers here, however they were recorded.
+    let kind = name_of(&KINDS, named.kind).trim_start_matches("float_");
+    for text in [named.name, kind, unit] {
         out.extend_from_slice(text.as_bytes());
         out.push(b',');
     }

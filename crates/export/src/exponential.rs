@@ -6,7 +6,6 @@
 //! exponential one that has its lowest value, and no count is split. So a power of two is in the bucket that it ends, and a bound has
 //! below it what it has in a classic histogram, which counts the HDR bucket that holds the bound.
 
-use super::cells::first_ordinal;
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::Cells;
 use tachometer_engine::columns::HistogramExt as _;
@@ -106,7 +105,7 @@ impl<T: Sum> Cumulative<T> {
         self.sums[0] = T::default();
         let mut all = T::default();
         for (octave, cells) in histogram.cells().octaves() {
-            let ordinal = first_ordinal(histogram.precision(), octave);
+            let ordinal = shape_of(histogram.precision()).first_ordinal(octave);
             all = match cells {
                 Cells::U8(cells) => self.fill_octave(table, ordinal, cells, all),
                 Cells::U16(cells) => self.fill_octave(table, ordinal, cells, all),

@@ -1,11 +1,12 @@
 //! Graphite's plaintext protocol with tags (<https://graphite.readthedocs.io/en/latest/tags.html#carbon>).
 
-use super::quantiles::{Previous, Quantiles, with_quantiles};
-use super::rows::{Named, Rows, rejected};
+use super::quantiles::{Previous, Quantiles, Statistic, with_quantiles};
+use super::rows::{Named, Rows, bound_texts, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::is_histogram;
 use tachometer_engine::{Kind, Snapshot};
 
 /// Encodes snapshots in Graphite's tagged plaintext format, such as
@@ -17,6 +18,9 @@ use tachometer_engine::{Kind, Snapshot};
 /// Values are in the exported unit, and timestamps are in whole seconds. A histogram becomes
 /// `name.count`, `.sum`, `.min`, `.max`, `.p50`, `.p90`, `.p99` and `.p999`. An empty histogram has
 /// only `.count` and `.sum`. Values that are not finite are omitted.
+///
+/// A float histogram also has a cumulative count for each bound, as in `name.bucket;le=0.5`. Its
+/// extremes and quantiles are omitted if some of the values are known only by their bucket.
 ///
 /// In a push target, the extremes and quantiles of a histogram cover the values since the previous
 /// push, and are omitted if there are none. Its count and sum are always totals.
@@ -50,6 +54,8 @@ pub struct GraphiteEncoder {
     rows: Rows,
     quantiles: Quantiles,
     previous: Previous,
+    /// For each family of float histograms, the tags of its buckets, such as `;le=0.5`.
+    bucket_tags: Vec<Vec<String>>,
     /// The snapshot's time, as lines end with it.
     end: Vec<u8>,
 }
@@ -67,7 +73,7 @@ impl Encoder for GraphiteEncoder {
     }
 
     fn prepare_for_push(&mut self) {
-        self.previous.is_enabled = true;
+        self.previous.enable();
     }
 
     fn has_independent_lines(&self) -> bool {
@@ -75,35 +81,48 @@ impl Encoder for GraphiteEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        self.previous.fit(snapshot);
-        self.rows.fit(&snapshot.columns().layout, MAX_GRAPHITE_PATH_BYTES, identity);
+        let layout = &snapshot.columns().layout;
+        if self.rows.fit(layout, MAX_GRAPHITE_PATH_BYTES, identity) {
+            let tag = |bound| format!(";le={}", number::canonical(bound));
+            self.bucket_tags = bound_texts(layout, |kind| kind == Kind::FloatHistogram, tag);
+        }
         self.end.clear();
         self.end.push(b' ');
         number::integer(&mut self.end, snapshot.unix_time().as_secs());
         self.end.push(b'\n');
+        let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             // A suffix goes between the name and the labels.
-            let name = snapshot.columns().layout.families[row.family].definition.name.len();
+            let name = layout.families[row.family].definition.name.len();
             let (name, labels) = identity.split_at(name);
             let out = &mut *sink.buffer;
-            let begin = |out: &mut Vec<u8>, suffix: &str| {
+            let begin = |out: &mut Vec<u8>, suffix: &str, tag: &str| {
                 let dot = if suffix.is_empty() { "" } else { "." };
-                let parts = [name, dot.as_bytes(), suffix.as_bytes(), labels, b" "];
+                let parts = [name, dot.as_bytes(), suffix.as_bytes(), labels, tag.as_bytes(), b" "];
                 parts.into_iter().for_each(|part| out.extend_from_slice(part));
             };
-            if row.kind == Kind::Histogram {
+            if is_histogram(row.kind) {
                 let histogram = &snapshot.columns().histograms[row.at];
-                let mut write = |suffix: &str, value, divisor| {
-                    begin(out, suffix);
-                    number::decimal(out, value, divisor);
-                    out.extend_from_slice(&self.end);
+                let mut write = |suffix: &str, tag: &str, value: Statistic| {
+                    if value.is_finite() {
+                        begin(out, suffix, tag);
+                        value.write(out);
+                        out.extend_from_slice(&self.end);
+                    }
                 };
-                write("count", histogram.count().into(), 1);
-                let earlier = self.previous.replace(row.at, histogram);
-                self.quantiles.each(histogram, earlier.as_deref(), write);
+                write("count", "", Statistic::count(histogram.count()));
+                let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
+                self.quantiles.each(histogram, earlier, |name, value| write(name, "", value));
+                if row.kind == Kind::FloatHistogram {
+                    let counts = &*snapshot.columns().cumulative[row.at];
+                    for (tag, &count) in self.bucket_tags[row.family].iter().zip(counts) {
+                        write("bucket", tag, Statistic::count(count));
+                    }
+                    write("bucket", ";le=+Inf", Statistic::count(histogram.count()));
+                }
             } else {
                 let from = out.len();
-                begin(out, "");
+                begin(out, "", "");
                 match number::finite(out, snapshot.columns().scalars[row.at], row.kind, row.unit) {
                     true => out.extend_from_slice(&self.end),
                     false => out.truncate(from),
@@ -111,6 +130,7 @@ impl Encoder for GraphiteEncoder {
             }
             sink.pause()?;
         }
+        self.previous.advance(snapshot);
         rejected(snapshot.rejected_records(), |named, _, count| {
             identity(sink.buffer, named);
             sink.buffer.push(b' ');

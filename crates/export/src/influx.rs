@@ -2,13 +2,13 @@
 //! InfluxDB 1.x takes it at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
 use super::quantiles::{Previous, Quantiles, with_quantiles};
-use super::rows::{Named, Row, Rows, rejected};
+use super::rows::{Named, Row, Rows, bound_texts, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
 use std::io;
-use tachometer_engine::columns::FamilyLayout;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::{Definition, HistogramSnapshot, Kind, Snapshot};
+use tachometer_engine::columns::is_histogram;
+use tachometer_engine::{HistogramSnapshot, Kind, Snapshot};
 
 /// Encodes snapshots in the InfluxDB line protocol.
 ///
@@ -22,8 +22,9 @@ use tachometer_engine::{Definition, HistogramSnapshot, Kind, Snapshot};
 /// | Metric | Fields |
 /// |---|---|
 /// | Counter, up-down counter | `value`, an integer; a float in seconds if the metric counts nanoseconds |
-/// | Gauge | `value`, a float |
+/// | Gauge, float counter | `value`, a float |
 /// | Histogram | `count`, an integer; `sum`, `min`, `max`, `p50`, `p90`, `p99` and `p999`, floats in the exported unit; with [`InfluxEncoder::with_buckets`], also a cumulative integer count for each bound, such as `le_0.005` |
+/// | Float histogram | The same, always with the counts at its bounds. The extremes and quantiles are omitted if some of the values are known only by their bucket |
 ///
 /// In a push target, the extremes and quantiles of a histogram cover the values since the previous
 /// push, and are omitted if there are none. Its count and sum are always totals.
@@ -82,36 +83,37 @@ impl InfluxEncoder {
     /// [`Buckets`](tachometer_engine::Buckets).
     pub fn with_buckets(mut self, buckets: bool) -> Self {
         self.buckets = buckets;
+        self.rows.invalidate();
         self
     }
 
     /// Writes the fields of a series; returns `false` if its value cannot be written.
     fn fields(
-        &self,
+        quantiles: &Quantiles,
+        bucket_keys: &[String],
         out: &mut Vec<u8>,
         snapshot: &Snapshot,
         row: &Row,
         earlier: Option<&HistogramSnapshot>,
     ) -> bool {
-        if row.kind != Kind::Histogram {
+        if !is_histogram(row.kind) {
             out.extend_from_slice(b"value=");
             return scalar(out, snapshot.columns().scalars[row.at], row);
         }
         let histogram = &*snapshot.columns().histograms[row.at];
         out.extend_from_slice(b"count=");
         unsigned(out, histogram.count());
-        self.quantiles.each(histogram, earlier, |name, value, divisor| {
-            out.push(b',');
-            out.extend_from_slice(name.as_bytes());
-            out.push(b'=');
-            number::decimal(out, value, divisor);
-        });
-        if self.buckets {
-            let counts = snapshot.columns().cumulative[row.at].iter();
-            for (key, &count) in self.bucket_keys[row.family].iter().zip(counts) {
-                out.extend_from_slice(key.as_bytes());
-                unsigned(out, count);
+        quantiles.each(histogram, earlier, |name, value| {
+            if value.is_finite() {
+                out.push(b',');
+                out.extend_from_slice(name.as_bytes());
+                out.push(b'=');
+                value.write(out);
             }
+        });
+        for (key, &count) in bucket_keys.iter().zip(&*snapshot.columns().cumulative[row.at]) {
+            out.extend_from_slice(key.as_bytes());
+            unsigned(out, count);
         }
         true
     }
@@ -125,7 +127,7 @@ impl Encoder for InfluxEncoder {
     }
 
     fn prepare_for_push(&mut self) {
-        self.previous.is_enabled = true;
+        self.previous.enable();
     }
 
     fn has_independent_lines(&self) -> bool {
@@ -133,36 +135,31 @@ impl Encoder for InfluxEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        self.previous.fit(snapshot);
-        if self.rows.fit(&snapshot.columns().layout, MAX_INFLUX_KEY_BYTES, identity) {
-            let keys = |family: &FamilyLayout| {
-                let Definition { kind, buckets, unit, .. } = *family.definition;
-                let wanted = self.buckets && kind == Kind::Histogram;
-                let bounds = if wanted { buckets.bounds(unit) } else { &[] };
-                bounds.iter().map(|bound| format!(",le_{bound}=")).collect()
-            };
-            self.bucket_keys = snapshot.columns().layout.families.iter().map(keys).collect();
+        let layout = &snapshot.columns().layout;
+        if self.rows.fit(layout, MAX_INFLUX_KEY_BYTES, identity) {
+            let is_wanted =
+                |kind| kind == Kind::FloatHistogram || self.buckets && is_histogram(kind);
+            self.bucket_keys = bound_texts(layout, is_wanted, |bound| format!(",le_{bound}="));
         }
         self.end.clear();
         self.end.push(b' ');
         let time = snapshot.unix_time().as_nanos().min(LATEST_NS);
         number::integer(&mut self.end, time as u64);
         self.end.push(b'\n');
+        let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             let from = sink.buffer.len();
             sink.buffer.extend_from_slice(identity);
-            let earlier = match row.kind {
-                Kind::Histogram => {
-                    self.previous.replace(row.at, &snapshot.columns().histograms[row.at])
-                }
-                _ => None,
-            };
-            match self.fields(sink.buffer, snapshot, &row, earlier.as_deref()) {
+            let diff = diff.filter(|_| is_histogram(row.kind));
+            let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
+            let keys = &self.bucket_keys[row.family];
+            match Self::fields(&self.quantiles, keys, sink.buffer, snapshot, &row, earlier) {
                 true => sink.buffer.extend_from_slice(&self.end),
                 false => sink.buffer.truncate(from),
             }
             sink.pause()?;
         }
+        self.previous.advance(snapshot);
         rejected(snapshot.rejected_records(), |named, _, count| {
             identity(sink.buffer, named);
             sink.buffer.extend_from_slice(b"value=");
@@ -214,8 +211,7 @@ fn unsigned(out: &mut Vec<u8>, value: u64) {
 
 fn scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
     match row.kind {
-        // InfluxDB rejects a field whose type changes.
-        Kind::Counter if row.unit.divisor() == 1 && !row.is_scraped => unsigned(out, bits),
+        Kind::Counter if row.unit.divisor() == 1 => unsigned(out, bits),
         Kind::UpDownCounter if row.unit.divisor() == 1 => {
             number::integer(out, bits as i64);
             out.push(b'i');

@@ -12,7 +12,6 @@
 
 #![warn(missing_docs)]
 
-mod cells;
 mod csv;
 pub mod escape;
 mod exemplars;
@@ -24,7 +23,6 @@ mod influx;
 pub mod json;
 mod kept;
 pub mod limits;
-mod matches;
 mod native;
 mod number;
 mod openmetrics;
@@ -35,6 +33,7 @@ mod quantiles;
 pub mod remote_write;
 mod rows;
 mod statsd;
+mod summaries;
 mod template;
 mod text;
 pub mod wire;
@@ -60,13 +59,16 @@ use tachometer_engine::diagnostics::REJECTED_RECORDS as REJECTED;
 use tachometer_engine::{Kind, Snapshot};
 
 /// The names of types in CSV and JSON.
-const KINDS: [(&str, Kind); 6] = [
+const KINDS: [(&str, Kind); 9] = [
     ("counter", Kind::Counter),
     ("up_down_counter", Kind::UpDownCounter),
     ("gauge", Kind::Gauge),
     ("info", Kind::Info),
     ("state_set", Kind::StateSet),
     ("histogram", Kind::Histogram),
+    ("float_counter", Kind::FloatCounter),
+    ("float_histogram", Kind::FloatHistogram),
+    ("summary", Kind::Summary),
 ];
 
 fn name_of<T: PartialEq>(names: &[(&'static str, T)], value: T) -> &'static str {

@@ -19,8 +19,13 @@ pub(crate) fn exported(bits: u64, kind: Kind, unit: Unit) -> f64 {
         Kind::UpDownCounter => bits as i64 as f64,
         _ => f64::from_bits(bits),
     };
-    let exported = recorded / unit.divisor() as f64;
-    if exported.is_nan() { NAN } else { exported }
+    normal(recorded / unit.divisor() as f64)
+}
+
+/// Replaces any NaN by Prometheus' normal one.
+#[inline]
+pub(crate) fn normal(value: f64) -> f64 {
+    if value.is_nan() { NAN } else { value }
 }
 
 #[inline]
@@ -86,7 +91,12 @@ pub(crate) fn prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) {
     if count(out, bits, kind, unit) {
         return;
     }
-    let value = f64::from_bits(bits) / unit.divisor() as f64;
+    positional(out, f64::from_bits(bits) / unit.divisor() as f64);
+}
+
+/// Writes a float without an exponent, and with Prometheus' words for what is not finite.
+#[inline]
+pub(crate) fn positional(out: &mut Vec<u8>, value: f64) {
     if !value.is_finite() {
         out.extend_from_slice(not_finite(value).as_bytes());
     } else if is_whole(value) {

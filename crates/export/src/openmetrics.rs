@@ -3,18 +3,20 @@
 //! Adds to the Prometheus text ([`super::text`]): units, the time since which a counter or histogram counts, and exemplars.
 //! Numbers are the same to the last digit.
 
+mod allowed;
 mod names;
 
 use super::escape::{hex, prometheus as escape};
 use super::exemplars::of_bucket;
 use super::number::{canonical, decimal, seconds};
+use super::summaries::{Role, Scalar, Summaries, Summary};
 use super::template::{Number, Template, rejected};
-use super::{Encoder, REJECTED_FAMILY, REJECTED_HELP, Sink};
-use names::{Shown, shown};
+use super::{Encoder, REJECTED_HELP, Sink};
+use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout};
+use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_histogram};
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the OpenMetrics 1.0 text format.
@@ -27,14 +29,16 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 /// - [Info metrics](tachometer_engine::Registry::info) and
 ///   [state sets](tachometer_engine::StateSet) use their own OpenMetrics types. Up-down counters
 ///   are gauges.
-/// - Counters and histograms have a `_created` line with their start time,
+/// - Counters, histograms and summaries have a `_created` line with their start time,
 ///   [`SeriesView::created`](tachometer_engine::SeriesView::created). See
 ///   [`OpenMetricsEncoder::created`].
 /// - Each bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its bounds,
 ///   with `trace_id` and `span_id`.
-/// - If two families would have the same name, such as a gauge `x` and a counter `x_total`, the one
-///   with lower priority is written under its registered name with the type `unknown`. Histograms
-///   have the highest priority and counters the lowest.
+/// - A type reserves further names: a counter `x_total` reserves `x` and `x_created`, for example.
+///   If another metric has such a name, both keep their sample names, and the counter, histogram
+///   or summary is written with the type `unknown` and without `_created` lines.
+/// - The same happens to a metric with values that OpenMetrics does not allow for its type, such as
+///   a histogram with a negative bound or sum.
 ///
 /// ```
 /// use std::time::Duration;
@@ -55,8 +59,14 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 pub struct OpenMetricsEncoder {
     created: bool,
     template: Template<Number>,
-    /// For each histogram the index of its family, which has the bounds.
-    families: Vec<usize>,
+    /// For each histogram that may have exemplars, the index of its family, which has the bounds.
+    families: Vec<Option<usize>>,
+    /// The ID of the layout that `summaries` are of.
+    layout: u64,
+    summaries: Summaries,
+    /// The families that the template has without a type, because of their values.
+    untyped: Vec<usize>,
+    rejected: Option<Header>,
 }
 
 /// Whether encoders write `_created` that are not told. Relaxed: nothing else hangs on it.
@@ -81,7 +91,8 @@ impl OpenMetricsEncoder {
     /// Creates an encoder.
     pub fn new() -> Self {
         let created = CREATED.load(Ordering::Relaxed);
-        OpenMetricsEncoder { created, template: Template::default(), families: Vec::new() }
+        let (template, families, layout, summaries, untyped, rejected) = Default::default();
+        OpenMetricsEncoder { created, template, families, layout, summaries, untyped, rejected }
     }
 
     /// Sets whether counters and histograms have a `_created` line. They do by default.
@@ -103,26 +114,35 @@ impl Encoder for OpenMetricsEncoder {
 
     /// Takes about 12 ns per counter and per histogram line, and about 60 ns per exemplar.
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        if self.template.begin(&snapshot.columns().layout) {
-            self.render(&snapshot.columns().layout);
+        let layout = &snapshot.columns().layout;
+        if std::mem::replace(&mut self.layout, layout.id) != layout.id {
+            self.summaries = Summaries::of(layout);
+        }
+        if !allowed::forbidden(snapshot, &self.summaries).eq(self.untyped.iter().copied()) {
+            self.untyped = allowed::forbidden(snapshot, &self.summaries).collect();
+            self.template.invalidate();
+        }
+        if self.template.begin(layout) {
+            self.render(layout);
         }
         self.template.write(snapshot, sink, |page, number| {
             if let Number::Bucket(at, bound) = number
                 && let Some(exemplars) = &snapshot.columns().exemplars[at]
+                && let Some(family) = self.families[at]
             {
-                let bounds = &snapshot.columns().layout.families[self.families[at]].bounds;
+                let bounds = &layout.families[family].bounds;
                 if let Some(exemplar) = of_bucket(exemplars, bounds, bound) {
                     write_exemplar(page, exemplar, snapshot.columns().histograms[at].unit());
                 }
             }
         })?;
-        rejected(
-            sink.buffer,
-            snapshot,
-            format_args!(
-                "# TYPE {REJECTED_FAMILY} counter\n# HELP {REJECTED_FAMILY} {REJECTED_HELP}"
-            ),
-        );
+        if let Some(Header { name, kind }) = &self.rejected {
+            rejected(
+                sink.buffer,
+                snapshot,
+                format_args!("# TYPE {name} {kind}\n# HELP {name} {REJECTED_HELP}"),
+            );
+        }
         sink.buffer.extend_from_slice(b"# EOF\n");
         Ok(())
     }
@@ -130,58 +150,110 @@ impl Encoder for OpenMetricsEncoder {
 
 impl OpenMetricsEncoder {
     fn render(&mut self, layout: &Layout) {
-        self.families = vec![0; layout.histograms];
-        for (at, (family, shown)) in layout.families.iter().zip(shown(layout)).enumerate() {
-            header(&mut self.template.fixed, &family.definition, &shown);
-            for series in in_page_order(family, &shown) {
-                match family.definition.kind {
-                    Kind::Histogram => {
-                        self.families[series.value] = at;
-                        self.histogram(family, &shown, series);
+        let headers = Headers::of(layout, &self.summaries, &self.untyped);
+        (self.families, self.rejected) = (vec![None; layout.histograms], headers.rejected);
+        let mut page = Renderer { template: &mut self.template, created: self.created };
+        for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
+            let Some(header) = header else { continue };
+            if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
+                page.untyped_histograms(family);
+                continue;
+            }
+            write_header(&mut page.template.fixed, &family.definition, &header);
+            match (header.kind, self.summaries.role(at)) {
+                ("summary", Role::Quantiles(summary)) => {
+                    page.summary(&header.name, &self.summaries.all[summary]);
+                }
+                ("histogram", _) => {
+                    for series in &family.series {
+                        self.families[series.value] = Some(at);
+                        for suffix in HISTOGRAM_SUFFIXES {
+                            page.histogram_samples(&family.definition, series, suffix);
+                        }
+                        page.created(&header.name, series);
                     }
-                    _ => self.scalar(&family.definition, &shown, series),
+                }
+                _ => {
+                    for series in in_page_order(family) {
+                        page.scalar(&family.definition, &header, series);
+                    }
                 }
             }
         }
     }
+}
 
-    fn scalar(&mut self, definition: &Definition, shown: &Shown, series: &SeriesLayout) {
-        let suffix = match shown.kind {
+/// Renders the samples of a page.
+struct Renderer<'a> {
+    template: &'a mut Template<Number>,
+    created: bool,
+}
+
+impl Renderer<'_> {
+    fn scalar(&mut self, definition: &Definition, header: &Header, series: &SeriesLayout) {
+        let suffix = match header.kind {
             "counter" => "_total",
             "info" => "_info",
             _ => "",
         };
         let value = Number::Scalar(series.value, definition.kind, definition.unit);
-        self.template.line((&shown.name, suffix), series, None, value);
-        if shown.kind == "counter" {
-            self.begin(shown, series);
+        self.template.line((&header.name, suffix), series, None, value);
+        if header.kind == "counter" {
+            self.created(&header.name, series);
         }
     }
 
-    fn histogram(&mut self, family: &FamilyLayout, shown: &Shown, series: &SeriesLayout) {
-        let (name, at) = (shown.name.as_str(), series.value);
-        let bounds = family.definition.buckets.bounds(family.definition.unit);
-        let bounds = bounds.iter().copied().chain([f64::INFINITY]);
-        for (index, bound) in bounds.enumerate() {
-            let bucket = Number::Bucket(at, index);
-            self.template.line((name, "_bucket"), series, Some(&canonical(bound)), bucket);
+    fn summary(&mut self, name: &str, summary: &Summary) {
+        for point in &summary.points {
+            let quantiles = point.quantiles.iter().map(|(_, quantile)| ("", quantile));
+            for (suffix, sample) in
+                quantiles.chain([("_count", &point.count), ("_sum", &point.sum)])
+            {
+                let Scalar { series, kind, unit } = sample;
+                let value = Number::Scalar(series.value, *kind, *unit);
+                self.template.line((name, suffix), series, None, value);
+            }
+            self.created(name, &point.count.series);
         }
-        self.template.line((name, "_count"), series, None, Number::Count(at));
-        self.template.line((name, "_sum"), series, None, Number::Sum(at));
-        self.begin(shown, series);
     }
 
-    /// The line `_created`.
-    fn begin(&mut self, shown: &Shown, series: &SeriesLayout) {
+    /// Renders those samples of a histogram whose names end in `suffix`.
+    fn histogram_samples(&mut self, definition: &Definition, series: &SeriesLayout, suffix: &str) {
+        let (name, at) = ((definition.name.as_str(), suffix), series.value);
+        match suffix {
+            "_count" => self.template.line(name, series, None, Number::Count(at)),
+            "_sum" => self.template.line(name, series, None, Number::Sum(at)),
+            _ => {
+                let bounds = definition.buckets.bounds(definition.unit).iter().copied();
+                for (index, bound) in bounds.chain([f64::INFINITY]).enumerate() {
+                    let bucket = Number::Bucket(at, index);
+                    self.template.line(name, series, Some(&canonical(bound)), bucket);
+                }
+            }
+        }
+    }
+
+    /// Renders a family of histograms as three families without a type.
+    fn untyped_histograms(&mut self, FamilyLayout { definition, series, .. }: &FamilyLayout) {
+        for suffix in HISTOGRAM_SUFFIXES {
+            let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
+            write_header(&mut self.template.fixed, definition, &header);
+            for series in series {
+                self.histogram_samples(definition, series, suffix);
+            }
+        }
+    }
+
+    fn created(&mut self, name: &str, series: &SeriesLayout) {
         if self.created {
-            self.template.series((&shown.name, "_created"), series, None);
+            self.template.series((name, "_created"), series, None);
             seconds(&mut self.template.fixed, series.created());
             self.template.fixed.push(b'\n');
         }
     }
 }
 
-fn header(page: &mut Vec<u8>, definition: &Definition, Shown { name, kind }: &Shown) {
+fn write_header(page: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
     page.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
     let ends_in = |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
     if let Some(unit) = definition.unit.suffix().filter(ends_in) {
@@ -195,11 +267,16 @@ fn header(page: &mut Vec<u8>, definition: &Definition, Shown { name, kind }: &Sh
 }
 
 /// The series of a family. The states of one state set stand together.
-fn in_page_order<'a>(family: &'a FamilyLayout, shown: &Shown) -> Vec<&'a SeriesLayout> {
+fn in_page_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
         let others = |series: &SeriesLayout| -> Vec<(String, String)> {
-            series.labels.iter().filter(|label| label.0 != shown.name).cloned().collect()
+            series
+                .labels
+                .iter()
+                .filter(|label| label.0 != family.definition.name)
+                .cloned()
+                .collect()
         };
         all.sort_by_cached_key(|series| others(series));
     }

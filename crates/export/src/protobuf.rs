@@ -3,11 +3,12 @@
 //!
 //! One message has a histogram twice: with its `le` buckets, and as a native histogram with buckets about as fine as its HDR
 //! ones. A scalar has eight bytes whatever its value, so a family of scalars keeps its length and is written series by series.
-//! A family of histograms is written whole, since its length goes in front.
+//! A family of histograms or summaries is written whole, since its length goes in front.
 
 mod histogram;
 
 use super::kept::Kept;
+use super::summaries::{Role, Summaries, SummaryPoint};
 use super::template::Template;
 use super::wire::Wire;
 use super::{Encoder, REJECTED, REJECTED_HELP, Sink, number};
@@ -15,7 +16,7 @@ use histogram::Writer;
 use std::io;
 use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, SeriesLayout, reported_kind};
+use tachometer_engine::columns::{FamilyLayout, SeriesLayout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 /// Encodes snapshots in the Prometheus protobuf format, with both native and classic histograms.
@@ -27,6 +28,8 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 /// The count and sum are exact. The zero bucket contains only zeros, and there are no durations
 /// between zero and 1 ns. The classic `+Inf` bucket equals the count, so it is omitted unless it
 /// has an exemplar.
+///
+/// A float histogram has only its classic buckets, whose counts are exact.
 ///
 /// Each classic bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its
 /// bounds, and a native histogram includes all of its exemplars. Exemplars have `trace_id` and
@@ -57,7 +60,8 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 #[derive(Debug, Default)]
 pub struct ProtobufEncoder {
     template: Template<Mark>,
-    /// The length of each family of histograms on the last page.
+    summaries: Summaries,
+    /// The length of each family of histograms or summaries on the last page.
     families: Vec<usize>,
     kept: Kept,
     writer: Writer,
@@ -72,6 +76,8 @@ enum Mark {
     Family(usize),
     /// The bytes are the labels of a histogram, or its creation time as a field.
     Histogram,
+    /// The bytes head the family of the summary `.0`.
+    Summary(usize),
 }
 
 /// Fields of `MetricFamily`.
@@ -88,7 +94,16 @@ mod metric {
     pub const LABEL: u32 = 1;
     pub const GAUGE: u32 = 2;
     pub const COUNTER: u32 = 3;
+    pub const SUMMARY: u32 = 4;
     pub const HISTOGRAM: u32 = 7;
+}
+
+/// Values of `MetricType`.
+mod metric_type {
+    pub const COUNTER: u64 = 0;
+    pub const GAUGE: u64 = 1;
+    pub const SUMMARY: u64 = 2;
+    pub const HISTOGRAM: u64 = 4;
 }
 
 impl ProtobufEncoder {
@@ -108,12 +123,20 @@ impl Encoder for ProtobufEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
-        let ProtobufEncoder { template, families, kept, writer } = self;
+        let ProtobufEncoder { template, summaries, families, kept, writer } = self;
         if template.begin(layout) {
+            *summaries = Summaries::of(layout);
             for (at, family) in layout.families.iter().enumerate() {
-                match family.definition.kind {
-                    Kind::Histogram => histograms(template, at, family),
-                    _ => scalars(template, family),
+                match summaries.role(at) {
+                    Role::Quantiles(summary) => {
+                        template.fixed.extend(head(&family.definition, metric_type::SUMMARY));
+                        template.mark(Mark::Summary(summary));
+                    }
+                    Role::Total(_) => {}
+                    Role::Independent if is_histogram(family.definition.kind) => {
+                        histograms(template, at, family);
+                    }
+                    Role::Independent => scalars(template, family),
                 }
             }
             kept.begin(layout.histograms);
@@ -141,6 +164,15 @@ impl Encoder for ProtobufEncoder {
                         }
                     });
                 }
+                Mark::Summary(at) => {
+                    let (at, points) = (summaries.all[at].family, &summaries.all[at].points);
+                    families[at] = sink.buffer.delimited_like(families[at], |out| {
+                        out.extend_from_slice(fixed);
+                        for point in points {
+                            summary(out, point, snapshot);
+                        }
+                    });
+                }
                 Mark::Histogram => unreachable!("taken together with its family"),
             }
             sink.pause()?;
@@ -153,11 +185,12 @@ impl Encoder for ProtobufEncoder {
 /// Renders a family of scalars, its length in front.
 fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
     let Definition { kind, unit, .. } = *family.definition;
-    let mut whole = head(&family.definition);
+    let metric_type = if is_counter(kind) { metric_type::COUNTER } else { metric_type::GAUGE };
+    let mut whole = head(&family.definition, metric_type);
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        scalar(&mut whole, labels, reported_kind(&family.definition), series.created(), 0.0);
+        scalar(&mut whole, labels, kind, series.created(), 0.0);
         ends.push(whole.len());
     }
     template.fixed.varint(whole.len() as u64);
@@ -172,7 +205,7 @@ fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
 
 /// Renders the head of a family of histograms, and what is fixed of each of them.
 fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
-    template.fixed.extend_from_slice(&head(&family.definition));
+    template.fixed.extend_from_slice(&head(&family.definition, metric_type::HISTOGRAM));
     template.mark(Mark::Family(at));
     for series in &family.series {
         for (key, value) in series.labels.iter() {
@@ -185,16 +218,11 @@ fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
 }
 
 /// The fields of a family without its series.
-fn head(definition: &Definition) -> Vec<u8> {
-    let kind = match reported_kind(definition) {
-        Kind::Counter => 0,
-        Kind::UpDownCounter | Kind::Gauge | Kind::Info | Kind::StateSet => 1,
-        _ => 4,
-    };
+fn head(definition: &Definition, metric_type: u64) -> Vec<u8> {
     let mut out = Vec::new();
     out.bytes(family::NAME, definition.name.as_bytes());
     out.bytes(family::HELP, definition.help.as_bytes());
-    out.uint_always(family::TYPE, kind);
+    out.uint_always(family::TYPE, metric_type);
     // Prometheus rejects a unit that the name does not end in.
     let stem = definition.name.strip_suffix("_total").unwrap_or(&definition.name);
     let unit = definition.unit.suffix().filter(|unit| stem.ends_with(unit));
@@ -214,12 +242,36 @@ fn scalar<'a>(
     out.message(family::METRIC, |out| {
         labels.for_each(|(k, v)| out.pair(metric::LABEL, k.as_bytes(), v.as_bytes()));
         match kind {
-            Kind::Counter => out.message(metric::COUNTER, |out| {
+            kind if is_counter(kind) => out.message(metric::COUNTER, |out| {
                 out.message(CREATED, |out| timestamp(out, created));
                 out.double(1, value);
             }),
             _ => out.message(metric::GAUGE, |out| out.double(1, value)),
         }
+    });
+}
+
+/// A `Metric` with a `Summary`.
+fn summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
+    const COUNT: u32 = 1;
+    const SUM: u32 = 2;
+    const QUANTILE: u32 = 3;
+    const CREATED: u32 = 4;
+    out.message(family::METRIC, |out| {
+        for (name, value) in point.labels() {
+            out.pair(metric::LABEL, name.as_bytes(), value.as_bytes());
+        }
+        out.message(metric::SUMMARY, |out| {
+            out.uint_always(COUNT, point.count(snapshot));
+            out.double(SUM, point.sum.value(snapshot));
+            for (quantile, series) in &point.quantiles {
+                out.message(QUANTILE, |out| {
+                    out.double(1, *quantile);
+                    out.double(2, series.value(snapshot));
+                });
+            }
+            out.message(CREATED, |out| timestamp(out, point.count.series.created()));
+        });
     });
 }
 
@@ -237,7 +289,7 @@ fn rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
     out.delimited_like(0, |out| {
         out.bytes(family::NAME, REJECTED.as_bytes());
         out.bytes(family::HELP, REJECTED_HELP.as_bytes());
-        out.uint_always(family::TYPE, 0);
+        out.uint_always(family::TYPE, metric_type::COUNTER);
         for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
             let index = index.to_string();
             let labels = [("index", &*index), ("metric", name)];

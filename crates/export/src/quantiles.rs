@@ -1,10 +1,8 @@
 //! What formats without histograms show of one: its sum, extremes and chosen quantiles, by name.
 
-use std::collections::HashMap;
-use std::sync::Arc;
-use tachometer_engine::columns::Identity;
-use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot};
+use crate::number;
+use tachometer_engine::columns::{Cursor, Diff, HistogramExt as _, Tracked};
+use tachometer_engine::{Error, HistogramSnapshot, Snapshot};
 
 use crate::limits::MAX_QUANTILES;
 
@@ -66,64 +64,80 @@ impl Quantiles {
         Ok(all)
     }
 
-    /// Calls `write` with name, recorded value and divisor of sum, extremes and quantiles. Extremes and quantiles cover the values
-    /// since `earlier`, and are omitted if there are none.
+    /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes and quantiles cover the values since
+    /// `earlier`. They are omitted if there are none, or if some of them are known only by their explicit bucket.
     pub(crate) fn each(
         &self,
         histogram: &HistogramSnapshot,
         earlier: Option<&HistogramSnapshot>,
-        mut write: impl FnMut(&str, u128, u64),
+        mut write: impl FnMut(&str, Statistic),
     ) {
         let divisor = histogram.unit().divisor();
-        write("sum", histogram.sum(), divisor);
+        match histogram.explicit() {
+            Some(explicit) => write("sum", Statistic::Float(explicit.sum())),
+            None => write("sum", Statistic::Fraction(histogram.sum(), divisor)),
+        }
         if earlier.is_some_and(|earlier| std::ptr::eq(earlier, histogram)) {
             return;
         }
         let recent = earlier.and_then(|earlier| histogram.since(earlier).ok());
         let histogram = recent.as_ref().unwrap_or(histogram);
+        if !histogram.has_detail() {
+            return;
+        }
         let extremes = [("min", histogram.min()), ("max", histogram.max())];
         let quantiles = self.0.iter().map(|(q, name)| (&**name, histogram.quantile(*q)));
         for (name, value) in extremes.into_iter().chain(quantiles) {
             if let Some(value) = value {
-                write(name, value.into(), divisor);
+                write(name, Statistic::Fraction(value.into(), divisor));
             }
         }
     }
 }
 
-/// The histograms of the previous push. It stays empty unless the encoder is used for pushing.
-#[derive(Debug, Default)]
-pub(crate) struct Previous {
-    pub(crate) is_enabled: bool,
-    /// The ID of the layout whose indexes `histograms` follows.
-    layout: u64,
-    histograms: Vec<(Identity, Option<Arc<HistogramSnapshot>>)>,
+/// A number that describes a histogram, in the exported unit.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Statistic {
+    /// A value in the recorded unit, and the divisor of that unit.
+    Fraction(u128, u64),
+    Float(f64),
 }
 
-impl Previous {
-    /// Reorders the histograms for the layout of `snapshot`.
-    pub(crate) fn fit(&mut self, snapshot: &Snapshot) {
-        let layout = &snapshot.columns().layout;
-        if !self.is_enabled || std::mem::replace(&mut self.layout, layout.id) == layout.id {
-            return;
-        }
-        let mut known: HashMap<_, _> = self.histograms.drain(..).collect();
-        self.histograms.resize(layout.histograms, (Identity::NOBODY, None));
-        for (_, series) in
-            layout.series().filter(|(definition, _)| definition.kind == Kind::Histogram)
-        {
-            let identity = series.identity();
-            self.histograms[series.value] = (identity, known.remove(&identity).flatten());
-        }
+impl Statistic {
+    pub(crate) fn count(count: u64) -> Statistic {
+        Statistic::Fraction(count.into(), 1)
     }
 
-    /// Stores the histogram at index `at`, and returns the previous one.
-    pub(crate) fn replace(
-        &mut self,
-        at: usize,
-        now: &Arc<HistogramSnapshot>,
-    ) -> Option<Arc<HistogramSnapshot>> {
-        self.histograms.get_mut(at)?.1.replace(now.clone())
+    pub(crate) fn is_finite(self) -> bool {
+        !matches!(self, Statistic::Float(value) if !value.is_finite())
+    }
+
+    pub(crate) fn write(self, out: &mut Vec<u8>) {
+        match self {
+            Statistic::Fraction(value, divisor) => number::decimal(out, value, divisor),
+            Statistic::Float(value) if value.is_finite() => number::float(out, value),
+            Statistic::Float(value) => out.extend_from_slice(number::not_finite(value).as_bytes()),
+        }
+    }
+}
+
+/// The histograms of the previous push. There are none unless the encoder is used for pushing.
+#[derive(Debug, Default)]
+pub(crate) struct Previous(Option<Cursor>);
+
+impl Previous {
+    pub(crate) fn enable(&mut self) {
+        self.0.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
+    }
+
+    pub(crate) fn diff<'a>(&'a mut self, snapshot: &'a Snapshot) -> Option<Diff<'a>> {
+        Some(self.0.as_mut()?.diff(snapshot))
+    }
+
+    pub(crate) fn advance(&mut self, snapshot: &Snapshot) {
+        if let Some(cursor) = &mut self.0 {
+            cursor.advance(snapshot);
+        }
     }
 }
 

@@ -7,7 +7,7 @@
 use super::template::Template;
 use std::collections::HashSet;
 use std::hash::BuildHasher as _;
-use tachometer_engine::columns::{Layout, is_scraped_counter};
+use tachometer_engine::columns::Layout;
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Unit};
 
@@ -21,8 +21,6 @@ pub(super) type Rows = Template<Row>;
 pub(super) struct Row {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
-    /// Whether it is a scraped counter, whose next value may have a fraction.
-    pub(super) is_scraped: bool,
     /// Index among the snapshot's scalars, or among its histograms.
     pub(super) at: usize,
     /// Index of the family in the layout.
@@ -107,12 +105,24 @@ impl Rows {
                     render(&mut self.fixed, named);
                 }
                 let Definition { kind, unit, .. } = *definition;
-                let is_scraped = is_scraped_counter(definition);
-                self.mark(Row { kind, unit, is_scraped, at: series.value, family: index });
+                self.mark(Row { kind, unit, at: series.value, family: index });
             }
         }
         true
     }
+}
+
+/// Renders each bound of each histogram family for which `is_wanted`, by the index of the family. The last bound is not `+Inf`.
+pub(super) fn bound_texts(
+    layout: &Layout,
+    is_wanted: impl Fn(Kind) -> bool,
+    render: impl Fn(f64) -> String,
+) -> Vec<Vec<String>> {
+    let texts = |Definition { kind, buckets, unit, .. }: &Definition| {
+        let bounds = if is_wanted(*kind) { buckets.bounds(*unit) } else { &[] };
+        bounds.iter().map(|bound| render(*bound)).collect()
+    };
+    layout.families.iter().map(|family| texts(&family.definition)).collect()
 }
 
 /// Calls `write` with name, index and count of each refused `static` handle.

@@ -39,6 +39,11 @@ impl<M: Copy> Template<M> {
         is_other
     }
 
+    /// Makes the next [`Template::begin`] start over.
+    pub(crate) fn invalidate(&mut self) {
+        self.layout = u64::MAX;
+    }
+
     /// Puts a mark behind the fixed bytes so far.
     pub(crate) fn mark(&mut self, mark: M) {
         self.marks.push((self.fixed.len(), mark));
@@ -86,7 +91,10 @@ impl Number {
             Number::Count(at) => number::integer(page, count(at)),
             Number::Sum(at) => {
                 let histogram = &snapshot.columns().histograms[at];
-                number::decimal(page, histogram.sum(), histogram.unit().divisor());
+                match histogram.explicit() {
+                    Some(explicit) => number::positional(page, explicit.sum()),
+                    None => number::decimal(page, histogram.sum(), histogram.unit().divisor()),
+                }
             }
         }
     }

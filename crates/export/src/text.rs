@@ -3,13 +3,16 @@
 
 use super::escape::prometheus as escape;
 use super::number::canonical;
+use super::summaries::is_total;
 use super::template::{Number, Template, rejected};
 use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
 use std::collections::HashMap;
 use std::io;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{FamilyLayout, SeriesLayout, is_summary, reported_kind};
-use tachometer_engine::{Definition, Kind, Snapshot};
+use tachometer_engine::columns::{
+    FamilyLayout, SeriesLayout, is_counter, is_histogram, is_summary,
+};
+use tachometer_engine::{Definition, Snapshot};
 
 /// Encodes snapshots in the Prometheus text format.
 ///
@@ -78,7 +81,7 @@ fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
     let mut others = Vec::new();
     for family in families {
         match parts.get_mut(&family.definition.name) {
-            Some(part) if is_total(&family.definition) => *part = Some(family),
+            Some(part) if is_total(family) => *part = Some(family),
             _ => others.push(family),
         }
     }
@@ -92,17 +95,12 @@ fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
     }
 }
 
-/// Whether a metric can be the sum or the count of a summary.
-fn is_total(definition: &Definition) -> bool {
-    definition.kind != Kind::Histogram && !is_summary(definition)
-}
-
 fn header(template: &mut Template<Number>, definition: &Definition) {
-    let kind = match reported_kind(definition) {
+    let kind = match definition.kind {
         _ if is_summary(definition) => "summary",
-        Kind::Counter => "counter",
-        Kind::UpDownCounter | Kind::Gauge | Kind::Info | Kind::StateSet => "gauge",
-        _ => "histogram",
+        kind if is_counter(kind) => "counter",
+        kind if is_histogram(kind) => "histogram",
+        _ => "gauge",
     };
     let fixed = &mut template.fixed;
     fixed.extend_from_slice(format!("# HELP {} ", definition.name).as_bytes());
@@ -114,7 +112,7 @@ fn samples(template: &mut Template<Number>, family: &FamilyLayout) {
     let definition = &family.definition;
     for series in &family.series {
         match definition.kind {
-            Kind::Histogram => histogram(template, definition, series),
+            kind if is_histogram(kind) => histogram(template, definition, series),
             kind => {
                 let value = Number::Scalar(series.value, kind, definition.unit);
                 template.line((&definition.name, ""), series, None, value);

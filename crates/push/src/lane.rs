@@ -19,7 +19,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{Gone, Outgoing, SentScalars};
+use tachometer_engine::columns::{Cursor, Gone, Outgoing, Tracked};
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 use tachometer_net::retry::{Backoff, retry_after};
@@ -42,8 +42,8 @@ pub(super) struct Lane {
     gone: Gone,
     /// The limit of `gone`, which grows with the snapshots.
     gone_limit: usize,
-    /// The values of the last snapshot that was prepared, unless a payload was lost since.
-    sent: SentScalars,
+    /// At the last snapshot that was prepared, unless a payload was lost since.
+    sent: Cursor,
     /// What went and is in payloads that wait for an answer: by page, where one replaces another.
     said: VecDeque<Gone>,
     /// Whether the last snapshot that was prepared left a series for the next one.
@@ -89,7 +89,7 @@ impl Lane {
             outgoing,
             gone: Gone::default(),
             gone_limit: MAX_PUSH_GONE_SERIES,
-            sent: SentScalars::default(),
+            sent: Cursor::new(Tracked::Scalars),
             said: VecDeque::new(),
             owes_series: false,
             prepared,
@@ -184,7 +184,7 @@ impl Lane {
         given_way.into_iter().rev().filter(|_| replaces).for_each(|said| self.say_again(said));
         let (mut gone, end) = (std::mem::take(&mut self.gone), self.last.is_some());
         gone.omit_sent(&self.sent);
-        self.sent.set(snapshot);
+        self.sent.advance(snapshot);
         let (snapshot, owes_series) = self.outgoing.of(snapshot, &gone, end);
         self.owes_series = owes_series;
         // Other protocols say it once, with the time of this snapshot.
@@ -284,7 +284,7 @@ impl Lane {
     fn give_up(&mut self, part: Option<Part>, why: Loss) {
         self.drop_counted(why);
         let Some(part) = part else { return };
-        self.sent = SentScalars::default();
+        self.sent = Cursor::new(Tracked::Scalars);
         // Of what did arrive, the next one has no more.
         let lost = self.said.pop_front().unwrap_or_default();
         self.say_again(lost);

@@ -179,6 +179,15 @@ pub struct SummaryValue {
     pub quantiles: Vec<(f64, f64)>,
 }
 
+impl ClassicHistogram {
+    fn of(explicit: &tachometer_engine::ExplicitBuckets) -> ClassicHistogram {
+        let count = explicit.count() as f64;
+        let counts = explicit.cumulative().iter().map(|count| *count as f64);
+        let buckets = explicit.bounds().iter().copied().zip(counts).chain([(f64::INFINITY, count)]);
+        ClassicHistogram { count, sum: Some(explicit.sum()), buckets: buckets.collect() }
+    }
+}
+
 impl NativeHistogram {
     /// Returns the inclusive upper bound, as an absolute value, of the bucket at `index`. The
     /// exclusive lower bound is the bound of the previous index.
@@ -339,16 +348,20 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
                     JsonValue::Counter(count) => SampleValue::Number(count as f64 / divisor),
                     JsonValue::UpDownCounter(count) => SampleValue::Number(count as f64 / divisor),
                     JsonValue::Gauge(value) => SampleValue::Number(value / divisor),
-                    JsonValue::Histogram(histogram) => SampleValue::Hdr(Arc::new(histogram)),
+                    JsonValue::FloatCounter(value) => SampleValue::Number(value),
+                    JsonValue::Histogram(histogram) => match histogram.explicit() {
+                        Some(explicit) => SampleValue::Classic(ClassicHistogram::of(explicit)),
+                        None => SampleValue::Hdr(Arc::new(histogram)),
+                    },
                     _ => return None,
                 };
                 let created = Some(series.created.as_secs_f64());
                 Some(Sample { created, ..Sample::new(series.labels, value) })
             });
             let kind = match family.kind {
-                Kind::Counter => SampleKind::Counter,
-                Kind::UpDownCounter | Kind::Gauge => SampleKind::Gauge,
-                Kind::Histogram => SampleKind::Histogram,
+                Kind::Counter | Kind::FloatCounter => SampleKind::Counter,
+                Kind::UpDownCounter | Kind::Gauge | Kind::Summary => SampleKind::Gauge,
+                Kind::Histogram | Kind::FloatHistogram => SampleKind::Histogram,
                 Kind::Info => SampleKind::Info,
                 _ => SampleKind::StateSet,
             };

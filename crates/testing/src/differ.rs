@@ -2,7 +2,7 @@
 
 use std::fmt;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::{SeriesView, Snapshot, Value};
+use tachometer_engine::{HistogramSnapshot, SeriesView, Snapshot, Value};
 use tachometer_limits::MAX_TEST_LINES;
 
 /// What a series did between two snapshots.
@@ -17,13 +17,50 @@ pub(super) struct Changed {
 enum Did {
     Nothing,
     /// A counter rose by so much.
-    Rose(u64),
+    Rose(Increase),
     /// From, if it was there, to.
     Went(Option<String>, String),
     /// A histogram recorded so many values that add up to so much.
-    Counted(u64, u128),
+    Counted(u64, String),
     /// The series was there, and is no more.
     Gone,
+}
+
+/// The increase of a counter.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Increase {
+    Integer(u64),
+    Float(f64),
+}
+
+impl Increase {
+    pub(super) fn as_float(self) -> f64 {
+        match self {
+            Increase::Integer(value) => value as f64,
+            Increase::Float(value) => value,
+        }
+    }
+
+    pub(super) fn equals(self, expected: u64) -> bool {
+        match self {
+            Increase::Integer(value) => value == expected,
+            Increase::Float(value) => value == expected as f64,
+        }
+    }
+}
+
+impl fmt::Display for Increase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Increase::Integer(value) => value.fmt(f),
+            Increase::Float(value) => value.fmt(f),
+        }
+    }
+}
+
+/// The sum of a histogram as its values were recorded.
+pub(super) fn sum_text(histogram: &HistogramSnapshot) -> String {
+    histogram.explicit().map_or(histogram.sum().to_string(), |buckets| buckets.sum().to_string())
 }
 
 impl Changed {
@@ -33,8 +70,14 @@ impl Changed {
                 let then = if let Some(Value::Counter(then)) = then { then } else { 0 };
                 match now.checked_sub(then).unwrap_or(now) {
                     0 => Did::Nothing,
-                    rise => Did::Rose(rise),
+                    rise => Did::Rose(Increase::Integer(rise)),
                 }
+            }
+            (Value::FloatCounter(now), then) => {
+                let then = if let Some(Value::FloatCounter(then)) = then { then } else { 0.0 };
+                let rise = if now >= then { now - then } else { now };
+                let is_same = rise == 0.0 || now.to_bits() == then.to_bits();
+                if is_same { Did::Nothing } else { Did::Rose(Increase::Float(rise)) }
             }
             (Value::Histogram(now), then) => {
                 let since = match then {
@@ -44,7 +87,7 @@ impl Changed {
                 let since = since.as_ref().unwrap_or(now);
                 match since.count() {
                     0 => Did::Nothing,
-                    count => Did::Counted(count, since.sum()),
+                    count => Did::Counted(count, sum_text(since)),
                 }
             }
             (Value::UpDownCounter(now), then) => {

@@ -1,17 +1,21 @@
 //! Assertions on what a histogram recorded.
 
 use super::accuracy::Workload;
+use super::differ::sum_text;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::bucket_bounds;
 use tachometer_engine::columns::shape_of;
+use tachometer_engine::columns::{HistogramExt as _, bucket_bounds};
 
 /// The values that a histogram recorded between two snapshots. Returned by
 /// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).
 ///
 /// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
 /// `self`, so that assertions can be chained.
+///
+/// Assertions on extremes and quantiles fail for a float histogram with values that are known only
+/// by their bucket, such as negative ones. Check [`HistogramSnapshot::explicit`] instead.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
     what: String,
@@ -84,6 +88,7 @@ impl RecordedHistogram {
     /// Panics if the quantile is outside the range, or if there are no values.
     #[track_caller]
     pub fn quantile_in(self, q: f64, expected: impl RangeBounds<u64> + Debug) -> Self {
+        self.require_detail();
         match self.found.quantile(q) {
             Some(is) if expected.contains(&is) => self,
             is => panic!("{}", self.told(&format!("quantile {q}"), &is, &expected)),
@@ -99,11 +104,26 @@ impl RecordedHistogram {
     /// Panics if they do not match. The message shows the largest error.
     #[track_caller]
     pub fn workload(self, expected: &Workload) -> Self {
+        self.require_detail();
         let accuracy = expected.accuracy(&self.found);
         if !accuracy.holds() {
             panic!("{}: {accuracy}", self.what);
         }
         self
+    }
+
+    #[track_caller]
+    fn require_detail(&self) {
+        if let Some(buckets) = self.found.explicit().filter(|_| !self.found.has_detail()) {
+            panic!(
+                "{} has no extremes or quantiles, because some of its {} values are known only by \
+                 their bucket: the counts up to the bounds {:?} are {:?}",
+                self.what,
+                buckets.count(),
+                buckets.bounds(),
+                buckets.cumulative(),
+            );
+        }
     }
 
     #[track_caller]
@@ -116,6 +136,7 @@ impl RecordedHistogram {
 
     #[track_caller]
     fn near(self, part: &str, is: Option<u64>, expected: u64) -> Self {
+        self.require_detail();
         let (low, high) = bucket_of(&self.found, expected);
         if !is.is_some_and(|is| (low..=high).contains(&is)) {
             let told = self.told(part, &is, &expected);
@@ -126,11 +147,14 @@ impl RecordedHistogram {
 
     fn told(&self, part: &str, is: &Option<impl Debug>, expected: &impl Debug) -> String {
         let found = &self.found;
-        let (what, count, sum) = (&self.what, found.count(), found.sum());
+        let (what, count, sum) = (&self.what, found.count(), sum_text(found));
         let is = is.as_ref().map_or("nothing".to_owned(), |is| format!("{is:?}"));
         let quantiles = [("min", 0.0), ("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
         let quantiles = quantiles.map(|(name, q)| {
-            found.quantile(q).map_or(String::new(), |value| format!(", {name} {value}"))
+            found
+                .quantile(q)
+                .filter(|_| found.has_detail())
+                .map_or(String::new(), |value| format!(", {name} {value}"))
         });
         let all = quantiles.concat();
         format!(

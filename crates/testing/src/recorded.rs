@@ -1,11 +1,12 @@
 //! Assertions on what was recorded between two cuts.
 
-use super::differ::{self, Changed, list, series_text};
+use super::differ::{self, Changed, Increase, list, series_text};
 use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
 use std::sync::Arc;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{is_counter, is_gauge, is_histogram};
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 
@@ -57,14 +58,15 @@ impl Recorded {
         self.later.since(&self.earlier)
     }
 
-    /// Asserts that a counter increased by `expected`.
+    /// Asserts that a counter increased by exactly `expected`. For an increase with a fraction, use
+    /// [`Delta::float_counter`] on [`Recorded::since`].
     ///
     /// # Panics
     /// Panics if it increased by a different amount or does not exist.
     #[track_caller]
     pub fn assert_counter(&self, name: &str, labels: Labels<'_>, expected: u64) {
         let rise = held(self.rise(name, labels));
-        if rise != expected {
+        if !rise.equals(expected) {
             let (what, family) = (series_text(name, labels), self.family(name));
             panic!("{what} increased by {rise}, not by {expected}{family}");
         }
@@ -152,7 +154,7 @@ impl Recorded {
                  no rate: advance the clock"
             );
         }
-        let rate = rise as f64 / span.as_secs_f64();
+        let rate = rise.as_float() / span.as_secs_f64();
         if !per_second.contains(&rate) {
             let family = self.family(name);
             panic!(
@@ -185,12 +187,12 @@ impl Recorded {
     ) {
         let [some, all] = [part, whole].map(|(name, labels)| held(self.rise(name, labels)));
         let [part, whole] = [part, whole].map(|(name, labels)| series_text(name, labels));
-        if all == 0 {
+        if all.equals(0) {
             panic!(
                 "{whole} did not increase, so the share of {part} (which increased by {some}) is undefined"
             );
         }
-        let is = some as f64 / all as f64;
+        let is = some.as_float() / all.as_float();
         if !share.contains(&is) {
             panic!("{part} increased by {some}, {whole} by {all}: a share of {is}, not {share:?}");
         }
@@ -236,8 +238,13 @@ impl Recorded {
         }
     }
 
-    fn rise(&self, name: &str, labels: Labels<'_>) -> Result<u64, String> {
-        let found = self.since().counter_with(name, labels);
+    fn rise(&self, name: &str, labels: Labels<'_>) -> Result<Increase, String> {
+        let found = match self.later.select(name, &[]).next().map(|one| one.definition.kind) {
+            Some(Kind::FloatCounter) => {
+                self.since().float_counter_with(name, labels).map(Increase::Float)
+            }
+            _ => self.since().counter_with(name, labels).map(Increase::Integer),
+        };
         found.map_err(|_| self.missing(name, labels, Kind::Counter))
     }
 
@@ -250,7 +257,7 @@ impl Recorded {
     fn missing(&self, name: &str, labels: Labels<'_>, kind: Kind) -> String {
         let what = series_text(name, labels);
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
-            Some(other) if other != kind => {
+            Some(other) if !is_read_alike(other, kind) => {
                 format!("{what} was requested as a {}, but it is a {}", kind.name(), other.name())
             }
             _ => self.missing_of_any(name, labels),
@@ -260,6 +267,11 @@ impl Recorded {
     fn missing_of_any(&self, name: &str, labels: Labels<'_>) -> String {
         differ::missing(&self.earlier, &self.later, name, labels)
     }
+}
+
+/// Whether the same assertions apply to both kinds.
+fn is_read_alike(left: Kind, right: Kind) -> bool {
+    left == right || [is_counter, is_gauge, is_histogram].iter().any(|is| is(left) && is(right))
 }
 
 /// The value, or a panic with the message at the caller's line.

@@ -12,6 +12,8 @@ pub mod causality;
 pub mod conservation;
 pub mod counting;
 pub mod disks;
+#[cfg(feature = "floats")]
+pub mod floats;
 pub mod folders;
 pub mod forked;
 pub mod generated;

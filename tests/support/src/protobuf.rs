@@ -187,6 +187,13 @@ pub struct Histogram {
     pub created: u64,
 }
 
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Summary {
+    pub count: u64,
+    pub sum: f64,
+    pub quantiles: Vec<(f64, f64)>,
+}
+
 /// One metric of a family.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Metric {
@@ -194,6 +201,7 @@ pub struct Metric {
     pub counter: Option<f64>,
     pub gauge: Option<f64>,
     pub histogram: Option<Histogram>,
+    pub summary: Option<Summary>,
     /// In nanoseconds since 1970.
     pub created: Option<u64>,
 }
@@ -250,6 +258,18 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
         metric.counter = counter.double(1)?;
         metric.created = counter.message(3, "Timestamp")?.map(timestamp).transpose()?;
         counter.end()?;
+    }
+    if let Some(mut message) = message.message(4, "Summary")? {
+        metric.created = message.message(4, "Timestamp")?.map(timestamp).transpose()?;
+        let count = message.uint(1)?.ok_or("a summary without a count")?;
+        let sum = message.double(2)?.ok_or("a summary without a sum")?;
+        let mut quantiles = Vec::new();
+        for mut quantile in message.messages(3, "Quantile")? {
+            quantiles.push(quantile.double(1)?.zip(quantile.double(2)?).ok_or("half a quantile")?);
+            quantile.end()?;
+        }
+        message.end()?;
+        metric.summary = Some(Summary { count, sum, quantiles });
     }
     if let Some(mut message) = message.message(7, "Histogram")? {
         metric.created = message.message(15, "Timestamp")?.map(timestamp).transpose()?;

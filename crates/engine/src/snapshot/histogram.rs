@@ -275,6 +275,16 @@ pub trait HistogramExt {
         sum: f64,
     ) -> Self;
 
+    /// As [`HistogramExt::with_explicit`], for `bounds` that were read from a document. Unlike those of a definition, they are
+    /// freed with the histogram.
+    fn with_received_explicit(
+        self,
+        bounds: Vec<f64>,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self;
+
     /// Returns `true` if the HDR buckets hold all values, which they do unless this is a float histogram.
     fn has_detail(&self) -> bool;
 
@@ -318,7 +328,18 @@ impl HistogramExt for HistogramSnapshot {
         count: u64,
         sum: f64,
     ) -> Self {
-        let explicit = ExplicitBuckets::new(definition.bounds(), cumulative, count, sum);
+        let explicit = ExplicitBuckets::new(definition.bounds().into(), cumulative, count, sum);
+        HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
+    }
+
+    fn with_received_explicit(
+        self,
+        bounds: Vec<f64>,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        let explicit = ExplicitBuckets::new(bounds.into(), cumulative, count, sum);
         HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
     }
 

@@ -3,17 +3,19 @@
 //! A counter or histogram that went since the reader's last snapshot is in the next one, with what it had in the end: otherwise
 //! the reader would never know of what was recorded in between. If another series of the same labels has begun since, that one
 //! is in the snapshot after. A gauge that went is in the next snapshot too, unless the reader has its final value or a successor is live.
+//! A summary that went is in the next snapshot whole, so that encoders can still give it its type.
 
 use super::columns::HistogramRow;
+use super::cursor::{Cursor, Matching};
 use super::gain::Gains;
 use super::{Columns, Snapshot};
-use crate::registry::definition::{add_scalars, is_cumulative};
+use crate::columns::{is_cumulative, is_summary};
 use crate::registry::layout::{
-    FamilyLayout, Identity, Labels, Layout, SeriesLayout, ValueSource, with_constants,
+    FamilyLayout, Labels, Layout, Position, SeriesLayout, ValueSource, with_constants,
 };
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Definition, Kind, Precision, Unit};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The final values of removed series, by name and labels. Successive counters and histograms
@@ -26,29 +28,6 @@ pub struct Gone {
     pub left_out: u64,
 }
 
-/// The scalars of the last snapshot that a reader was sent. Unlike a snapshot, this keeps no histogram alive.
-#[derive(Debug, Default)]
-pub struct SentScalars {
-    layout: Arc<Layout>,
-    scalars: Vec<u64>,
-}
-
-impl SentScalars {
-    /// Replaces the values by those of `snapshot`.
-    pub fn set(&mut self, snapshot: &Snapshot) {
-        self.layout.clone_from(&snapshot.columns.layout);
-        self.scalars.clone_from(&snapshot.columns.scalars);
-    }
-
-    fn value_of(&self, last: &Last) -> Option<u64> {
-        let families = &self.layout.families;
-        let at = families.binary_search_by(|it| it.definition.name.cmp(&last.definition.name));
-        let all = &families[at.ok()?].series;
-        let at = all.binary_search_by(|one| one.labels.cmp(&last.series.labels)).ok()?;
-        Some(self.scalars[all[at].value])
-    }
-}
-
 #[derive(Clone, Debug)]
 struct Last {
     definition: Arc<Definition>,
@@ -56,6 +35,8 @@ struct Last {
     /// The first series of these labels.
     series: SeriesLayout,
     value: Recorded,
+    /// Whether it is a counter, a histogram or the sum of a summary.
+    accumulates: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -82,13 +63,11 @@ impl Recorded {
         match (self, other) {
             (Recorded::Scalar(count), Recorded::Scalar(more)) => {
                 let baseline = series.baseline_count(definition).unwrap_or(0);
-                let own = match definition.kind {
-                    Kind::FloatCounter => {
-                        (f64::from_bits(*more) - f64::from_bits(baseline)).to_bits()
-                    }
-                    _ => more.saturating_sub(baseline),
+                let float = f64::from_bits;
+                *count = match definition.kind {
+                    Kind::Counter => count.wrapping_add(more.saturating_sub(baseline)),
+                    _ => (float(*count) + (float(*more) - float(baseline))).to_bits(),
                 };
-                *count = add_scalars(definition.kind, *count, own);
             }
             (Recorded::Histogram(row), Recorded::Histogram(more)) => {
                 let own = series.baseline_histogram().and_then(|it| more.histogram.since(it).ok());
@@ -118,33 +97,30 @@ impl Last {
             exemplars: None,
         });
         let (definition, series) = (definition.clone(), self.series.clone());
-        Some(Last { definition, bounds: bounds.into(), series, value })
+        Some(Last { definition, bounds: bounds.into(), series, value, accumulates: true })
     }
 }
 
 impl Gone {
     /// Adds the series that are in `before` but not in `now`, keeping at most `limit` counters and
-    /// histograms, and as many gauges. Info metrics and gauges read from elsewhere have no final value.
+    /// histograms, and as many gauges. Info metrics and gauges read from elsewhere have no final value, unless they are part of a summary.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
         let (then, now) = (&before.columns, &now.columns.layout);
-        if then.layout.id == now.id {
-            return;
-        }
-        let live: HashSet<Identity> = now.series().map(|(_, series)| series.identity()).collect();
-        let mut later = Gone::default();
-        for FamilyLayout { definition, bounds, series } in &then.layout.families {
-            let counts = is_cumulative(definition.kind);
-            let has_final_value = |one: &&SeriesLayout| {
-                counts || !matches!(one.source, ValueSource::One | ValueSource::Outside(_))
-            };
-            let all = if counts { &mut later.series } else { &mut later.gauges };
-            for one in
-                series.iter().filter(has_final_value).filter(|one| !live.contains(&one.identity()))
-            {
-                let value = Recorded::of(then, definition.kind, one.value);
+        let (mut matching, mut later) = (Matching::default(), Gone::default());
+        matching.update(&then.layout, now);
+        for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
+            let Position { family, at } = ended.position;
+            let FamilyLayout { definition, bounds, series } = &then.layout.families[family];
+            let series = series[at].clone();
+            let accumulates =
+                is_cumulative(definition.kind) || is_summary_sum(&then.layout, definition);
+            let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::Outside(_));
+            if accumulates || is_recorded || is_summary(definition) {
+                let value = Recorded::of(then, definition.kind, series.value);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
-                let key = (definition.name.clone(), one.labels.clone());
-                all.insert(key, Last { definition, bounds, series: one.clone(), value });
+                let key = (definition.name.clone(), series.labels.clone());
+                let all = if accumulates { &mut later.series } else { &mut later.gauges };
+                all.insert(key, Last { definition, bounds, series, value, accumulates });
             }
         }
         self.join(later, limit);
@@ -155,10 +131,13 @@ impl Gone {
         self.series.len().max(self.gauges.len())
     }
 
-    /// Removes the gauges whose final value the reader has already been `sent`.
-    pub fn omit_sent(&mut self, sent: &SentScalars) {
-        self.gauges.retain(|_, last| {
-            !matches!(last.value, Recorded::Scalar(bits) if sent.value_of(last) == Some(bits))
+    /// Removes the gauges whose final value is that of the snapshot which the reader was last `sent`.
+    pub fn omit_sent(&mut self, sent: &Cursor) {
+        self.gauges.retain(|(name, labels), last| match last.value {
+            Recorded::Scalar(bits) if !is_summary(&last.definition) => {
+                sent.committed_scalar(name, labels) != Some(bits)
+            }
+            _ => true,
         });
     }
 
@@ -222,6 +201,14 @@ struct Draft {
 fn shape(of: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
     let explicit = if of.kind == Kind::FloatHistogram { of.bounds() } else { &[] };
     (of.kind, of.unit, of.precision, explicit)
+}
+
+/// Whether `definition` is the gauge that holds the sums of a summary in `layout`.
+fn is_summary_sum(layout: &Layout, definition: &Definition) -> bool {
+    let Some(name) = definition.name.strip_suffix("_sum") else { return false };
+    let found = layout.families.binary_search_by(|it| it.definition.name.as_str().cmp(name));
+    definition.kind == Kind::Gauge
+        && found.is_ok_and(|at| is_summary(&layout.families[at].definition))
 }
 
 /// Whether a family counts something of tachometer's own.
@@ -330,7 +317,7 @@ impl Last {
             return false;
         }
         let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
-        if live.is_ok() && !is_cumulative(definition.kind) {
+        if live.is_ok() && !self.accumulates {
             return false;
         }
         let mut value = self.value.clone();

@@ -13,7 +13,8 @@ use tachometer_engine::columns::FamilyLayout;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::hdr_v2::HdrV2;
-use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
+use tachometer_engine::columns::is_histogram;
+use tachometer_engine::{Buckets, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes snapshots as lossless JSON. Requires the `json` feature.
 ///
@@ -31,10 +32,11 @@ use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 ///
 /// Values are in the *recorded* unit, which `unit` names: `nanoseconds`, `seconds`, `bytes`,
 /// `ratio`, `billionths` or `none`. The `type` is `counter`, `up_down_counter`, `gauge`, `info`,
-/// `state_set` or `histogram`.
+/// `state_set`, `histogram`, `float_counter`, `float_histogram` or `summary`. The last three need
+/// version 2 of the format, which is written only for a snapshot that has one of them.
 ///
 /// Integers beyond ±2⁵³ are written as strings of digits, because not every JSON parser represents
-/// them exactly. Timestamps and sums are always strings. A gauge that is not finite is `"NaN"`,
+/// them exactly. Timestamps and sums are always strings. A float that is not finite is `"NaN"`,
 /// `"+Inf"` or `"-Inf"`.
 ///
 /// - `hdr` contains all buckets in HdrHistogram's compressed V2 format (see
@@ -44,6 +46,10 @@ use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 /// - A histogram family with [its own bounds](Buckets::Fixed) lists them in `bounds`, in the
 ///   exported unit. The field is optional.
 /// - `min` and `max` are `null` for an empty histogram.
+/// - The value of a `float_histogram` has its `count`, its `sum` in the exported unit, the
+///   `cumulative` count at each of the family's `bounds`, and as `detail` a histogram of those
+///   values that are known individually.
+/// - The series of a `summary` are its quantiles. Its sum and count are separate families.
 /// - `rejected` lists the `static` handles that could not be registered, with the number of updates
 ///   made through each.
 ///
@@ -94,8 +100,9 @@ impl Encoder for JsonEncoder {
         }
         write!(
             sink.buffer,
-            "{{\"format\":\"tachometer\",\"version\":1,\"generation\":{},\"unix_time_ns\":\"{}\",\
+            "{{\"format\":\"tachometer\",\"version\":{},\"generation\":{},\"unix_time_ns\":\"{}\",\
              \"complete\":{},\"moving_shards\":{},\n\"families\":[",
+            version_of(snapshot),
             snapshot.generation(),
             snapshot.unix_time().as_nanos(),
             snapshot.is_complete(),
@@ -110,8 +117,12 @@ impl Encoder for JsonEncoder {
                     let value = snapshot.columns().scalars[at] as i64;
                     integer(page, value < 0, value.unsigned_abs());
                 }
-                Kind::Histogram => {
-                    histogram(page, &snapshot.columns().histograms[at], &mut self.hdr)
+                kind if is_histogram(kind) => {
+                    let values = &snapshot.columns().histograms[at];
+                    match values.explicit() {
+                        Some(buckets) => explicit(page, buckets, &values.detail(), &mut self.hdr),
+                        None => histogram(page, values, &mut self.hdr),
+                    }
                 }
                 _ => float(page, f64::from_bits(snapshot.columns().scalars[at])),
             }
@@ -135,6 +146,16 @@ impl Encoder for JsonEncoder {
     }
 }
 
+/// The latest version of the format.
+pub const LATEST_VERSION: u64 = 2;
+
+/// Returns the version in which `snapshot` is written: the oldest that can hold it.
+pub fn version_of(snapshot: &Snapshot) -> u64 {
+    let mut kinds = snapshot.columns().layout.families.iter().map(|it| it.definition.kind);
+    let is_new = |kind| matches!(kind, Kind::FloatCounter | Kind::FloatHistogram | Kind::Summary);
+    if kinds.any(is_new) { 2 } else { 1 }
+}
+
 fn render(
     template: &mut Template<(Kind, usize)>,
     FamilyLayout { definition, series, .. }: &FamilyLayout,
@@ -149,7 +170,10 @@ fn render(
         template.fixed.extend_from_slice(key.as_bytes());
         string(&mut template.fixed, value);
     }
-    if let (Kind::Histogram, Buckets::Fixed(bounds)) = (definition.kind, definition.buckets) {
+    if let (Kind::Histogram, Buckets::Fixed(_)) | (Kind::FloatHistogram, _) =
+        (definition.kind, definition.buckets)
+    {
+        let bounds = definition.buckets.bounds(definition.unit);
         template.fixed.extend_from_slice(b",\"bounds\":[");
         for (at, bound) in bounds.iter().enumerate() {
             if at > 0 {
@@ -208,6 +232,28 @@ fn float(out: &mut Vec<u8>, value: f64) {
         true => number::float(out, value),
         false => string(out, number::not_finite(value)),
     }
+}
+
+fn explicit(
+    out: &mut Vec<u8>,
+    buckets: &ExplicitBuckets,
+    detail: &HistogramSnapshot,
+    hdr: &mut HdrV2,
+) {
+    out.extend_from_slice(b"{\"count\":");
+    integer(out, false, buckets.count());
+    out.extend_from_slice(b",\"sum\":");
+    float(out, buckets.sum());
+    out.extend_from_slice(b",\"cumulative\":[");
+    for (index, count) in buckets.cumulative().iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        integer(out, false, *count);
+    }
+    out.extend_from_slice(b"],\"detail\":");
+    histogram(out, detail, hdr);
+    out.push(b'}');
 }
 
 fn histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {

@@ -4,15 +4,15 @@
 //! A few hundred bytes of a compressed histogram can become 450 KB of buckets. So a large page is read twice: first to measure it,
 //! keeping only its beginning, and again if it fits [`MAX_DECODED_BYTES`].
 
-use super::UNITS;
 use super::node::{self, Node};
+use super::{LATEST_VERSION, UNITS};
 use crate::KINDS;
 use std::time::Duration;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Parts, Sums, hdr_v2, octaves_of};
-use tachometer_engine::limits::MAX_BUCKETS;
-use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
+use tachometer_engine::columns::{Parts, Sums, hdr_v2, is_histogram, octaves_of};
+use tachometer_engine::limits::{MAX_BUCKETS, MAX_JSON_COUNT};
+use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_input::Allowance;
 use tachometer_input::limits::MAX_DECODED_BYTES;
 
@@ -71,11 +71,13 @@ pub enum JsonValue {
     Counter(u64),
     /// A count that can increase and decrease.
     UpDownCounter(i64),
-    /// The most recently set value.
+    /// The most recently set value, or a quantile of a summary.
     Gauge(f64),
     /// A histogram, equal to the one that was encoded. Use [`HistogramSnapshot::merge`] to combine
     /// histograms from several processes.
     Histogram(HistogramSnapshot),
+    /// A total of `f64` values.
+    FloatCounter(f64),
 }
 
 impl JsonSnapshot {
@@ -106,13 +108,23 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     // A bucket counts as 8 bytes in memory and takes at most 9 decompressed. The headers in memory are the larger ones.
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
     let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
-    series.chain(histograms).sum()
+    let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
+    series.chain(histograms).chain(explicit.map(|it| explicit_bytes(it.bounds()))).sum()
+}
+
+/// The memory of explicit buckets: their bounds and counts, and the headers of their three allocations.
+fn explicit_bytes(bounds: &[f64]) -> usize {
+    size_of::<ExplicitBuckets>() + 4 * size_of::<usize>() + 2 * size_of_val(bounds)
 }
 
 /// Reads a snapshot that is part of a larger document.
 pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
-    if root.field("format")?.text()? != "tachometer" || root.field("version")?.unsigned()? != 1 {
-        return Err(root.error("expected format \"tachometer\" and version 1"));
+    if root.field("format")?.text()? != "tachometer"
+        || !(1..=LATEST_VERSION).contains(&root.field("version")?.unsigned()?)
+    {
+        return Err(
+            root.error(format!("expected format \"tachometer\" and version 1 to {LATEST_VERSION}"))
+        );
     }
     Ok(JsonSnapshot {
         generation: root.field("generation")?.unsigned()?,
@@ -162,17 +174,26 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
     let unit = named(&node.field("unit")?, &UNITS)?;
     let name = node.field("name")?.text()?.to_owned();
     let help = node.field("help")?.text()?.to_owned();
-    let bounds = node.optional("bounds").filter(|_| kind == Kind::Histogram);
+    let bounds = match kind {
+        Kind::FloatHistogram => Some(node.field("bounds")?),
+        _ => node.optional("bounds").filter(|_| is_histogram(kind)),
+    };
     // One more than the limit is enough to be found invalid.
     let read =
         |list: Node<'_>| list.items()?.take(MAX_BUCKETS + 1).map(|one| one.float()).collect();
     let bounds: Option<Vec<f64>> = bounds.map(read).transpose()?;
+    let explicit = bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
+    let is_ascending = explicit.is_sorted_by(|a, b| a < b);
+    if explicit.len() > MAX_BUCKETS || !is_ascending || !explicit.iter().all(|it| it.is_finite()) {
+        let expected = format!("a list of at most {MAX_BUCKETS} finite numbers in ascending order");
+        return Err(node.field("bounds")?.expected(&expected));
+    }
     let mut all = Vec::new();
     for node in node.field("series")?.items()? {
-        let mut series = series(&node, kind, unit, allowance)?;
+        let mut series = series(&node, kind, unit, explicit, allowance)?;
         if let JsonValue::Histogram(histogram) = &mut series.value {
             histogram.set_time_unit(&name);
-            if let Some(bounds) = &bounds {
+            if let (Some(bounds), Kind::Histogram) = (&bounds, kind) {
                 histogram.set_exported_bounds(bounds);
             }
         }
@@ -200,17 +221,48 @@ fn series(
     node: &Node<'_>,
     kind: Kind,
     unit: Unit,
+    bounds: &[f64],
     allowance: &Allowance,
 ) -> Result<JsonSeries, Error> {
     let value = node.field("value")?;
     let value = match kind {
         Kind::Counter => JsonValue::Counter(value.unsigned()?),
         Kind::UpDownCounter => JsonValue::UpDownCounter(value.signed()?),
-        Kind::Gauge | Kind::Info | Kind::StateSet => JsonValue::Gauge(value.float()?),
-        _ => JsonValue::Histogram(histogram(&value, unit, allowance)?),
+        Kind::FloatCounter => JsonValue::FloatCounter(value.float()?),
+        Kind::Histogram => JsonValue::Histogram(histogram(&value, unit, allowance)?),
+        Kind::FloatHistogram => {
+            JsonValue::Histogram(float_histogram(&value, unit, bounds, allowance)?)
+        }
+        _ => JsonValue::Gauge(value.float()?),
     };
     let labels = node.field("labels")?.texts()?;
     Ok(JsonSeries { labels, created: node.field("created_ns")?.time()?, value })
+}
+
+fn float_histogram(
+    node: &Node<'_>,
+    unit: Unit,
+    bounds: &[f64],
+    allowance: &Allowance,
+) -> Result<HistogramSnapshot, Error> {
+    let count_node = node.field("count")?;
+    let count = count_node.unsigned()?;
+    if count > MAX_JSON_COUNT {
+        return Err(count_node.error(format!("the value exceeds {MAX_JSON_COUNT}")));
+    }
+    let list = node.field("cumulative")?;
+    let cumulative = list.items()?.take(bounds.len() + 1).map(|one| one.unsigned());
+    let cumulative: Vec<u64> = cumulative.collect::<Result<_, _>>()?;
+    if cumulative.len() != bounds.len() {
+        return Err(list.error(format!("expected {} counts, one for each bound", bounds.len())));
+    }
+    if !cumulative.iter().chain([&count]).is_sorted() {
+        return Err(list.error(format!("the counts must not fall, nor exceed the count, {count}")));
+    }
+    let detail = histogram(&node.field("detail")?, unit, allowance)?;
+    take(allowance, explicit_bytes(bounds), node)?;
+    let sum = node.field("sum")?.float()?;
+    Ok(detail.with_received_explicit(bounds.to_vec(), cumulative.into(), count, sum))
 }
 
 fn histogram(

@@ -1,96 +1,115 @@
-//! Chooses the name and type of each family on an OpenMetrics page, where samples of different families must not share a name
+//! Chooses the type of each family on an OpenMetrics page, where a type reserves names beyond those of its samples
 //! (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
 //!
-//! A counter's family has no `_total`, and an info metric's no `_info`. A counter whose name does not end in `_total` has the type
-//! `unknown`: samples of counters must end so, and a scraper would see another name than in other formats. If the name, with or
-//! without one of its type's suffixes, belongs to another family, the registered name is shown with the type `unknown`; if that is
-//! taken too (a gauge `x_created` beside a histogram `x`), with `_value` behind it.
+//! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that they have in the other formats, so
+//! if another family needs such a name, the counter gives up its type and is written as `unknown`, without a `_created` line. The
+//! same happens to a counter whose name does not end in `_total`.
 
-use crate::REJECTED_FAMILY;
+use crate::summaries::{Role, Summaries};
+use crate::{REJECTED, REJECTED_FAMILY};
 use std::collections::HashSet;
-use tachometer_engine::columns::{Layout, reported_kind};
+use tachometer_engine::columns::{Layout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind};
 
 /// The name and type of a family on the page.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Shown {
+pub(super) struct Header {
     pub(super) name: String,
     pub(super) kind: &'static str,
 }
 
-/// The suffixes that samples of a type can have.
-const fn suffixes(kind: &str) -> &'static [&'static str] {
-    match kind.as_bytes() {
-        b"counter" => &["_total", "_created"],
-        b"histogram" => &["_bucket", "_count", "_sum", "_created"],
-        b"info" => &["_info"],
-        _ => &[],
-    }
-}
+/// The type of a family that can have any name and any values.
+pub(super) const UNKNOWN: &str = "unknown";
 
-impl Shown {
-    /// Regardless of other families.
-    fn natural(definition: &Definition) -> Shown {
+/// The suffixes of a histogram's samples, in the order of the page.
+pub(super) const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
+
+impl Header {
+    pub(super) fn new(name: &str, kind: &'static str) -> Header {
+        Header { name: name.to_owned(), kind }
+    }
+
+    /// The header of a family that is not part of a summary, regardless of other families.
+    fn natural(definition: &Definition) -> Header {
         let name = definition.name.as_str();
         let without = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
-        let (name, kind) = match reported_kind(definition) {
-            Kind::Counter => match without("_total") {
-                Some(stem) => (stem, "counter"),
-                None => (name, "unknown"),
+        match definition.kind {
+            kind if is_counter(kind) => match without("_total") {
+                Some(stem) => Header::new(stem, "counter"),
+                None => Header::new(name, UNKNOWN),
             },
-            Kind::UpDownCounter | Kind::Gauge => (name, "gauge"),
-            Kind::Histogram => (name, "histogram"),
-            Kind::Info => (without("_info").unwrap_or(name), "info"),
-            _ => (name, "stateset"),
+            kind if is_histogram(kind) => Header::new(name, "histogram"),
+            Kind::Info => Header::new(without("_info").unwrap_or(name), "info"),
+            Kind::StateSet => Header::new(name, "stateset"),
+            _ => Header::new(name, "gauge"),
+        }
+    }
+
+    /// Reserves the names that the type needs in addition to the samples' own. Returns `false` if one is taken.
+    fn reserve(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
+        let suffixes: &[&str] = match self.kind {
+            "counter" | "histogram" => &["", "_created"],
+            "summary" => &["_created"],
+            "info" if self.name == definition_name => &["_info"],
+            "info" => &[""],
+            _ => &[],
         };
-        Shown { name: name.to_owned(), kind }
-    }
-
-    /// Claims all names that the family's samples can have. Returns `false` if one is taken.
-    fn claim(&self, taken: &mut HashSet<String>) -> bool {
-        let suffixes = suffixes(self.kind).iter().chain([&""]);
-        let names: Vec<String> = suffixes.map(|suffix| format!("{}{suffix}", self.name)).collect();
-        let free = names.iter().all(|name| !taken.contains(name));
-        if free {
-            taken.extend(names);
+        let names = || suffixes.iter().map(|suffix| format!("{}{suffix}", self.name));
+        let is_free = names().all(|name| !taken.contains(&name));
+        if is_free {
+            taken.extend(names());
         }
-        free
-    }
-
-    fn of(definition: &Definition, taken: &mut HashSet<String>) -> Shown {
-        let mut shown = Shown::natural(definition);
-        if shown.claim(taken) {
-            return shown;
-        }
-        shown.name.clone_from(&definition.name);
-        if definition.kind != Kind::Histogram {
-            shown.kind = "unknown";
-        }
-        while !shown.claim(taken) {
-            shown.name.push_str("_value");
-        }
-        shown
+        is_free
     }
 }
 
-/// The families' names on the page, in the order of the layout.
-pub(super) fn shown(layout: &Layout) -> Vec<Shown> {
-    let mut taken = HashSet::new();
-    // May be written behind all others.
-    Shown { name: REJECTED_FAMILY.to_owned(), kind: "counter" }.claim(&mut taken);
-    // Types that would lose most by another name choose first.
-    let rank = |definition: &Definition| match reported_kind(definition) {
-        Kind::Histogram => 0,
-        Kind::Gauge | Kind::UpDownCounter | Kind::Info | Kind::StateSet => 1,
-        // By its own name already; the others have theirs left when they become `unknown`.
-        Kind::Counter if !definition.name.ends_with("_total") => 1,
-        _ => 2,
-    };
-    let mut order: Vec<usize> = (0..layout.families.len()).collect();
-    order.sort_by_key(|&at| rank(&layout.families[at].definition));
-    let mut all = vec![None; order.len()];
-    for at in order {
-        all[at] = Some(Shown::of(&layout.families[at].definition, &mut taken));
+/// The headers of a page.
+#[derive(Debug)]
+pub(super) struct Headers {
+    /// In the order of the layout. A sum or count is `None` if it is written with its summary.
+    pub(super) families: Vec<Option<Header>>,
+    /// That of [`REJECTED`], unless the program has a metric of that name.
+    pub(super) rejected: Option<Header>,
+}
+
+impl Headers {
+    /// `untyped` has the families, in ascending order, whose values their type does not allow.
+    pub(super) fn of(layout: &Layout, summaries: &Summaries, untyped: &[usize]) -> Headers {
+        let definition = |at: usize| &*layout.families[at].definition;
+        let mut taken = HashSet::new();
+        for Definition { name, kind, .. } in (0..layout.families.len()).map(definition) {
+            let suffixes: &[&str] = if is_histogram(*kind) { &HISTOGRAM_SUFFIXES } else { &[""] };
+            taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
+        }
+        let has_rejected = taken.insert(REJECTED.to_owned());
+        let mut choose = |wanted: Header, name: &str, is_allowed: bool| {
+            let is_typed = is_allowed && wanted.reserve(name, &mut taken);
+            if is_typed { wanted } else { Header::new(name, UNKNOWN) }
+        };
+        let rejected = Header::new(REJECTED_FAMILY, "counter");
+        let rejected = has_rejected.then(|| choose(rejected, REJECTED, true));
+
+        // The types that have the most to lose choose first. A summary's name sorts before those of its totals.
+        let rank = |at: usize| match definition(at).kind {
+            kind if is_histogram(kind) => 0,
+            kind if is_counter(kind) => 2,
+            _ => 1,
+        };
+        let mut order: Vec<usize> = (0..layout.families.len()).collect();
+        order.sort_by_key(|&at| rank(at));
+        let mut families: Vec<Option<Header>> = vec![None; order.len()];
+        for at in order {
+            let name = &definition(at).name;
+            let wanted = match summaries.role(at) {
+                Role::Quantiles(_) => Header::new(name, "summary"),
+                Role::Total(summary) => match &families[summaries.all[summary].family] {
+                    Some(header) if header.kind == "summary" => continue,
+                    _ => Header::natural(definition(at)),
+                },
+                Role::Independent => Header::natural(definition(at)),
+            };
+            families[at] = Some(choose(wanted, name, untyped.binary_search(&at).is_err()));
+        }
+        Headers { families, rejected }
     }
-    all.into_iter().flatten().collect()
 }

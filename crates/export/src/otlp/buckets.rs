@@ -5,7 +5,6 @@
 //! splitting a count. The first and the last bucket with a count determine the scale. Each bucket is then the sum of a range
 //! of the histogram's cells, whose ends are in a table.
 
-use crate::cells::first_ordinal;
 use crate::exponential;
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::shape_of;
@@ -34,14 +33,7 @@ impl Buckets {
     ) -> Option<(Cell, Cell)> {
         (self.scale, self.offset, self.zero_count) = (exponential::schema(precision), 0, 0);
         self.counts.clear();
-        let has = |count: &u64| *count > 0;
-        let first = octaves
-            .clone()
-            .find_map(|(octave, cells)| Some((octave, cells.iter().position(has)?)))?;
-        let last = octaves
-            .clone()
-            .rev()
-            .find_map(|(octave, c)| Some((octave, c.iter().rposition(has)?)))?;
+        let (first, last) = occupied_ends(octaves.clone())?;
         if first == (0, 0) {
             self.zero_count = octaves.clone().next().map_or(0, |(_, cells)| cells[0]);
         }
@@ -49,23 +41,39 @@ impl Buckets {
         let positive = match first {
             (0, 0) => octaves.clone().find_map(|(octave, cells)| {
                 let from = usize::from(octave == 0);
-                Some((octave, from + cells[from..].iter().position(has)?))
+                Some((octave, from + cells[from..].iter().position(is_occupied)?))
             }),
             other => Some(other),
         };
         let Some(positive) = positive else { return Some((first, last)) };
-        let ordinal = |place: Cell| first_ordinal(precision, place.0) + place.1;
+        let ordinal = |place: Cell| shape_of(precision).first_ordinal(place.0) + place.1;
         let (from, to) = (ordinal(positive), ordinal(last));
         let table = Table::of(precision, unit, |table| table.buckets(from, to) <= limit);
         self.scale -= table.shift;
         self.offset = table.indexes[from];
         self.counts.resize(table.buckets(from, to), 0);
         for (octave, cells) in octaves {
-            let base = first_ordinal(precision, octave);
+            let base = shape_of(precision).first_ordinal(octave);
             table.add(&mut self.counts, self.offset, (base, cells), (from, to + 1));
         }
         Some((first, last))
     }
+}
+
+fn is_occupied(count: &u64) -> bool {
+    *count > 0
+}
+
+/// The first and the last cell with a count.
+pub(super) fn occupied_ends<'a>(
+    mut octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
+) -> Option<(Cell, Cell)> {
+    let last =
+        |(octave, cells): (usize, &[u64])| Some((octave, cells.iter().rposition(is_occupied)?));
+    let first =
+        |(octave, cells): (usize, &[u64])| Some((octave, cells.iter().position(is_occupied)?));
+    let last = octaves.clone().rev().find_map(last)?;
+    Some((octaves.find_map(first)?, last))
 }
 
 /// The smallest and the largest value of a difference whose first and last counts are at `ends`: those of the cells, or

@@ -4,18 +4,20 @@
 //! Names in lowerCamelCase; 64-bit integers are strings, enumerations numbers, identifiers of traces and spans hexadecimal;
 //! floats that JSON has no number for are `"NaN"`, `"Infinity"` and `"-Infinity"`.
 
-use super::ended::{ExtraMetric, NO_RECORDED_VALUE};
-use super::plan::{Format, Metric, number as temporality_number, ucum};
-use super::walk::{HistogramPoint, Number, NumberPoint};
+use super::buckets::Buckets;
+use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
+use super::plan::{Format, Metric, SummaryMetric, nanoseconds, number as temporality_number, ucum};
+use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::exemplars::ids;
+use crate::summaries::Scalar;
 use crate::{escape, number};
 use std::io::Write as _;
 use std::ops::Range;
-use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::naming::Labels;
-use tachometer_engine::{Definition, Exemplar, Kind};
+use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
 /// What stands around the parts of a request.
 pub(super) const OPEN: &[u8] = b"{\"resourceMetrics\":[";
@@ -98,22 +100,16 @@ impl Format for Json {
     }
 
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>) {
-        let buckets = point.buckets;
         separate(out, first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
         integer(out, b"\"startTimeUnixNano\":\"", point.start);
         integer(out, b",\"timeUnixNano\":\"", point.time);
         integer(out, b",\"count\":\"", point.count);
         float(out, b",\"sum\":", point.sum);
-        small(out, b",\"scale\":", buckets.scale);
-        integer(out, b",\"zeroCount\":\"", buckets.zero_count);
-        small(out, b",\"positive\":{\"offset\":", buckets.offset);
-        out.extend_from_slice(b",\"bucketCounts\":[");
-        for (index, &count) in buckets.counts.iter().enumerate() {
-            separate(out, index == 0);
-            integer(out, b"\"", count);
+        match point.buckets {
+            PointBuckets::Exponential(buckets) => exponential(out, buckets),
+            PointBuckets::Explicit(buckets) => explicit(out, buckets),
         }
-        out.extend_from_slice(b"]}");
         if let Some(exemplars) = point.exemplars() {
             out.extend_from_slice(b",\"exemplars\":[");
             for (index, (time, value, one)) in exemplars.enumerate() {
@@ -129,12 +125,53 @@ impl Format for Json {
         out.push(b'}');
     }
 
+    fn summary(
+        &self,
+        out: &mut Vec<u8>,
+        first: bool,
+        time: u64,
+        metric: &SummaryMetric,
+        snapshot: Option<&Snapshot>,
+    ) {
+        let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
+        separate(out, first);
+        texts(out, &metric.definition);
+        out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
+        for (index, point) in metric.points.iter().enumerate() {
+            separate(out, index == 0);
+            open_point(out, point.labels());
+            let start = nanoseconds(point.count.series.created()).min(time);
+            integer(out, b"\"startTimeUnixNano\":\"", start);
+            integer(out, b",\"timeUnixNano\":\"", time);
+            integer(out, b",\"count\":\"", snapshot.map_or(0, |snapshot| point.count(snapshot)));
+            float(out, b",\"sum\":", value(&point.sum));
+            out.extend_from_slice(b",\"quantileValues\":[");
+            for (index, (quantile, series)) in point.quantiles.iter().enumerate() {
+                separate(out, index == 0);
+                float(out, b"{\"quantile\":", *quantile);
+                float(out, b",\"value\":", value(series));
+                out.push(b'}');
+            }
+            out.push(b']');
+            if snapshot.is_none() {
+                small(out, b",\"flags\":", NO_RECORDED_VALUE as i32);
+            }
+            out.push(b'}');
+        }
+        out.extend_from_slice(b"]}}");
+    }
+
     fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric) {
         separate(out, first);
         head(out, &metric.definition, metric.temporality);
         for (index, point) in metric.points.iter().enumerate() {
             separate(out, index == 0);
             open_point(out, &point.labels);
+            if metric.definition.kind == Kind::FloatHistogram {
+                out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
+                explicit(out, Explicit::ended(&metric.definition));
+                out.push(b',');
+            }
             let start = point.created.map(|created| created.min(time));
             end_point(out, start, time, point.count.map(Number::from));
         }
@@ -142,28 +179,59 @@ impl Format for Json {
     }
 }
 
-/// A metric up to its first point.
-fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
+fn exponential(out: &mut Vec<u8>, buckets: &Buckets) {
+    small(out, b",\"scale\":", buckets.scale);
+    integer(out, b",\"zeroCount\":\"", buckets.zero_count);
+    small(out, b",\"positive\":{\"offset\":", buckets.offset);
+    out.extend_from_slice(b",\"bucketCounts\":[");
+    for (index, &count) in buckets.counts.iter().enumerate() {
+        separate(out, index == 0);
+        integer(out, b"\"", count);
+    }
+    out.extend_from_slice(b"]}");
+}
+
+fn explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
+    out.extend_from_slice(b",\"bucketCounts\":[");
+    for (index, count) in buckets.counts().enumerate() {
+        separate(out, index == 0);
+        integer(out, b"\"", count);
+    }
+    out.extend_from_slice(b"],\"explicitBounds\":[");
+    for (index, bound) in buckets.bounds.iter().enumerate() {
+        separate(out, index == 0);
+        float(out, b"", *bound);
+    }
+    out.push(b']');
+}
+
+/// A metric up to behind its name, description and unit.
+fn texts(out: &mut Vec<u8>, definition: &Definition) {
     out.push(b'{');
     named(out, b"name", &definition.name);
-    for (key, text) in [(&b"description"[..], &*definition.help), (b"unit", ucum(definition.unit))]
-    {
+    for (key, text) in [(&b"description"[..], &*definition.help), (b"unit", ucum(definition))] {
         if !text.is_empty() {
             out.push(b',');
             named(out, key, text);
         }
     }
+}
+
+/// A metric up to its first point.
+fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
+    texts(out, definition);
     let is_gauge = is_gauge(definition.kind);
     out.extend_from_slice(match definition.kind {
         _ if is_gauge => b",\"gauge\":{",
         Kind::Histogram => b",\"exponentialHistogram\":{",
+        Kind::FloatHistogram => b",\"histogram\":{",
         _ => b",\"sum\":{",
     });
     if !is_gauge {
         small(out, b"\"aggregationTemporality\":", temporality_number(temporality) as i32);
         out.push(b',');
     }
-    if definition.kind == Kind::Counter {
+    if is_counter(definition.kind) {
         out.extend_from_slice(b"\"isMonotonic\":true,");
     }
     out.extend_from_slice(b"\"dataPoints\":[");

@@ -2,9 +2,9 @@
 
 use super::Temporality;
 use super::plan::{number, ucum};
-use super::walk::Number;
+use super::walk::{Explicit, Number};
 use crate::wire::Wire;
-use tachometer_engine::columns::is_gauge;
+use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::{Definition, Exemplar, Kind};
 
 /// Field numbers. A name begins with its message, unless the field is the same in all messages that have it.
@@ -26,7 +26,9 @@ pub(super) mod field {
     pub const UNIT: u32 = 3;
     pub const GAUGE: u32 = 5;
     pub const SUM: u32 = 7;
+    pub const EXPLICIT_HISTOGRAM: u32 = 9;
     pub const EXPONENTIAL_HISTOGRAM: u32 = 10;
+    pub const SUMMARY: u32 = 11;
     pub const POINTS: u32 = 1;
     pub const TEMPORALITY: u32 = 2;
     pub const IS_MONOTONIC: u32 = 3;
@@ -44,6 +46,16 @@ pub(super) mod field {
     pub const EXEMPLARS: u32 = 11;
     pub const MIN: u32 = 12;
     pub const MAX: u32 = 13;
+    pub const EXPLICIT_COUNTS: u32 = 6;
+    pub const EXPLICIT_BOUNDS: u32 = 7;
+    pub const EXPLICIT_ATTRIBUTES: u32 = 9;
+    pub const EXPLICIT_MIN: u32 = 11;
+    pub const EXPLICIT_MAX: u32 = 12;
+    pub const SUMMARY_QUANTILES: u32 = 6;
+    pub const SUMMARY_ATTRIBUTES: u32 = 7;
+    pub const SUMMARY_FLAGS: u32 = 8;
+    pub const QUANTILE: u32 = 1;
+    pub const QUANTILE_VALUE: u32 = 2;
     pub const OFFSET: u32 = 1;
     pub const BUCKET_COUNTS: u32 = 2;
     pub const NUMBER_FLAGS: u32 = 8;
@@ -61,7 +73,38 @@ pub(super) const FIXED: usize = 9;
 pub(super) fn texts(out: &mut Vec<u8>, definition: &Definition) {
     out.bytes(field::NAME, definition.name.as_bytes());
     out.bytes(field::DESCRIPTION, definition.help.as_bytes());
-    out.bytes(field::UNIT, ucum(definition.unit).as_bytes());
+    out.bytes(field::UNIT, ucum(definition).as_bytes());
+}
+
+/// The field of `Metric` that has the points of `kind`.
+pub(super) fn data_field(kind: Kind) -> u32 {
+    match kind {
+        _ if is_gauge(kind) => field::GAUGE,
+        Kind::Histogram => field::EXPONENTIAL_HISTOGRAM,
+        Kind::FloatHistogram => field::EXPLICIT_HISTOGRAM,
+        _ => field::SUM,
+    }
+}
+
+/// The field that has the attributes of a point of `kind`.
+pub(super) fn attributes_field(kind: Kind) -> u32 {
+    match kind {
+        Kind::Histogram => field::HISTOGRAM_ATTRIBUTES,
+        Kind::FloatHistogram => field::EXPLICIT_ATTRIBUTES,
+        _ => field::NUMBER_ATTRIBUTES,
+    }
+}
+
+/// The fields of a `HistogramDataPoint` from its count to its bounds.
+pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>, sum: f64) {
+    out.fixed64(field::COUNT, buckets.count);
+    out.double(field::HISTOGRAM_SUM, sum);
+    out.length(field::EXPLICIT_COUNTS, size_of::<u64>() + size_of_val(buckets.bounds));
+    out.extend(buckets.counts().flat_map(u64::to_le_bytes));
+    if !buckets.bounds.is_empty() {
+        out.length(field::EXPLICIT_BOUNDS, size_of_val(buckets.bounds));
+        out.extend(buckets.bounds.iter().flat_map(|bound| bound.to_le_bytes()));
+    }
 }
 
 /// A whole metric, which ends with its points.
@@ -72,18 +115,13 @@ pub(super) fn metric(
     points: &[u8],
 ) {
     let kind = definition.kind;
-    let data = match kind {
-        _ if is_gauge(kind) => field::GAUGE,
-        Kind::Histogram => field::EXPONENTIAL_HISTOGRAM,
-        _ => field::SUM,
-    };
     out.message(field::METRICS, |out| {
         texts(out, definition);
-        out.message(data, |out| {
+        out.message(data_field(kind), |out| {
             if !is_gauge(kind) {
                 out.uint(field::TEMPORALITY, number(temporality));
             }
-            out.uint(field::IS_MONOTONIC, (kind == Kind::Counter).into());
+            out.uint(field::IS_MONOTONIC, is_counter(kind).into());
             out.extend_from_slice(points);
         });
     });

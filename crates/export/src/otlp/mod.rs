@@ -3,7 +3,7 @@
 //! <https://opentelemetry.io/docs/specs/otlp/>, <https://opentelemetry.io/docs/specs/otel/metrics/data-model/>).
 //!
 //! [`walk`] computes every point of a snapshot; [`protobuf`] and [`json`] write them. What does not change from one snapshot to
-//! the next ([`plan`]) is rendered once for each layout. With delta temporality [`history`] keeps what the receiver has
+//! the next ([`plan`]) is rendered once for each layout. A cursor keeps what the receiver has
 //! acknowledged, and [`buckets`] makes exponential buckets of what was recorded since.
 //!
 //! A request is a sequence of `ResourceMetrics` of at most about [`Sink::FULL`] bytes and one series each: a protobuf message
@@ -11,8 +11,7 @@
 //! many series is spread over several. Receivers identify series by resource, scope, name and attributes, not by their place.
 
 mod buckets;
-mod ended;
-mod history;
+mod extra;
 mod json;
 mod messages;
 mod plan;
@@ -22,17 +21,16 @@ mod walk;
 
 pub use requests::OtlpRequests;
 
-use super::cells::Difference;
 use super::{Encoder, Sink};
 use crate::limits::{DEFAULT_OTLP_BUCKETS, MAX_OTLP_ATTRIBUTES, MIN_OTLP_BUCKETS};
 use buckets::Buckets;
-use ended::Ended;
-use history::History;
+use extra::EndMarkers;
 use json::Json;
 use plan::RequestPlan;
 use protobuf::Protobuf;
 use std::io;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{Cursor, HistogramIncrease, Tracked};
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer_engine::{Error, Kind, Snapshot};
 use walk::Walk;
@@ -60,6 +58,10 @@ pub enum Temporality {
 /// gauges. Histograms become exponential histograms with an exact count, sum, minimum and maximum.
 /// A histogram's data point includes its known [exemplars](tachometer_engine::Exemplar); with delta
 /// temporality, only those from the time span that the point covers.
+///
+/// A float counter is a monotonic sum of doubles. A float histogram becomes a histogram with its
+/// explicit buckets, and has a minimum and maximum only if all of its values are known individually.
+/// A summary becomes a summary, which is always cumulative.
 ///
 /// Metric names are the same as in the other formats, including suffixes. Values are in the
 /// exported unit, which each metric declares in UCUM notation (`s`, `By` or `1`). An integer is
@@ -106,10 +108,10 @@ pub struct OtlpEncoder {
     /// The layout that `plan` is for; zero for none.
     layout: u64,
     plan: RequestPlan,
-    history: History,
-    ended: Ended,
+    /// At the last snapshot that was delivered.
+    cursor: Cursor,
     /// Used again for each histogram.
-    memory: (Buckets, Difference),
+    memory: (Buckets, HistogramIncrease),
     /// See [`Walk::ends`].
     ends: Vec<(usize, usize)>,
 }
@@ -175,8 +177,7 @@ impl OtlpEncoder {
             encoding,
             layout: 0,
             plan: RequestPlan::default(),
-            history: History::default(),
-            ended: Ended::default(),
+            cursor: Cursor::new(Tracked::Series),
             memory: Default::default(),
             ends: Vec::new(),
         }
@@ -187,7 +188,10 @@ impl OtlpEncoder {
     pub fn temporality(mut self, temporality: Temporality) -> Self {
         self.settings.temporality = temporality;
         // Other streams, of which the receiver has nothing.
-        self.history = History::default();
+        self.cursor = Cursor::new(match temporality {
+            Temporality::Cumulative => Tracked::Series,
+            Temporality::Delta => Tracked::Values,
+        });
         self.forget();
         self
     }
@@ -282,7 +286,7 @@ impl OtlpEncoder {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn commit(&mut self) {
-        self.history.commit();
+        self.cursor.commit();
     }
 
     /// Marks the most recently encoded request as permanently lost, so that a later
@@ -291,7 +295,7 @@ impl OtlpEncoder {
     /// The next request covers its time span again, as it does with delta temporality when neither
     /// method is called. It also repeats the markers for series that ended.
     pub fn rollback(&mut self) {
-        self.history.rollback();
+        self.cursor.rollback();
     }
 }
 
@@ -304,10 +308,11 @@ impl Encoder for OtlpEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        let is_delta = self.settings.temporality == Temporality::Delta;
-        match is_delta {
-            true => self.history.rollback(),
-            false => self.history.settle(snapshot),
+        // A cumulative request counts as delivered, unless the same snapshot is encoded again.
+        if self.settings.temporality == Temporality::Delta || self.cursor.is_staged(snapshot) {
+            self.cursor.rollback();
+        } else {
+            self.cursor.commit();
         }
         let layout = &snapshot.columns().layout;
         if self.layout != layout.id {
@@ -317,22 +322,18 @@ impl Encoder for OtlpEncoder {
             };
             self.layout = layout.id;
         }
-        if is_delta {
-            self.history.compare(snapshot);
-        }
-        self.ended.fit(self.history.told(), layout, &self.settings);
-        let OtlpEncoder { settings, plan, history, ended, memory, ends, .. } = self;
+        let OtlpEncoder { settings, plan, cursor, memory, ends, .. } = self;
+        let diff = cursor.diff(snapshot);
+        let ended = &EndMarkers::of(diff, settings);
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
-                Walk { format, snapshot, plan, history, ended, settings, memory, ends }
-                    .write(sink)?;
+                Walk { format, snapshot, plan, diff, ended, settings, memory, ends }.write(sink)?;
             }
             Encoding::Json(format) => {
-                Walk { format, snapshot, plan, history, ended, settings, memory, ends }
-                    .write(sink)?;
+                Walk { format, snapshot, plan, diff, ended, settings, memory, ends }.write(sink)?;
             }
         }
-        self.history.propose(snapshot, is_delta);
+        self.cursor.stage(snapshot);
         Ok(())
     }
 }

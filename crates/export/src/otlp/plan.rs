@@ -1,16 +1,40 @@
 //! What stays the same from one snapshot to the next: which series are in which `Metric`, and their rendered text.
 
-use super::ended::ExtraMetric;
+use super::extra::ExtraMetric;
 use super::walk::{HistogramPoint, NumberPoint};
 use super::{Settings, Sink, Temporality};
+use crate::summaries::{Role, Summaries, SummaryPoint};
 use std::ops::Range;
+use std::sync::Arc;
 use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
 #[derive(Debug, Default)]
 pub(super) struct RequestPlan {
     pub(super) metrics: Vec<Metric>,
     pub(super) points: Vec<Point>,
+    /// They follow the other metrics, and are rendered for each request.
+    pub(super) summaries: Vec<SummaryMetric>,
+}
+
+/// As many points of a summary as fit into one metric.
+#[derive(Debug)]
+pub(super) struct SummaryMetric {
+    pub(super) definition: Arc<Definition>,
+    pub(super) points: Vec<SummaryPoint>,
+}
+
+impl SummaryMetric {
+    pub(super) fn split(definition: &Arc<Definition>, points: &[SummaryPoint]) -> Vec<Self> {
+        let bytes =
+            |point: &SummaryPoint| point_bytes(point.labels()) + point.quantiles.len() * PAIR_BYTES;
+        let metric = |points: &[SummaryPoint]| SummaryMetric {
+            definition: definition.clone(),
+            points: points.to_vec(),
+        };
+        split(points, bytes).map(metric).collect()
+    }
 }
 
 /// A family, or as many of its series as fit into one metric.
@@ -70,13 +94,25 @@ pub(super) trait Format {
 
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>);
 
+    /// Writes a metric of summaries with their values in `snapshot`, or else as ended.
+    fn summary(
+        &self,
+        out: &mut Vec<u8>,
+        first: bool,
+        time: u64,
+        metric: &SummaryMetric,
+        snapshot: Option<&Snapshot>,
+    );
+
     /// Writes a metric that the plan does not have.
     fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric);
 }
 
 /// The UCUM name of the exported unit. Without a unit it is empty: `1` would say that it is a ratio.
-pub(super) fn ucum(unit: Unit) -> &'static str {
-    match unit {
+pub(super) fn ucum(definition: &Definition) -> &'static str {
+    match definition.unit {
+        // This is only how its HDR buckets are stored.
+        Unit::Billionths if definition.kind == Kind::FloatHistogram => "",
         Unit::None => "",
         Unit::Nanoseconds | Unit::Seconds => "s",
         Unit::Bytes => "By",
@@ -97,6 +133,8 @@ const POINT_BYTES: usize = 64;
 const ATTRIBUTE_BYTES: usize = 16;
 /// The usual most bytes of a bucket's count.
 const COUNT_BYTES: usize = 3;
+/// The bytes of an explicit bucket or a quantile.
+const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {
     pub(super) fn of<F: Format>(
@@ -105,12 +143,20 @@ impl RequestPlan {
         format: &mut F,
     ) -> RequestPlan {
         format.begin_layout(settings, layout);
-        let RequestPlan { mut metrics, mut points } = RequestPlan::default();
-        for family in &layout.families {
+        let RequestPlan { mut metrics, mut points, mut summaries } = RequestPlan::default();
+        let complete = Summaries::of(layout);
+        for summary in &complete.all {
+            let definition = &layout.families[summary.family].definition;
+            summaries.extend(SummaryMetric::split(definition, &summary.points));
+        }
+        for (index, family) in layout.families.iter().enumerate() {
+            if !matches!(complete.role(index), Role::Independent) {
+                continue;
+            }
             let Definition { kind, unit, .. } = *family.definition;
             let temporality = settings.temporality_of(kind);
             let all = Vec::from_iter(&family.series);
-            for series in by_metric(kind, &all, settings) {
+            for series in by_metric(&family.definition, &all, settings) {
                 let (from, mut texts) = (points.len(), Vec::with_capacity(series.len()));
                 let text =
                     format.render_metric(&family.definition, temporality, series, &mut texts);
@@ -122,26 +168,35 @@ impl RequestPlan {
                 metrics.push(Metric { kind, unit, text, points: from..points.len() });
             }
         }
-        RequestPlan { metrics, points }
+        RequestPlan { metrics, points, summaries }
     }
 }
 
-/// Divides a family's series among metrics, each with as many as fill about half a part of a request, at least one.
+/// Divides a family's series among metrics.
 pub(super) fn by_metric<'a>(
-    kind: Kind,
-    mut rest: &'a [&'a SeriesLayout],
+    definition: &Definition,
+    series: &'a [&'a SeriesLayout],
     settings: &Settings,
 ) -> impl Iterator<Item = &'a [&'a SeriesLayout]> + use<'a> {
-    let buckets = match kind {
+    let buckets = match definition.kind {
         Kind::Histogram => settings.max_buckets.saturating_mul(COUNT_BYTES),
+        Kind::FloatHistogram => definition.buckets.bounds(definition.unit).len() * PAIR_BYTES,
         _ => 0,
     };
+    split(series, move |one| point_bytes(&one.labels).saturating_add(buckets))
+}
+
+/// About the bytes of a point, without buckets or quantiles.
+fn point_bytes(labels: &Labels) -> usize {
+    POINT_BYTES + labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES).sum::<usize>()
+}
+
+/// Divides points among metrics, each with as many as fill about half a part of a request, at least one.
+fn split<T>(mut rest: &[T], bytes_of: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;
-        let fits = |one: &&&SeriesLayout| {
-            let labels = one.labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES);
-            let point = POINT_BYTES + labels.sum::<usize>();
-            bytes = bytes.saturating_add(point).saturating_add(buckets);
+        let fits = |one: &&T| {
+            bytes = bytes.saturating_add(bytes_of(one));
             bytes <= Sink::FULL / 2
         };
         let (these, others) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;

@@ -6,16 +6,21 @@
 //! length. Metrics of histograms, and parts, get their length when they end, in four bytes that are left for it: decoders
 //! accept variable-length integers with leading zeros.
 
-use super::ended::{ExtraMetric, NO_RECORDED_VALUE};
-use super::messages::{FIXED, attributes, exemplar, exemplar_len, field, metric, texts};
-use super::plan::{Format, Metric, Point, number};
-use super::walk::{HistogramPoint, Number, NumberPoint};
+use super::buckets::Buckets;
+use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
+use super::messages::{
+    FIXED, attributes, attributes_field, data_field, exemplar, exemplar_len, explicit_buckets,
+    field, metric, texts,
+};
+use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, number};
+use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::kept::Kept;
+use crate::summaries::{Scalar, SummaryPoint};
 use crate::wire::{Wire, varint_len, varints, zigzag};
 use std::ops::Range;
-use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::columns::{is_gauge, is_histogram};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
 /// Rendered bytes, and kept histograms.
@@ -63,15 +68,15 @@ impl Format for Protobuf {
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
         let from = self.metrics.len();
-        if definition.kind == Kind::Histogram {
+        if is_histogram(definition.kind) {
             texts(&mut self.metrics, definition);
-            self.metrics.varint((field::EXPONENTIAL_HISTOGRAM << 3 | 2).into());
+            self.metrics.varint((data_field(definition.kind) << 3 | 2).into());
             self.metrics.extend_from_slice(&[0; LENGTH]);
             self.metrics.uint(field::TEMPORALITY, number(temporality));
             let head = from..self.metrics.len();
             for one in series {
                 let from = self.metrics.len();
-                attributes(&mut self.metrics, field::HISTOGRAM_ATTRIBUTES, &one.labels);
+                attributes(&mut self.metrics, attributes_field(definition.kind), &one.labels);
                 points.push(from..self.metrics.len());
             }
             return head;
@@ -111,7 +116,7 @@ impl Format for Protobuf {
 
     #[inline]
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, _: bool) {
-        if metric.kind == Kind::Histogram {
+        if is_histogram(metric.kind) {
             out.varint((field::METRICS << 3 | 2).into());
             out.extend_from_slice(&[0; LENGTH]);
         }
@@ -120,7 +125,7 @@ impl Format for Protobuf {
 
     #[inline]
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize) {
-        if metric.kind == Kind::Histogram {
+        if is_histogram(metric.kind) {
             set_length(out, at + 1);
             // The histogram's length is followed by its temporality, two bytes, which ends the text.
             set_length(out, at + 1 + LENGTH + metric.text.len() - 2 - LENGTH);
@@ -165,7 +170,77 @@ impl Format for Protobuf {
     }
 
     fn histogram(&mut self, out: &mut Vec<u8>, _: bool, point: &HistogramPoint<'_>) {
-        let (attributes, buckets) = (&self.metrics[point.text.clone()], point.buckets);
+        let begin = out.len();
+        match point.buckets {
+            PointBuckets::Exponential(buckets) => self.exponential(out, point, buckets),
+            PointBuckets::Explicit(buckets) => self.explicit(out, point, buckets),
+        }
+        if point.is_cumulative {
+            self.kept.keep(point.snapshot, point.at, &out[begin..]);
+        }
+    }
+
+    fn summary(
+        &self,
+        out: &mut Vec<u8>,
+        _: bool,
+        time: u64,
+        metric: &SummaryMetric,
+        snapshot: Option<&Snapshot>,
+    ) {
+        let point = |out: &mut Vec<u8>, point: &SummaryPoint| {
+            let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
+            attributes(out, field::SUMMARY_ATTRIBUTES, point.labels());
+            out.fixed64(field::START, nanoseconds(point.count.series.created()).min(time));
+            out.fixed64(field::TIME, time);
+            out.fixed64(field::COUNT, snapshot.map_or(0, |snapshot| point.count(snapshot)));
+            out.double(field::HISTOGRAM_SUM, value(&point.sum));
+            for (quantile, series) in &point.quantiles {
+                out.message(field::SUMMARY_QUANTILES, |out| {
+                    out.double(field::QUANTILE, *quantile);
+                    out.double(field::QUANTILE_VALUE, value(series));
+                });
+            }
+            out.uint(field::SUMMARY_FLAGS, snapshot.map_or(NO_RECORDED_VALUE, |_| 0));
+        };
+        out.message(field::METRICS, |out| {
+            texts(out, &metric.definition);
+            out.message(field::SUMMARY, |out| {
+                for one in &metric.points {
+                    out.message(field::POINTS, |out| point(out, one));
+                }
+            });
+        });
+    }
+
+    fn extra(&self, out: &mut Vec<u8>, _: bool, time: u64, extra: &ExtraMetric) {
+        let kind = extra.definition.kind;
+        let flags = if is_histogram(kind) { field::HISTOGRAM_FLAGS } else { field::NUMBER_FLAGS };
+        let mut points = Vec::new();
+        for point in &extra.points {
+            points.message(field::POINTS, |out| {
+                attributes(out, attributes_field(kind), &point.labels);
+                if let Some(created) = point.created {
+                    out.fixed64(field::START, created.min(time));
+                }
+                out.fixed64(field::TIME, time);
+                if kind == Kind::FloatHistogram {
+                    explicit_buckets(out, Explicit::ended(&extra.definition), 0.0);
+                }
+                match point.count.map(Number::from) {
+                    Some(Number::Int(count)) => out.fixed64(field::NUMBER_AS_INT, count as u64),
+                    Some(Number::Double(count)) => out.double(field::NUMBER_AS_DOUBLE, count),
+                    None => out.uint(flags, NO_RECORDED_VALUE),
+                }
+            });
+        }
+        metric(out, &extra.definition, extra.temporality, &points);
+    }
+}
+
+impl Protobuf {
+    fn exponential(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>, buckets: &Buckets) {
+        let attributes = &self.metrics[point.text.clone()];
         self.packed.clear();
         varints(&mut self.packed, &buckets.counts);
         let packed = self.packed.len();
@@ -184,7 +259,6 @@ impl Format for Protobuf {
             exemplars.clone().map(|(_, _, one)| 2 + exemplar_len(one)).sum();
         let len = attributes.len() + 4 * FIXED + scale + zeros + around + exemplar_bytes + extremes;
 
-        let begin = out.len();
         out.length(field::POINTS, len);
         let from = out.len();
         out.extend_from_slice(attributes);
@@ -207,32 +281,20 @@ impl Format for Protobuf {
             out.double(field::MAX, max);
         }
         debug_assert_eq!(out.len() - from, len, "the length in front is that of what follows");
-        if point.is_cumulative {
-            self.kept.keep(point.snapshot, point.at, &out[begin..]);
-        }
     }
 
-    fn extra(&self, out: &mut Vec<u8>, _: bool, time: u64, extra: &ExtraMetric) {
-        let (attributes_field, flags) = match extra.definition.kind {
-            Kind::Histogram => (field::HISTOGRAM_ATTRIBUTES, field::HISTOGRAM_FLAGS),
-            _ => (field::NUMBER_ATTRIBUTES, field::NUMBER_FLAGS),
-        };
-        let mut points = Vec::new();
-        for point in &extra.points {
-            points.message(field::POINTS, |out| {
-                attributes(out, attributes_field, &point.labels);
-                if let Some(created) = point.created {
-                    out.fixed64(field::START, created.min(time));
-                }
-                out.fixed64(field::TIME, time);
-                match point.count.map(Number::from) {
-                    Some(Number::Int(count)) => out.fixed64(field::NUMBER_AS_INT, count as u64),
-                    Some(Number::Double(count)) => out.double(field::NUMBER_AS_DOUBLE, count),
-                    None => out.uint(flags, NO_RECORDED_VALUE),
-                }
-            });
-        }
-        metric(out, &extra.definition, extra.temporality, &points);
+    fn explicit(&self, out: &mut Vec<u8>, point: &HistogramPoint<'_>, buckets: Explicit<'_>) {
+        let likely = point.text.len() + 2 * size_of_val(buckets.bounds) + 6 * FIXED;
+        out.message_like(field::POINTS, likely, |out| {
+            out.extend_from_slice(&self.metrics[point.text.clone()]);
+            out.fixed64(field::START, point.start);
+            out.fixed64(field::TIME, point.time);
+            explicit_buckets(out, buckets, point.sum);
+            if let Some((min, max)) = point.extremes {
+                out.double(field::EXPLICIT_MIN, min);
+                out.double(field::EXPLICIT_MAX, max);
+            }
+        });
     }
 }
 

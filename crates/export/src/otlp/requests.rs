@@ -80,18 +80,18 @@ impl OtlpRequests {
     }
 
     fn commit_delivered(&mut self) {
-        let OtlpEncoder { plan, history, .. } = &mut self.encoder;
+        let OtlpEncoder { plan, cursor, .. } = &mut self.encoder;
         if !self.requests.iter().any(|&(_, delivered)| delivered) {
-            return history.rollback();
+            return cursor.rollback();
         }
         let mut from = 0;
         for &(to, delivered) in &self.requests {
             for metric in plan.metrics[from..to].iter().filter(|_| !delivered) {
                 let points = &plan.points[metric.points.clone()];
-                points.iter().for_each(|point| history.take_back(metric.kind, point.value));
+                points.iter().for_each(|point| cursor.rollback_series(metric.kind, point.value));
             }
             from = to;
         }
-        history.commit();
+        cursor.commit();
     }
 }

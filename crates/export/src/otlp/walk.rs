@@ -1,17 +1,16 @@
 //! Walks a snapshot in the order of its [plan](super::plan) and computes every point.
 
-use super::buckets::{Buckets, extremes_between};
-use super::ended::{Ended, rejected};
-use super::history::History;
+use super::buckets::{Buckets, extremes_between, occupied_ends};
+use super::extra::{EndMarkers, rejected};
 use super::plan::{Format, Metric, Point, RequestPlan, nanoseconds};
 use super::{Settings, Sink, Temporality};
-use crate::cells::Difference;
+use crate::number::normal;
 use std::io;
 use std::ops::Range;
-use std::sync::Arc;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
+use tachometer_engine::columns::{Change, Diff, HistogramIncrease, is_histogram};
+use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Number {
@@ -45,7 +44,7 @@ pub(super) struct HistogramPoint<'a> {
     pub(super) count: u64,
     pub(super) sum: f64,
     pub(super) extremes: Option<(f64, f64)>,
-    pub(super) buckets: &'a Buckets,
+    pub(super) buckets: PointBuckets<'a>,
     pub(super) snapshot: &'a Snapshot,
     /// Index among the snapshot's histograms.
     pub(super) at: usize,
@@ -54,6 +53,35 @@ pub(super) struct HistogramPoint<'a> {
     /// Only exemplars after this time belong to the point.
     pub(super) exemplars_after: Option<u64>,
     pub(super) unit: Unit,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum PointBuckets<'a> {
+    Exponential(&'a Buckets),
+    Explicit(Explicit<'a>),
+}
+
+/// The buckets of a float histogram.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Explicit<'a> {
+    pub(super) bounds: &'a [f64],
+    /// The counts up to the bounds. Missing ones are zero.
+    pub(super) cumulative: &'a [u64],
+    pub(super) count: u64,
+}
+
+impl Explicit<'_> {
+    /// The buckets of a series that has ended. Prometheus marks only those as stale that the last point lists.
+    pub(super) fn ended(definition: &Definition) -> Explicit<'static> {
+        Explicit { bounds: definition.buckets.bounds(definition.unit), cumulative: &[], count: 0 }
+    }
+
+    /// The number of values in each bucket, including the one above the last bound.
+    pub(super) fn counts(self) -> impl Iterator<Item = u64> {
+        let upto = (0..self.bounds.len()).map(move |at| self.cumulative.get(at).map_or(0, |n| *n));
+        let mut below = 0;
+        upto.chain([self.count]).map(move |n| n.saturating_sub(std::mem::replace(&mut below, n)))
+    }
 }
 
 impl HistogramPoint<'_> {
@@ -73,10 +101,10 @@ pub(super) struct Walk<'a, F> {
     pub(super) format: &'a mut F,
     pub(super) snapshot: &'a Snapshot,
     pub(super) plan: &'a RequestPlan,
-    pub(super) history: &'a History,
-    pub(super) ended: &'a Ended,
+    pub(super) diff: Diff<'a>,
+    pub(super) ended: &'a EndMarkers,
     pub(super) settings: &'a Settings,
-    pub(super) memory: &'a mut (Buckets, Difference),
+    pub(super) memory: &'a mut (Buckets, HistogramIncrease),
     /// Where each part ends in the buffer, and how many metrics of the plan are written by then.
     pub(super) ends: &'a mut Vec<(usize, usize)>,
 }
@@ -93,6 +121,14 @@ impl<F: Format> Walk<'_, F> {
             self.metric(sink.buffer, metric, time, first);
             if parts.leave(self.format, sink)? {
                 self.ends.push((sink.buffer.len(), index + 1));
+            }
+        }
+        let live = plan.summaries.iter().map(|metric| (metric, Some(self.snapshot)));
+        for (metric, values) in live.chain(ended.summaries.iter().map(|metric| (metric, None))) {
+            let first = parts.enter(self.format, sink.buffer);
+            self.format.summary(sink.buffer, first, time, metric, values);
+            if parts.leave(self.format, sink)? {
+                self.ends.push((sink.buffer.len(), plan.metrics.len()));
             }
         }
         let refused = self.snapshot.rejected_records();
@@ -117,7 +153,7 @@ impl<F: Format> Walk<'_, F> {
         let points = &self.plan.points[metric.points.clone()];
         for (index, point) in points.iter().enumerate() {
             match metric.kind {
-                Kind::Histogram => self.histogram(out, metric, point, index == 0),
+                kind if is_histogram(kind) => self.histogram(out, metric, point, index == 0),
                 _ => {
                     let (start, number) = self.number(metric, point);
                     let start = start.map(|start| start.min(time));
@@ -136,12 +172,15 @@ impl<F: Format> Walk<'_, F> {
         let divisor = metric.unit.divisor() as f64;
         match metric.kind {
             Kind::Counter => {
-                let (start, count) = match self.history.scalar(point.value) {
-                    // A counter that fell was reset: it counts as a whole.
-                    Some((start, before)) if before <= bits => (start, bits - before),
-                    _ => (point.created, bits),
-                };
-                (Some(start), counted(count, metric.unit))
+                let increase = self.diff.counter(point.value);
+                (Some(self.start(increase.change, point)), counted(increase.amount(), metric.unit))
+            }
+            Kind::FloatCounter => {
+                let increase = self.diff.float_counter(point.value);
+                (
+                    Some(self.start(increase.change, point)),
+                    Number::Double(normal(increase.amount())),
+                )
             }
             Kind::UpDownCounter => {
                 let value = bits as i64;
@@ -155,8 +194,14 @@ impl<F: Format> Walk<'_, F> {
         }
     }
 
+    /// The time from which an increase counts.
+    #[inline]
+    fn start(&self, change: Change, point: &Point) -> u64 {
+        if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created }
+    }
+
     fn histogram(&mut self, out: &mut Vec<u8>, metric: &Metric, point: &Point, first: bool) {
-        let (snapshot, history) = (self.snapshot, self.history);
+        let (snapshot, diff) = (self.snapshot, self.diff);
         let time = nanoseconds(snapshot.unix_time());
         let now = &snapshot.columns().histograms[point.value];
         let is_cumulative = self.settings.temporality == Temporality::Cumulative;
@@ -164,46 +209,42 @@ impl<F: Format> Walk<'_, F> {
         if is_cumulative && self.format.repeat(out, snapshot, point, times) {
             return;
         }
-        let divisor = metric.unit.divisor() as f64;
-        let limit = self.settings.max_buckets;
-        let shape = (now.precision(), metric.unit);
-        let (buckets, difference) = &mut *self.memory;
-        // A histogram whose counts fell was reset: it counts as a whole.
-        let before = history.histogram(point.value);
-        // Its first duration may have changed its unit in between.
-        let rescaled = before.and_then(|(_, then)| then.to_billionths(now.unit())).map(Arc::new);
-        let before = before.map(|(start, then)| (start, rescaled.as_ref().unwrap_or(then)));
-        let before = before.filter(|(_, before)| match Arc::ptr_eq(now, before) {
-            true => difference.clear(),
-            false => difference.fill(now, before),
-        });
-        let (start, count, sum, extremes) = match before {
-            Some((start, before)) => {
-                let ends = buckets.fill(shape, difference.octaves(), limit);
-                let seen =
-                    history.is_next(snapshot).then(|| snapshot.columns().extremes[point.value]);
-                let extremes = extremes_between(ends, now, seen);
-                (start, now.count() - before.count(), now.sum() - before.sum(), extremes)
+        let change = diff.histogram(point.value, &mut self.memory.1);
+        let start = self.start(change, point);
+        let (exponential, increase) = &mut *self.memory;
+        let (count, octaves) = (increase.count(), increase.octaves());
+        let (ends, buckets) = match now.explicit() {
+            Some(explicit) => {
+                let (bounds, cumulative) = (explicit.bounds(), increase.cumulative());
+                let ends = occupied_ends(octaves).filter(|_| increase.has_detail());
+                (ends, PointBuckets::Explicit(Explicit { bounds, cumulative, count }))
             }
             None => {
-                difference.fill_whole(now);
-                buckets.fill(shape, difference.octaves(), limit);
-                (point.created, now.count(), now.sum(), now.min().zip(now.max()))
+                let shape = (now.precision(), metric.unit);
+                let ends = exponential.fill(shape, octaves, self.settings.max_buckets);
+                (ends, PointBuckets::Exponential(exponential))
             }
         };
+        let extremes = if change.is_continued() {
+            let seen = diff.is_consecutive().then(|| snapshot.columns().extremes[point.value]);
+            extremes_between(ends, &now.detail(), seen)
+        } else {
+            now.min().zip(now.max())
+        };
+        let divisor = metric.unit.divisor() as f64;
         let extremes = extremes.map(|(min, max)| (min as f64 / divisor, max as f64 / divisor));
         let point = HistogramPoint {
             text: &point.text,
             start: start.min(time),
             time,
             count,
-            sum: sum as f64 / divisor,
+            sum: normal(increase.sum()),
             extremes,
             buckets,
             snapshot,
             at: point.value,
             is_cumulative,
-            exemplars_after: before.map(|(acknowledged, _)| acknowledged),
+            exemplars_after: change.is_continued().then_some(start),
             unit: metric.unit,
         };
         self.format.histogram(out, first, &point);

@@ -3,7 +3,7 @@
 use super::{family, metric, timestamp};
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids, of_bucket};
 use crate::native::{Native, Numbers};
-use crate::number::exported;
+use crate::number::{exported, normal};
 use crate::wire::{Scratch, Wire, short_varint};
 use tachometer_engine::columns::FamilyLayout;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -44,7 +44,7 @@ impl Writer {
         body.clear();
         let count = values.count();
         body.uint_always(COUNT, count);
-        body.double(SUM, values.sum_exported());
+        body.double(SUM, normal(values.sum_exported()));
         let bounds = family.definition.buckets.bounds(family.definition.unit);
         let counts = bounds.iter().zip(&*snapshot.columns().cumulative[at]);
         if exemplars.is_empty() {
@@ -65,9 +65,11 @@ impl Writer {
                 }
             }
         }
-        native.write(body, values, &Numbers::EXPOSITION, usize::MAX);
-        for one in exemplars {
-            exemplar(body, EXEMPLARS, one, values.unit());
+        if family.definition.kind == Kind::Histogram {
+            native.write(body, values, &Numbers::EXPOSITION, usize::MAX);
+            for one in exemplars {
+                exemplar(body, EXEMPLARS, one, values.unit());
+            }
         }
         body.extend_from_slice(created);
         let likely = labels.len() + body.len();

@@ -4,19 +4,24 @@
 //! exemplars of a snapshot have the same time, so each is sent with the next free millisecond, and keeps that time.
 
 use super::SMALL_STEP_MS;
-use crate::matches::Matches;
 use std::mem;
 use std::sync::Arc;
-use tachometer_engine::columns::Layout;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{Cursor, Tracked};
 use tachometer_engine::{Exemplar, Snapshot};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Ledger {
-    /// Kept, since the identities of series are valid as long as their layout lives.
-    layout: Arc<Layout>,
-    /// For each histogram of the layout.
+    /// At the last snapshot that was encoded.
+    cursor: Cursor,
+    /// For each histogram of that snapshot.
     series: Vec<Series>,
+}
+
+impl Default for Ledger {
+    fn default() -> Self {
+        Ledger { cursor: Cursor::new(Tracked::Series), series: Vec::new() }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -43,9 +48,15 @@ pub(super) struct SentExemplar {
 
 impl Ledger {
     pub(super) fn proceed(&mut self, snapshot: &Snapshot) {
-        if self.layout.id != snapshot.columns().layout.id {
-            self.take_over(&snapshot.columns().layout);
+        let (diff, layout) = (self.cursor.diff(snapshot), &snapshot.columns().layout);
+        if diff.earlier_layout().id != layout.id {
+            let mut before = mem::take(&mut self.series);
+            let earlier = (0..layout.histograms).map(|at| diff.earlier_histogram_index(at));
+            // An index without a series may lie beyond the earlier ones.
+            let series = earlier.map(|at| at.and_then(|at| before.get_mut(at).map(mem::take)));
+            self.series = series.map(Option::unwrap_or_default).collect();
         }
+        self.cursor.advance(snapshot);
         for (series, list) in self.series.iter_mut().zip(&snapshot.columns().exemplars) {
             series.proceed(list.as_ref(), snapshot.generation());
         }
@@ -63,18 +74,6 @@ impl Ledger {
     pub(super) fn due(&self, histogram: usize) -> impl Iterator<Item = &SentExemplar> {
         let entries = self.series.get(histogram).map(|series| &series.entries[..]);
         entries.unwrap_or_default().iter().filter(|entry| entry.is_due)
-    }
-
-    fn take_over(&mut self, layout: &Arc<Layout>) {
-        let mut matches = Matches::default();
-        matches.compare(&self.layout, layout);
-        let mut before = mem::take(&mut self.series);
-        let series = (0..layout.histograms).map(|now| match matches.histogram_place(now) {
-            Some(at) => mem::take(&mut before[at]),
-            None => Series::default(),
-        });
-        self.series = series.collect();
-        self.layout = layout.clone();
     }
 }
 

@@ -45,7 +45,7 @@ const SMALL_STEP_MS: u64 = 1_000;
 ///
 /// - Histograms are sent as native histograms. Use
 ///   [classic](RemoteWriteEncoder::classic_histograms) histograms for receivers that do not support
-///   them.
+///   them. Float histograms are always classic.
 /// - A series that disappears is ended with one staleness marker. [`end`](RemoteWriteEncoder::end)
 ///   ends all series.
 /// - Each exemplar is sent once, with `trace_id` and `span_id`, and with the timestamp of the first
@@ -303,7 +303,7 @@ impl Messages {
             request.item(&frame, item, send);
         }
         if described && form.version == RemoteWriteVersion::V1 {
-            for &family in &plan.families {
+            for &family in plan.families.iter().filter(|family| !family.is_summary_total) {
                 request.metadata(&frame, family, send);
             }
         }

@@ -58,10 +58,14 @@ impl<'a> Families<'a> {
     fn series(&mut self, series: &'a [u8], out: &mut Vec<u8>) -> Option<()> {
         let mut fields = Fields::of(series);
         let mut name = None;
-        let mut scalar = false;
+        let (mut scalar, mut is_quantile) = (false, false);
         for field in &mut fields {
             match field.number {
-                1 => name = self.labels(field.bytes(1)?, out)?.or(name),
+                1 => self.labels(field.bytes(1)?, out, |label, value| match label {
+                    b"__name__" => name = Some(value),
+                    b"quantile" => is_quantile = true,
+                    _ => {}
+                })?,
                 2 => {
                     scalar = true;
                     // The third field is the creation time.
@@ -74,23 +78,25 @@ impl<'a> Families<'a> {
         }
         let described = Fields::of(series).filter_map(|field| field.bytes(5)).last();
         if let (Some(name), Some(metadata)) = (name, described) {
-            self.describe(name, scalar, metadata)?;
+            self.describe(name, scalar, is_quantile, metadata)?;
         }
         fields.end().ok()
     }
 
-    /// Writes the labels that `refs` refer to; returns the metric's name.
-    fn labels(&self, mut refs: &[u8], out: &mut Vec<u8>) -> Option<Option<&'a [u8]>> {
-        let mut metric = None;
+    /// Writes the labels that `refs` refer to, and passes each to `seen`.
+    fn labels(
+        &self,
+        mut refs: &[u8],
+        out: &mut Vec<u8>,
+        mut seen: impl FnMut(&'a [u8], &'a [u8]),
+    ) -> Option<()> {
         while !refs.is_empty() {
             let [name, value] =
                 [self.symbol(varint(&mut refs).ok()?)?, self.symbol(varint(&mut refs).ok()?)?];
-            if name == b"__name__" {
-                metric = Some(value);
-            }
+            seen(name, value);
             out.pair(1, name, value);
         }
-        Some(metric)
+        Some(())
     }
 
     fn symbol(&self, at: u64) -> Option<&'a [u8]> {
@@ -102,7 +108,7 @@ impl<'a> Families<'a> {
         out.message(3, |out| {
             for field in Fields::of(exemplar) {
                 match field.bytes(1) {
-                    Some(refs) => sound = sound.and(self.labels(refs, out).map(drop)),
+                    Some(refs) => sound = sound.and(self.labels(refs, out, |_, _| {})),
                     None => out.extend_from_slice(field.raw),
                 }
             }
@@ -111,13 +117,20 @@ impl<'a> Families<'a> {
     }
 
     /// Adds the metadata of a family, once.
-    fn describe(&mut self, name: &'a [u8], scalar: bool, metadata: &[u8]) -> Option<()> {
+    fn describe(
+        &mut self,
+        name: &'a [u8],
+        scalar: bool,
+        is_quantile: bool,
+        metadata: &[u8],
+    ) -> Option<()> {
         let uint = |number| Fields::of(metadata).find_map(|field: Field<'_>| field.uint(number));
         let kind = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
         let whole = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
         // A histogram that consists of samples is a classic one, whose family has several series.
-        let name = whole.filter(|_| scalar && kind == HISTOGRAM).unwrap_or(name);
+        let is_part = scalar && kind == HISTOGRAM || kind == SUMMARY && !is_quantile;
+        let name = whole.filter(|_| is_part).unwrap_or(name);
         let [help, unit] = [self.symbol(uint(3).unwrap_or(0))?, self.symbol(uint(4).unwrap_or(0))?];
         if self.seen.insert(name) {
             self.metadata.message(3, |out| {
@@ -131,8 +144,9 @@ impl<'a> Families<'a> {
     }
 }
 
-/// The number of the type in both versions.
+// The numbers of the types in both versions.
 const HISTOGRAM: u64 = 3;
+const SUMMARY: u64 = 5;
 
 /// Writes `message` as field `number`, without the field `left_out`, which 1.0 does not have.
 fn without(left_out: u64, message: &[u8], number: u32, out: &mut Vec<u8>) -> Option<()> {

@@ -4,12 +4,13 @@ use super::RemoteWriteVersion;
 use super::symbols::SYMBOLS;
 use crate::exemplars::{SPAN_ID, TRACE_ID};
 use crate::number::canonical;
+use crate::summaries::{Role, Summaries};
 use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::columns::{
-    FamilyLayout, Identity, Layout, SeriesLayout, is_scraped_counter,
+    FamilyLayout, Identity, Layout, SeriesLayout, is_counter, is_histogram,
 };
 use tachometer_engine::{Kind, Unit};
 
@@ -84,6 +85,8 @@ pub(super) struct Family {
     pub(super) help: u32,
     pub(super) unit: u32,
     pub(super) kind: u64,
+    /// Whether it has the sums or counts of a summary, whose metadata in 1.0 covers them.
+    pub(super) is_summary_total: bool,
 }
 
 /// A scalar or histogram of the snapshot, or a series that is gone.
@@ -152,7 +155,10 @@ impl SeriesPlan {
     pub(super) fn of(layout: &Arc<Layout>, form: Form, last: &SeriesPlan) -> SeriesPlan {
         let plan = SeriesPlan { layout: layout.clone(), form: Some(form), ..SeriesPlan::default() };
         let mut building = Building::new(plan, last);
-        layout.families.iter().for_each(|family| building.family(family, form));
+        let summaries = Summaries::of(layout);
+        for (at, family) in layout.families.iter().enumerate() {
+            building.family(family, summaries.role(at), form);
+        }
         building.plan.live = building.plan.items.len();
         // In the order in which they were sent.
         let left = std::mem::take(&mut building.before);
@@ -281,28 +287,30 @@ impl<'a> Building<'a> {
         at
     }
 
-    fn family(&mut self, family: &FamilyLayout, form: Form) {
+    fn family(&mut self, family: &FamilyLayout, role: Role, form: Form) {
         let definition = &family.definition;
         let bounds = definition.buckets.bounds(definition.unit);
         // The numbers of the types in both versions.
-        let (kind, begins) = match definition.kind {
-            Kind::Counter => (1, true),
-            Kind::Gauge if is_scraped_counter(definition) => (1, false),
-            Kind::UpDownCounter | Kind::Gauge => (2, false),
-            Kind::Histogram => (3, true),
-            Kind::Info => (6, false),
-            _ => (7, false),
+        let (kind, begins) = match (role, definition.kind) {
+            (Role::Quantiles(_), _) => (5, false),
+            (Role::Total(_), _) => (5, true),
+            (_, kind) if is_counter(kind) => (1, true),
+            (_, kind) if is_histogram(kind) => (3, true),
+            (_, Kind::Info) => (6, false),
+            (_, Kind::StateSet) => (7, false),
+            _ => (2, false),
         };
         let index = self.plan.families.len();
         let name = self.symbol(&definition.name);
         let help = self.symbol(&definition.help);
         let unit = self.symbol(definition.unit.suffix().unwrap_or_default());
-        self.plan.families.push(Family { name, help, unit, kind });
+        let is_summary_total = matches!(role, Role::Total(_));
+        self.plan.families.push(Family { name, help, unit, kind, is_summary_total });
         for series in &family.series {
             let first = self.plan.series.len();
             let mut what = match definition.kind {
-                Kind::Histogram if form.classic => What::Classic { bounds: bounds.len() },
-                Kind::Histogram => What::Native { reset: false },
+                Kind::Histogram if !form.classic => What::Native { reset: false },
+                kind if is_histogram(kind) => What::Classic { bounds: bounds.len() },
                 kind => What::Scalar(kind, definition.unit),
             };
             if let What::Classic { .. } = what {

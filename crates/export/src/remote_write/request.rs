@@ -7,7 +7,7 @@ use super::{Limits, RemoteWriteVersion};
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids};
 use crate::kept::Kept;
 use crate::native::{Native, Numbers};
-use crate::number::exported;
+use crate::number::{exported, normal};
 use crate::wire::{Scratch, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
@@ -199,7 +199,7 @@ impl Request {
             self.sample(frame, item, series, below as f64, due.map(|entry| (entry, unit)));
             series += 1;
         }
-        self.sample(frame, item, series, values.sum_exported(), iter::empty());
+        self.sample(frame, item, series, normal(values.sum_exported()), iter::empty());
         self.sample(frame, item, series + 1, count as f64, iter::empty());
     }
 

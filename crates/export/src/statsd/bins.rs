@@ -1,6 +1,5 @@
 //! Turns the difference of a histogram into values with sample rates.
 
-use crate::cells::first_ordinal;
 use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
 use std::io::Write as _;
@@ -72,7 +71,7 @@ fn middles<'a>(
     (min, max): (u64, u64),
 ) -> impl Iterator<Item = (usize, u64, u64)> {
     octaves.flat_map(move |(octave, cells)| {
-        let first = first_ordinal(precision, octave);
+        let first = shape_of(precision).first_ordinal(octave);
         let counted = cells.iter().enumerate().filter(|(_, count)| **count > 0);
         counted.map(move |(index, &count)| {
             let (low, high) = bucket_bounds(shape_of(precision), octave, index);
@@ -115,7 +114,7 @@ fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u6
     let mut apart = [0usize; usize::BITS as usize];
     let mut last = None;
     for (octave, cells) in octaves {
-        let first = first_ordinal(precision, octave);
+        let first = shape_of(precision).first_ordinal(octave);
         for (index, _) in cells.iter().enumerate().filter(|(_, count)| **count > 0) {
             let ordinal = first + index;
             if let Some(last) = last.replace(ordinal) {

@@ -6,18 +6,19 @@
 
 mod bins;
 mod datagrams;
+mod explicit;
 
 pub use datagrams::{Datagrams, end_of_lines};
 
-use super::cells::Difference;
-use super::matches::Matches;
 use super::rows::{Named, Row, Rows, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 use std::io;
 use std::sync::Arc;
-use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{
+    Cursor, Diff, HistogramExt as _, HistogramIncrease, Tracked, is_histogram,
+};
 use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes the changes since the last acknowledged snapshot as StatsD lines.
@@ -30,6 +31,8 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 /// | Counter | `name:3\|c` with the increase, or no line if there was none. For Telegraf, see [`StatsdEncoder::whole_counters`] |
 /// | Up-down counter, gauge | `name:-17\|g`, or no line if the value is not finite. StatsD, Telegraf and statsd_exporter treat a signed value as a relative change, so a negative value is preceded by `name:0\|g` in the same datagram |
 /// | Histogram | `name:0.0125\|h\|@0.01` for each bucket whose count increased. The value is the bucket's midpoint in the exported unit, and the sample rate is the reciprocal of the increase. Plain StatsD uses `\|ms`, and milliseconds if the histogram records nanoseconds |
+/// | Float histogram | The counters `name_bucket` with an `le` label, `name_sum` and `name_count`, which are exact. If all new values are known individually, also the lines of a histogram |
+/// | Summary | Its quantiles and `name_sum` as gauges, and `name_count` as a counter |
 ///
 /// # Histogram accuracy
 ///
@@ -84,16 +87,25 @@ use tachometer_engine::{Error, HistogramSnapshot, Kind, Snapshot, Unit};
 /// ```
 #[derive(Debug)]
 pub struct StatsdEncoder {
+    dialect: Dialect,
+    datagram_bytes: usize,
+    rows: Rows,
+    /// By family; see [`Dialect::bucket_labels`].
+    bucket_labels: Vec<Vec<String>>,
+    /// At the last snapshot that was sent.
+    cursor: Cursor,
+    /// The rejected records of that snapshot.
+    sent_rejected: Vec<(String, u64)>,
+    increase: HistogramIncrease,
+}
+
+/// How values are written.
+#[derive(Clone, Copy, Debug)]
+struct Dialect {
     plain: bool,
     whole_counters: bool,
     /// The type of histograms.
     histogram: &'static str,
-    datagram_bytes: usize,
-    rows: Rows,
-    sent: Option<Arc<Snapshot>>,
-    /// Where each series was in that.
-    matches: Matches,
-    difference: Difference,
 }
 
 impl Default for StatsdEncoder {
@@ -110,27 +122,27 @@ impl StatsdEncoder {
     /// started.
     pub fn new() -> Self {
         StatsdEncoder {
-            plain: false,
-            whole_counters: false,
-            histogram: "h",
+            dialect: Dialect { plain: false, whole_counters: false, histogram: "h" },
             datagram_bytes: STATSD_DATAGRAM_BYTES,
             rows: Rows::default(),
-            sent: None,
-            matches: Matches::default(),
-            difference: Difference::default(),
+            bucket_labels: Vec::new(),
+            cursor: Cursor::new(Tracked::Values),
+            sent_rejected: Vec::new(),
+            increase: HistogramIncrease::default(),
         }
     }
 
     /// Creates an encoder for plain StatsD, which has no tags.
     pub fn plain() -> Self {
-        StatsdEncoder { plain: true, histogram: "ms", ..StatsdEncoder::new() }
+        let dialect = Dialect { plain: true, whole_counters: false, histogram: "ms" };
+        StatsdEncoder { dialect, ..StatsdEncoder::new() }
     }
 
     /// Sends histograms as DogStatsD distributions (`|d`), which are aggregated across hosts. This
     /// has no effect on plain StatsD.
     pub fn distributions(mut self) -> Self {
-        if !self.plain {
-            self.histogram = "d";
+        if !self.dialect.plain {
+            self.dialect.histogram = "d";
         }
         self
     }
@@ -141,7 +153,7 @@ impl StatsdEncoder {
     /// Use this with Telegraf, which truncates the value of each line and would otherwise lose
     /// increments of less than one second, for example.
     pub fn whole_counters(mut self) -> Self {
-        self.whole_counters = true;
+        self.dialect.whole_counters = true;
         self
     }
 
@@ -167,7 +179,8 @@ impl StatsdEncoder {
     /// Without this call, the next delta includes the same changes again, so a failed send loses no
     /// data.
     pub fn acknowledge(&mut self, snapshot: &Arc<Snapshot>) {
-        self.sent = Some(Arc::clone(snapshot));
+        self.cursor.advance(snapshot);
+        snapshot.rejected_records().clone_into(&mut self.sent_rejected);
     }
 
     /// Splits this encoder's output into datagrams, without splitting any line.
@@ -176,56 +189,57 @@ impl StatsdEncoder {
     }
 
     fn fit(&mut self, snapshot: &Snapshot) {
-        // Room for value, type and sample rate beside the name and tags.
+        // Room for value, type and sample rate, or for a suffix and a bound, beside the name and tags.
         const ROOM: usize = 96;
-        let identity = if self.plain { dotted } else { tagged };
-        self.rows.fit(&snapshot.columns().layout, self.datagram_bytes - ROOM, identity);
-        if let Some(sent) = &self.sent {
-            self.matches.compare(&sent.columns().layout, &snapshot.columns().layout);
+        let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
+        if self.rows.fit(layout, self.datagram_bytes - ROOM, dialect.identity()) {
+            let families = layout.families.iter();
+            self.bucket_labels = families.map(|it| dialect.bucket_labels(&it.definition)).collect();
         }
     }
+}
 
-    fn series(
-        &self,
-        snapshot: &Snapshot,
-        row: &Row,
-        difference: &mut Difference,
-        line: &mut Line<'_>,
-    ) {
-        let sent = self.sent.as_ref();
+impl Dialect {
+    /// The function that renders a series' name and labels.
+    fn identity(self) -> fn(&mut Vec<u8>, Named<'_>) {
+        if self.plain { dotted } else { tagged }
+    }
+
+    /// `identity` is the rendered name and labels of a metric whose name has `name` bytes.
+    fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name: usize) -> Line<'a> {
+        let (name, labels) = identity.split_at(name);
+        let (path, tags) = if self.plain { (labels, &[][..]) } else { (&[][..], labels) };
+        Line { out, name, path, tags, is_plain: self.plain }
+    }
+
+    fn scalar(&self, snapshot: &Snapshot, diff: Diff<'_>, row: &Row, line: &mut Line<'_>) {
         match row.kind {
-            Kind::Histogram => {
-                let now = &snapshot.columns().histograms[row.at];
-                let then = self.matches.histogram(row.at, |at| sent?.columns().histograms.get(at));
-                if then.is_some_and(|then| Arc::ptr_eq(now, then)) {
-                    return;
-                }
-                // Its first duration may have changed its unit in between.
-                let rescaled = then.and_then(|then| then.to_billionths(now.unit()));
-                let then = rescaled.as_ref().or(then.map(Arc::as_ref));
-                // A histogram whose counts fell was reset: it counts as a whole.
-                if !then.is_some_and(|then| difference.fill(now, then)) {
-                    difference.fill_whole(now);
-                }
-                self.histogram(now, difference.octaves(), line);
-            }
             Kind::Counter => {
-                let now = snapshot.columns().scalars[row.at];
-                let then =
-                    sent.and_then(|sent| self.matches.scalar(row.at, &sent.columns().scalars));
-                let then = then.unwrap_or(0);
+                let increase = diff.counter(row.at);
                 let (part, divisor) = match self.whole_counters {
                     true => (row.unit.divisor(), 1),
                     false => (1, row.unit.divisor()),
                 };
-                // A counter that fell was reset.
-                let rose = now / part - if now < then { 0 } else { then / part };
+                let rose = increase.to / part - increase.from / part;
                 if rose > 0 {
                     line.write("c", |out| number::decimal(out, rose.into(), divisor));
                 }
             }
+            Kind::FloatCounter => {
+                let increase = diff.float_counter(row.at);
+                if let Some(rose) = self.float_amount(increase.amount(), increase.from, increase.to)
+                {
+                    line.write("c", |out| number::float(out, rose));
+                }
+            }
             _ => self.gauge(snapshot.columns().scalars[row.at], row, line),
         }
+    }
+
+    /// The amount to send for a float total that has gained `amount` between `from` and `to`, unless it is zero or not finite.
+    fn float_amount(&self, amount: f64, from: f64, to: f64) -> Option<f64> {
+        let amount = if self.whole_counters { to.trunc() - from.trunc() } else { amount };
+        (amount.is_finite() && amount != 0.0).then_some(amount)
     }
 
     fn gauge(&self, bits: u64, row: &Row, line: &mut Line<'_>) {
@@ -252,7 +266,8 @@ impl StatsdEncoder {
         octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
         line: &mut Line<'_>,
     ) {
-        let Some(extremes) = now.min().zip(now.max()) else { return };
+        let detail = now.detail();
+        let Some(extremes) = detail.min().zip(detail.max()) else { return };
         // Plain timers are in milliseconds.
         let divisor = match now.unit() {
             Unit::Nanoseconds if self.plain => 1_000_000,
@@ -282,28 +297,39 @@ impl Encoder for StatsdEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         self.fit(snapshot);
-        // Taken out while the rest is borrowed.
-        let mut difference = std::mem::take(&mut self.difference);
+        let (dialect, columns) = (self.dialect, snapshot.columns());
+        let (diff, increase) = (self.cursor.diff(snapshot), &mut self.increase);
         for (identity, row) in self.rows.parts() {
-            let name = match self.plain {
-                true => identity.len(),
-                false => snapshot.columns().layout.families[row.family].definition.name.len(),
-            };
-            let mut line = Line { out: sink.buffer, identity: identity.split_at(name) };
-            self.series(snapshot, &row, &mut difference, &mut line);
+            let name = columns.layout.families[row.family].definition.name.len();
+            let line = &mut dialect.line(sink.buffer, identity, name);
+            if is_histogram(row.kind) {
+                let now = &columns.histograms[row.at];
+                diff.histogram(row.at, increase);
+                if increase.count() > 0 && increase.has_detail() {
+                    dialect.histogram(now, increase.octaves(), line);
+                }
+                if let Some(explicit) = now.explicit() {
+                    dialect.explicit(
+                        increase,
+                        explicit.sum(),
+                        &self.bucket_labels[row.family],
+                        line,
+                    );
+                }
+            } else {
+                dialect.scalar(snapshot, diff, &row, line);
+            }
             sink.pause()?;
         }
-        self.difference = difference;
-        let sent = self.sent.as_ref().map_or(&[][..], |sent| sent.rejected_records());
+        let sent = &self.sent_rejected;
         rejected(snapshot.rejected_records(), |named, index, count| {
             let then =
                 sent.get(index).filter(|then| then.0 == snapshot.rejected_records()[index].0);
             let rose = count.saturating_sub(then.map_or(0, |then| then.1));
             if rose > 0 {
                 let mut identity = Vec::new();
-                (if self.plain { dotted } else { tagged })(&mut identity, named);
-                let name = if self.plain { identity.len() } else { named.name.len() };
-                let mut line = Line { out: sink.buffer, identity: identity.split_at(name) };
+                dialect.identity()(&mut identity, named);
+                let mut line = dialect.line(sink.buffer, &identity, named.name.len());
                 line.write("c", |out| number::integer(out, rose));
             }
         });
@@ -313,8 +339,12 @@ impl Encoder for StatsdEncoder {
 
 struct Line<'a> {
     out: &'a mut Vec<u8>,
-    /// Name, and tags.
-    identity: (&'a [u8], &'a [u8]),
+    name: &'a [u8],
+    /// The labels, in plain StatsD.
+    path: &'a [u8],
+    /// The labels, in DogStatsD.
+    tags: &'a [u8],
+    is_plain: bool,
 }
 
 impl Line<'_> {
@@ -326,7 +356,8 @@ impl Line<'_> {
 
     /// Writes what stands before a value.
     fn begin(&mut self) {
-        self.out.extend_from_slice(self.identity.0);
+        self.out.extend_from_slice(self.name);
+        self.out.extend_from_slice(self.path);
         self.out.push(b':');
     }
 
@@ -338,7 +369,7 @@ impl Line<'_> {
             self.out.extend_from_slice(b"|@");
             bins::rate(self.out, count);
         }
-        self.out.extend_from_slice(self.identity.1);
+        self.out.extend_from_slice(self.tags);
         self.out.push(b'\n');
     }
 }

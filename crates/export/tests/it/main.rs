@@ -4,6 +4,7 @@ mod csv;
 mod encoding_allocations;
 mod exemplars_sent;
 mod filtered;
+mod floats;
 mod golden;
 mod graphite;
 mod influx;

@@ -6,8 +6,8 @@ mod parser;
 use parser::{Parsed, parse};
 use std::time::Duration;
 use tachometer::{
-    Buckets, Encoder, Engine, Kind, ManualClock, OpenMetricsEncoder, Registry, StateSet, Unit,
-    Value, labels,
+    Buckets, Encoder, Engine, Kind, ManualClock, OpenMetricsEncoder, Registry, StateSet,
+    SummarySettings, Unit, Value, labels,
 };
 use test_support::{by_hand, by_hand_with};
 
@@ -120,6 +120,49 @@ fn a_bucket_shows_the_latest_of_its_exemplars() {
     assert!(!line("le=\"+Inf\"").contains('#'), "{page}");
 }
 
+#[test]
+fn samples_keep_their_names_when_a_type_would_reserve_them() {
+    let registry = Registry::new();
+    let job = registry.metric("job", "").buckets(Buckets::Fixed(&[])).histogram().unwrap();
+    job.record_with_exemplar(5, [1; 16], [1; 8]);
+    registry.counter("task_total", "").unwrap().add(1);
+    for name in ["job_created", "tachometer_rejected_records", "task_created"] {
+        registry.gauge(name, "").unwrap().set(2.0);
+    }
+    let expected = r#"# TYPE job_bucket unknown
+job_bucket{le="+Inf"} 1
+# TYPE job_count unknown
+job_count 1
+# TYPE job_sum unknown
+job_sum 5
+# TYPE job_created gauge
+job_created 2
+# TYPE tachometer_rejected_records gauge
+tachometer_rejected_records 2
+# TYPE task_created gauge
+task_created 2
+# TYPE task_total unknown
+task_total 1
+# EOF
+"#;
+    assert_eq!(page_of(&by_hand(&registry)), expected);
+}
+
+#[test]
+#[ignore = "needs Python's prometheus_client"]
+fn the_strict_parser_reads_float_metrics_with_any_values() {
+    for (bound, value) in [(1.0, 0.5), (1.0, -0.5), (-1.0, 0.5), (1.0, f64::NAN)] {
+        let registry = Registry::new();
+        let engine = by_hand(&registry);
+        registry.metric("spent_total", "").float_counter().unwrap().add(0.5);
+        registry.metric("size", "").float_histogram(&[bound]).unwrap().record(value);
+        registry.summary("wait", "", SummarySettings::new()).unwrap().record(value);
+        let parsed = parse(page_of(&engine).as_bytes());
+        assert_eq!(parsed.families.contains_key("size"), bound > 0.0 && value > 0.0);
+        assert_eq!(parsed.families["wait"].0, if value < 0.0 { "unknown" } else { "summary" });
+    }
+}
+
 /// A registry with every type, odd labels, empty and full histograms, and names that meet.
 fn everything() -> Registry {
     let registry = Registry::new();
@@ -148,8 +191,8 @@ fn everything() -> Registry {
     for name in ["x_total", "x", "x_created", "y_total", "wait_seconds_total", "_total"] {
         registry.counter(name, "A counter.").unwrap().add(9);
     }
-    for name in ["y", "wait_seconds_created", "build", "role_value", "tachometer_rejected_records"]
-    {
+    registry.histogram("job", "A histogram.").unwrap().record(1);
+    for name in ["y", "job_created", "build", "role_value", "tachometer_rejected_records"] {
         registry.gauge(name, "A gauge.").unwrap().set(8.0);
     }
     registry
@@ -177,6 +220,8 @@ fn the_strict_parser_reads_every_number() {
         ("wait_seconds", "histogram", "seconds"),
         ("wait_seconds_total", "unknown", ""),
         ("busy_seconds", "counter", "seconds"),
+        ("job_bucket", "unknown", ""),
+        ("job_created", "gauge", ""),
         ("role", "stateset", ""),
         ("balance", "gauge", ""),
         ("build_info", "unknown", ""),
@@ -197,25 +242,17 @@ fn the_engine_s_own_page_is_read_too() {
     assert_eq!(parsed.families["tachometer_cut_wait_seconds"].1, "seconds");
 }
 
-/// The value of every series under one of the names that it may have.
+/// Every series has the name that it was registered with.
 fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str) {
     let definition = series.definition;
     let value = |suffix: &str| {
-        let name = &definition.name;
-        let natural = match definition.kind {
-            // With its suffix, or as it was registered.
-            Kind::Counter => name.clone(),
-            _ => format!("{name}{suffix}"),
-        };
-        // A metric that was renamed comes first: its own name may belong to a sample of another.
-        let names = [format!("{name}_value"), natural, name.clone()];
-        let labels = parser::labels(series.labels);
-        let found = names.into_iter().find_map(|name| parsed.samples.get(&(name, labels.clone())));
+        let key = (format!("{}{suffix}", definition.name), parser::labels(series.labels));
+        let found = parsed.samples.get(&key);
         found.unwrap_or_else(|| panic!("{definition} {:?} is not on\n{page}", series.labels)).value
     };
     let unit = definition.unit.divisor() as f64;
     match series.value {
-        Value::Counter(count) => assert_eq!(value("_total"), count as f64 / unit),
+        Value::Counter(count) => assert_eq!(value(""), count as f64 / unit),
         Value::UpDownCounter(count) => assert_eq!(value(""), count as f64 / unit),
         Value::Gauge(level) => {
             let seen = value("");
@@ -226,7 +263,9 @@ fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str
             assert_eq!(value("_count"), histogram.count() as f64);
             let (seen, sum) = (value("_sum"), histogram.sum_exported());
             assert!((seen - sum).abs() <= 1e-12 * sum, "{seen}, not {sum}");
-            assert_eq!(value("_created"), series.created.as_secs_f64());
+            if parsed.families.contains_key(&definition.name) {
+                assert_eq!(value("_created"), series.created.as_secs_f64());
+            }
         }
         _ => panic!("{definition}"),
     }

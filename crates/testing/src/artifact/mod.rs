@@ -29,7 +29,7 @@
 //!
 //! | Field | Value |
 //! |---|---|
-//! | `format`, `version` | `"tachometer-artifact"` and 1 |
+//! | `format`, `version` | `"tachometer-artifact"` and 1, or 2 if the metrics need version 2 of their format |
 //! | `name`, `run_id` | The name and unique ID of the run |
 //! | `seed` | The seed, or `null` |
 //! | `status` | `"running"`, `"passed"`, `"failed"` or `"stopped"` |

@@ -1,7 +1,7 @@
 //! Reads an artifact. Any input is safe: the reader never panics, and its errors say where in the file they are.
 
 use super::file::failed;
-use super::state::{FORMAT, Fact, Status, VERSION};
+use super::state::{FORMAT, Fact, Status};
 use crate::ProcessMemory;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_export::JsonSnapshot;
 use tachometer_export::json::node::{self, Node};
-use tachometer_export::json::read_snapshot;
+use tachometer_export::json::{LATEST_VERSION, read_snapshot};
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_input::{read_at_most, text::utf8};
 
@@ -117,9 +117,9 @@ impl Run {
             return Err(root.error(format!("the format is not {FORMAT:?}")));
         }
         let version = root.field("version")?;
-        if version.unsigned()? != VERSION {
+        if !(1..=LATEST_VERSION).contains(&version.unsigned()?) {
             return Err(version.error(format!(
-                "expected version {VERSION}; upgrade this program to read the file"
+                "expected version 1 to {LATEST_VERSION}; upgrade this program to read the file"
             )));
         }
         let count = |name: &str| root.field(name)?.unsigned();

@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{Moment, Snapshot};
-use tachometer_export::json::decoded_bytes;
+use tachometer_export::json::{decoded_bytes, version_of};
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_export::{Encoder, JsonEncoder};
 use tachometer_input::limits::MAX_DECODED_BYTES;
@@ -18,7 +18,6 @@ use tachometer_limits::{
 /// How each of these files begins.
 pub(super) const HEAD: &[u8] = br#"{"format":"tachometer-artifact","version":"#;
 pub(super) const FORMAT: &str = "tachometer-artifact";
-pub(super) const VERSION: u64 = 1;
 
 /// The status of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,7 +190,9 @@ impl Contents {
 
     fn render_within(&mut self, now: Moment, limit: usize) -> Vec<u8> {
         let mut page = HEAD.to_vec();
-        page.extend_from_slice(VERSION.to_string().as_bytes());
+        // The versions differ only in that of the metrics.
+        let version = self.metrics.as_deref().map_or(1, version_of);
+        page.extend_from_slice(version.to_string().as_bytes());
         let span = now.elapsed.saturating_sub(self.started.elapsed);
         let event = |(at, name, text): &(Duration, String, String)| json!({"at_ns": ns(*at), "name": name, "text": text});
         let reading = |(at, memory): &(Duration, ProcessMemory)| {

@@ -261,3 +261,20 @@ fn runs_that_write_the_same_file_leave_it_whole() {
         assert_eq!(reads, 200);
     });
 }
+
+#[test]
+fn only_float_metrics_need_version_2() {
+    let (folder, test) = (Folder::new(), Collector::new());
+    let write = || {
+        let artifact = Artifact::builder("run").create(folder.file()).unwrap();
+        artifact.metrics(test.total().snapshot());
+        artifact.pass().unwrap();
+        std::fs::read_to_string(folder.file()).unwrap()
+    };
+    test.registry().counter("b_total", "").unwrap();
+    assert_eq!(write().matches("\"version\":1,").count(), 2);
+    test.registry().metric("a_total", "").float_counter().unwrap().add(0.5);
+    assert_eq!(write().matches("\"version\":2,").count(), 2);
+    let metrics = Run::read(folder.file()).unwrap().metrics.unwrap();
+    assert_eq!(metrics.families[0].series[0].value, JsonValue::FloatCounter(0.5));
+}

@@ -234,3 +234,24 @@ fn the_line_that_is_blamed_is_the_one_that_asserts() {
         }
     });
 }
+
+#[test]
+fn float_metrics_are_asserted_with_their_fractions() {
+    let test = Collector::new();
+    test.registry().metric("spent_total", "Spent.").float_counter().unwrap().add(0.5);
+    test.registry().metric("size", "Sizes.").float_histogram(&[1.0]).unwrap().record(-0.25);
+    test.advance(Duration::from_secs(2));
+    let recorded = test.cut();
+    recorded.assert_rate("spent_total", &[], 0.25..=0.25);
+    recorded.assert_only_changed(&[("spent_total", &[]), ("size", &[])]);
+    let size = recorded.assert_histogram("size", &[]).count(1);
+    for (message, expected) in [
+        (panic_of(|| recorded.assert_counter("spent_total", &[], 0)), "increased by 0.5, not by 0"),
+        (panic_of(|| recorded.assert_counter("spent_total", &[("a", "b")], 0)), "has these labels"),
+        (panic_of(|| recorded.assert_only_changed(&[])), "1 values with a sum of -0.25"),
+        (panic_of(|| drop(size.quantile(0.5, 1_000_000_000))), "known only by their bucket"),
+    ] {
+        assert!(message.contains(expected), "{message}");
+    }
+    test.cut().assert_only_changed(&[]);
+}

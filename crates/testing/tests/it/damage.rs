@@ -63,7 +63,7 @@ fn each_error_says_what_was_expected_and_where() {
             said("\"tachometer-artifact\"", "\"other\""),
             "at $: the format is not \"tachometer-artifact\"",
         ),
-        (said("\"version\":1", "\"version\":2"), "at $.version: expected version 1"),
+        (said("\"version\":1", "\"version\":3"), "at $.version: expected version 1"),
         (
             said("\"failed\"", "\"fine\""),
             "at $.status: expected running, passed, failed or stopped",

@@ -2,6 +2,7 @@
 
 use crate::registry::definition::recorded;
 use crate::{Precision, Unit};
+use std::borrow::Cow;
 use std::sync::Arc;
 use tachometer_kernel::histogram::Counts;
 
@@ -10,7 +11,8 @@ use tachometer_kernel::histogram::Counts;
 /// Returned by [`HistogramSnapshot::explicit`](crate::HistogramSnapshot::explicit).
 #[derive(Clone, Debug)]
 pub struct ExplicitBuckets {
-    bounds: &'static [f64],
+    /// Owned only if they were read from a document.
+    bounds: Cow<'static, [f64]>,
     pub(super) cumulative: Arc<[u64]>,
     count: u64,
     sum: f64,
@@ -28,7 +30,7 @@ impl PartialEq for ExplicitBuckets {
 impl ExplicitBuckets {
     /// `cumulative` has one count for each bound. They do not fall, and none is above `count`.
     pub(super) fn new(
-        bounds: &'static [f64],
+        bounds: Cow<'static, [f64]>,
         cumulative: Arc<[u64]>,
         count: u64,
         sum: f64,
@@ -39,7 +41,7 @@ impl ExplicitBuckets {
 
     /// Returns the inclusive upper bounds in ascending order, without `+Inf`.
     pub fn bounds(&self) -> &[f64] {
-        self.bounds
+        &self.bounds
     }
 
     /// Returns the number of values up to each of the [bounds](ExplicitBuckets::bounds).
@@ -119,22 +121,28 @@ impl ExplicitBuckets {
     pub(super) fn plus(&self, other: &Self) -> Self {
         let pairs = self.cumulative.iter().zip(other.cumulative.iter());
         ExplicitBuckets {
-            bounds: self.bounds,
+            bounds: self.bounds.clone(),
             cumulative: pairs.map(|(own, more)| own.saturating_add(*more)).collect(),
             count: self.count.saturating_add(other.count),
             sum: self.sum + other.sum,
         }
     }
 
-    /// The values that were added since `earlier`, which has the same bounds. `None` if a bucket has fewer values than it had.
+    /// Whether this can have grown from `earlier`: it has the same bounds, and no bucket has fewer values.
+    pub(crate) fn continues(&self, earlier: &Self) -> bool {
+        self.bounds == earlier.bounds
+            && self.per_bucket().zip(earlier.per_bucket()).all(|(now, then)| now >= then)
+    }
+
+    /// The values that were added since `earlier`. `None` unless this [continues](ExplicitBuckets::continues) it.
     pub(super) fn since(&self, earlier: &Self) -> Option<Self> {
-        if self.per_bucket().zip(earlier.per_bucket()).any(|(now, then)| now < then) {
+        if !self.continues(earlier) {
             return None;
         }
         let pairs = self.cumulative.iter().zip(earlier.cumulative.iter());
         let count = self.count.saturating_sub(earlier.count);
         Some(ExplicitBuckets {
-            bounds: self.bounds,
+            bounds: self.bounds.clone(),
             cumulative: pairs.map(|(now, then)| now.saturating_sub(*then)).collect(),
             count,
             // A sum that is NaN or infinite would otherwise make every later empty interval NaN.
@@ -149,11 +157,11 @@ mod tests {
 
     #[test]
     fn quantiles_are_interpolated_as_in_promql() {
-        let buckets = ExplicitBuckets::new(&[1.0, 2.0, 4.0], [2, 2, 6].into(), 8, 0.0);
+        let buckets = ExplicitBuckets::new(vec![1.0, 2.0, 4.0].into(), [2, 2, 6].into(), 8, 0.0);
         let quantiles = [0.0, 0.125, 0.25, 0.5, 1.0].map(|q| buckets.quantile(q).unwrap());
         assert_eq!(quantiles, [0.0, 0.5, 1.0, 3.0, 4.0]);
-        let negative = ExplicitBuckets::new(&[-4.0, 0.0], [1, 3].into(), 3, 0.0);
+        let negative = ExplicitBuckets::new(vec![-4.0, 0.0].into(), [1, 3].into(), 3, 0.0);
         assert_eq!([0.1, 2.0 / 3.0].map(|q| negative.quantile(q).unwrap()), [-4.0, -2.0]);
-        assert_eq!(ExplicitBuckets::new(&[], [].into(), 3, 0.0).quantile(0.5), None);
+        assert_eq!(ExplicitBuckets::new(vec![].into(), [].into(), 3, 0.0).quantile(0.5), None);
     }
 }

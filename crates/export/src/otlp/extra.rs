@@ -3,13 +3,12 @@
 //! A series that ended gets one last point without a value, whose flags say so. Otherwise a receiver that keeps the last value
 //! of each series would show it for minutes. A stream of deltas needs no such end: it stops when no more points come.
 
-use super::plan::{by_metric, nanoseconds};
+use super::plan::{SummaryMetric, by_metric, nanoseconds};
 use super::{Settings, Temporality};
+use crate::summaries::{Role, Summaries};
 use crate::{REJECTED, REJECTED_HELP};
-use std::collections::HashSet;
 use std::sync::Arc;
-use tachometer_engine::columns::is_gauge;
-use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::columns::{Diff, Position, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 
@@ -32,53 +31,56 @@ pub(super) struct ExtraPoint {
     pub(super) count: Option<u64>,
 }
 
-/// The series that ended between two layouts.
+/// The metrics that mark the ends of series. A series that was replaced is the same stream with a later start, and needs none.
 #[derive(Debug, Default)]
-pub(super) struct Ended {
-    /// The ids of the two.
-    layouts: (u64, u64),
+pub(super) struct EndMarkers {
     pub(super) metrics: Vec<ExtraMetric>,
+    pub(super) summaries: Vec<SummaryMetric>,
 }
 
-/// What identifies a stream to a receiver. A series that expired and came back is the same stream with a later start.
-type Stream<'a> = (&'a str, Kind, Unit, &'a Labels);
-
-fn stream<'a>(definition: &'a Definition, series: &'a SeriesLayout) -> Stream<'a> {
-    // A histogram's first duration changes its unit, and its series go on.
-    let unit = if definition.kind == Kind::Histogram { Unit::None } else { definition.unit };
-    (&definition.name, definition.kind, unit, &series.labels)
-}
-
-impl Ended {
-    /// Finds the series of `told` that `now` does not have, unless that was done before.
-    pub(super) fn fit(&mut self, told: &Layout, now: &Layout, settings: &Settings) {
-        if self.layouts == (told.id, now.id) {
-            return;
+impl EndMarkers {
+    pub(super) fn of(diff: Diff<'_>, settings: &Settings) -> EndMarkers {
+        let ended = diff.ended().iter().filter(|ended| !ended.is_replaced);
+        let ended: Vec<Position> = ended.map(|ended| ended.position).collect();
+        let (mut markers, layout) = (EndMarkers::default(), diff.earlier_layout());
+        if ended.is_empty() {
+            return markers;
         }
-        self.layouts = (told.id, now.id);
-        self.metrics.clear();
-        if told.id == now.id || told.families.is_empty() {
-            return;
-        }
-        let live: HashSet<Stream<'_>> = now.series().map(|(of, one)| stream(of, one)).collect();
-        for family in &told.families {
-            let definition = &family.definition;
+        let summaries = Summaries::of(layout);
+        for positions in ended.chunk_by(|a, b| a.family == b.family) {
+            let index = positions[0].family;
+            let (family, definition) =
+                (&layout.families[index], &layout.families[index].definition);
+            match summaries.role(index) {
+                Role::Independent => {}
+                // The point of a summary ends with its count.
+                Role::Total(at) if summaries.all[at].counts == index => {
+                    let summary = &summaries.all[at];
+                    let points = positions.iter().map(|it| summary.points[it.at].clone());
+                    let definition = &layout.families[summary.family].definition;
+                    markers
+                        .summaries
+                        .extend(SummaryMetric::split(definition, &Vec::from_iter(points)));
+                    continue;
+                }
+                _ => continue,
+            }
             let temporality = settings.temporality_of(definition.kind);
             if temporality == Temporality::Delta && !is_gauge(definition.kind) {
                 continue;
             }
-            let has_ended = |one: &&SeriesLayout| !live.contains(&stream(definition, one));
-            let ended: Vec<_> = family.series.iter().filter(has_ended).collect();
-            for these in by_metric(definition.kind, &ended, settings) {
+            let series = Vec::from_iter(positions.iter().map(|it| &family.series[it.at]));
+            for these in by_metric(definition, &series, settings) {
                 let points = these.iter().map(|one| ExtraPoint {
                     labels: one.labels.clone(),
                     created: (!is_gauge(definition.kind)).then(|| nanoseconds(one.created())),
                     count: None,
                 });
                 let (definition, points) = (definition.clone(), points.collect());
-                self.metrics.push(ExtraMetric { definition, temporality, points });
+                markers.metrics.push(ExtraMetric { definition, temporality, points });
             }
         }
+        markers
     }
 }
 

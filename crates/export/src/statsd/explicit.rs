@@ -1,0 +1,68 @@
+//! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`, which need no knowledge of its values.
+
+use super::{Dialect, Line};
+use crate::number;
+use tachometer_engine::columns::HistogramIncrease;
+use tachometer_engine::{Definition, Kind};
+
+impl Dialect {
+    /// Renders the `le` label of each bucket of a float histogram, without the separator before it.
+    pub(super) fn bucket_labels(&self, definition: &Definition) -> Vec<String> {
+        if definition.kind != Kind::FloatHistogram {
+            return Vec::new();
+        }
+        let bounds = definition.buckets.bounds(definition.unit).iter().chain([&f64::INFINITY]);
+        let label = |bound: String| {
+            if self.plain {
+                format!("le.{}", bound.replace(['.', '+'], "_"))
+            } else {
+                format!("le:{bound}")
+            }
+        };
+        bounds.map(|bound| label(number::canonical(*bound))).collect()
+    }
+
+    /// `sum` is the histogram's current sum, and `bucket_labels` are those of its family.
+    pub(super) fn explicit(
+        &self,
+        increase: &HistogramIncrease,
+        sum: f64,
+        bucket_labels: &[String],
+        line: &mut Line<'_>,
+    ) {
+        let counts = increase.cumulative().iter().copied().chain([increase.count()]);
+        for (label, count) in bucket_labels.iter().zip(counts).filter(|(_, count)| *count > 0) {
+            line.part("_bucket", Some(label), |out| number::integer(out, count));
+        }
+        if let Some(sum) = self.float_amount(increase.sum(), increase.earlier_sum(), sum) {
+            line.part("_sum", None, |out| number::float(out, sum));
+        }
+        if increase.count() > 0 {
+            line.part("_count", None, |out| number::integer(out, increase.count()));
+        }
+    }
+}
+
+impl Line<'_> {
+    /// Writes a counter whose name has `suffix`, and which has one more `label`.
+    fn part(&mut self, suffix: &str, label: Option<&str>, value: impl FnOnce(&mut Vec<u8>)) {
+        let Line { name, path, tags, is_plain, .. } = *self;
+        let out = &mut *self.out;
+        for text in [name, suffix.as_bytes(), path] {
+            out.extend_from_slice(text);
+        }
+        if let Some(label) = label.filter(|_| is_plain) {
+            out.push(b'.');
+            out.extend_from_slice(label.as_bytes());
+        }
+        out.push(b':');
+        value(out);
+        out.extend_from_slice(b"|c");
+        out.extend_from_slice(tags);
+        if let Some(label) = label.filter(|_| !is_plain) {
+            out.extend_from_slice(if tags.is_empty() { b"|#" } else { b"," });
+            out.extend_from_slice(label.as_bytes());
+        }
+        out.push(b'\n');
+    }
+}

@@ -1,0 +1,153 @@
+//! Reassembles summaries, for the formats that have such a type.
+//!
+//! A snapshot holds a summary `x` as three families: its quantiles `x`, `x_sum` and `x_count`. They are a summary only if each
+//! label set has both a sum and a count, since a receiver would read a missing one as zero. Otherwise, for example after a filter,
+//! they are exported as the gauges and the counter that they are.
+
+use crate::number::exported;
+use std::collections::BTreeMap;
+use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_histogram, is_summary};
+use tachometer_engine::naming::Labels;
+use tachometer_engine::{Kind, Snapshot, Unit};
+
+const QUANTILE: &str = "quantile";
+
+/// The complete summaries of a layout.
+#[derive(Debug, Default)]
+pub(crate) struct Summaries {
+    /// In the order of the layout.
+    pub(crate) all: Vec<Summary>,
+    /// For each family that is part of a summary, the index of that summary.
+    members: BTreeMap<usize, usize>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Summary {
+    /// The index of the family of quantiles, which has the summary's name and help text.
+    pub(crate) family: usize,
+    /// The index of the family of counts, which has one series for each point, in the same order.
+    pub(crate) counts: usize,
+    pub(crate) points: Vec<SummaryPoint>,
+}
+
+/// The series of a summary that have the same labels, apart from `quantile`.
+#[derive(Clone, Debug)]
+pub(crate) struct SummaryPoint {
+    /// In ascending order.
+    pub(crate) quantiles: Vec<(f64, Scalar)>,
+    pub(crate) sum: Scalar,
+    /// It has the labels and the start time of the point.
+    pub(crate) count: Scalar,
+}
+
+/// A series with what is needed to read its value.
+#[derive(Clone, Debug)]
+pub(crate) struct Scalar {
+    pub(crate) series: SeriesLayout,
+    pub(crate) kind: Kind,
+    pub(crate) unit: Unit,
+}
+
+/// What a family is to the summaries of its layout.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Role {
+    /// It is not part of one.
+    Independent,
+    /// It has the quantiles of the summary with this index.
+    Quantiles(usize),
+    /// It has the sums or the counts of the summary with this index.
+    Total(usize),
+}
+
+impl Summaries {
+    pub(crate) fn of(layout: &Layout) -> Summaries {
+        let mut summaries = Summaries::default();
+        let families = &layout.families;
+        for (at, family) in families.iter().enumerate().filter(|it| is_summary(&it.1.definition)) {
+            let total = |suffix| {
+                let name = format!("{}{suffix}", family.definition.name);
+                let at = families.binary_search_by(|it| it.definition.name.cmp(&name)).ok()?;
+                is_total(&families[at]).then_some(at)
+            };
+            let Some((sums, counts)) = total("_sum").zip(total("_count")) else { continue };
+            let Some(points) = points(family, &families[sums], &families[counts]) else { continue };
+            summaries.members.extend([at, sums, counts].map(|it| (it, summaries.all.len())));
+            summaries.all.push(Summary { family: at, counts, points });
+        }
+        summaries
+    }
+
+    pub(crate) fn role(&self, family: usize) -> Role {
+        match self.members.get(&family) {
+            None => Role::Independent,
+            Some(&summary) if self.all[summary].family == family => Role::Quantiles(summary),
+            Some(&summary) => Role::Total(summary),
+        }
+    }
+}
+
+/// Whether a family can hold the sums or the counts of a summary.
+pub(crate) fn is_total(family: &FamilyLayout) -> bool {
+    !is_histogram(family.definition.kind) && !is_summary(&family.definition)
+}
+
+/// Groups the series by their labels. Returns `None` if one of them does not fit.
+fn points(
+    quantiles: &FamilyLayout,
+    sums: &FamilyLayout,
+    counts: &FamilyLayout,
+) -> Option<Vec<SummaryPoint>> {
+    let labels = |series: &SeriesLayout| series.labels.clone();
+    let has_quantile = |series: &SeriesLayout| series.labels.get(QUANTILE).is_some();
+    if !sums.series.iter().map(labels).eq(counts.series.iter().map(labels))
+        || counts.series.iter().any(has_quantile)
+    {
+        return None;
+    }
+    let point = |(sum, count)| SummaryPoint {
+        quantiles: Vec::new(),
+        sum: Scalar::of(sums, sum),
+        count: Scalar::of(counts, count),
+    };
+    let mut points: Vec<_> = sums.series.iter().zip(&counts.series).map(point).collect();
+    for series in &quantiles.series {
+        let quantile: f64 = series.labels.get(QUANTILE)?.parse().ok()?;
+        if !(0.0..=1.0).contains(&quantile) {
+            return None;
+        }
+        let others = || series.labels.iter().filter(|label| label.0 != QUANTILE);
+        let at = points.binary_search_by(|point| point.labels().iter().cmp(others())).ok()?;
+        points[at].quantiles.push((quantile, Scalar::of(quantiles, series)));
+    }
+    for point in &mut points {
+        point.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
+    }
+    Some(points)
+}
+
+impl SummaryPoint {
+    pub(crate) fn labels(&self) -> &Labels {
+        &self.count.series.labels
+    }
+
+    /// The number of observations, for formats in which it is an integer.
+    pub(crate) fn count(&self, snapshot: &Snapshot) -> u64 {
+        match self.count.kind {
+            Kind::Counter => snapshot.columns().scalars[self.count.series.value],
+            _ => self.count.value(snapshot) as u64,
+        }
+    }
+}
+
+impl Scalar {
+    fn of(family: &FamilyLayout, series: &SeriesLayout) -> Scalar {
+        let (kind, unit) = (family.definition.kind, family.definition.unit);
+        Scalar { series: series.clone(), kind, unit }
+    }
+
+    /// The value, in the exported unit.
+    pub(crate) fn value(&self, snapshot: &Snapshot) -> f64 {
+        exported(snapshot.columns().scalars[self.series.value], self.kind, self.unit)
+    }
+}

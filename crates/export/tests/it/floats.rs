@@ -1,0 +1,223 @@
+//! Float counters, float histograms and summaries in every format.
+
+use serde_json::{Value as Json, json};
+use std::sync::Arc;
+use tachometer::{
+    CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, JsonSnapshot, JsonValue,
+    Kind, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder, Registry, RemoteWriteEncoder,
+    RemoteWriteVersion, Snapshot, StatsdEncoder, SummarySettings, Temporality,
+};
+use tachometer_export::remote_write::older;
+use test_support::floats::{self, BOUNDS, Operation};
+use test_support::random::Random;
+use test_support::{by_hand, protobuf};
+
+fn text(mut encoder: impl Encoder, snapshot: &Snapshot) -> String {
+    String::from_utf8(encoder.to_vec(snapshot)).unwrap()
+}
+
+fn send(encoder: &mut StatsdEncoder, snapshot: &Arc<Snapshot>) -> String {
+    let lines = String::from_utf8(encoder.to_vec(snapshot)).unwrap();
+    encoder.acknowledge(snapshot);
+    lines
+}
+
+#[test]
+fn every_receiver_has_what_was_recorded() {
+    for seed in 0..24 {
+        let mut random = Random::new(seed);
+        // Half of the runs have negative values.
+        let lowest = if seed % 2 == 0 { 0 } else { -12 };
+        let operations = Vec::from_iter((0..50).map(|_| {
+            let (key, quarters) = (random.below(3) as u8, random.below(60) as i8);
+            match random.below(12) {
+                0 | 1 => Operation::Add(key, quarters as u8),
+                2..=5 => Operation::Observe(key, lowest + quarters),
+                6 | 7 => Operation::Summarize(key, lowest + quarters),
+                8 => Operation::Remove(key),
+                _ => Operation::Send(random.below(3) > 0),
+            }
+        }));
+        floats::run(BOUNDS[seed as usize % BOUNDS.len()], &operations, |_| {});
+    }
+}
+
+#[test]
+fn a_fraction_in_one_series_does_not_send_the_others_again() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let spent = registry.metric("spent_total", "").float_counter_family(&["shop"]).unwrap();
+    let (mut exact, mut whole) = (StatsdEncoder::new(), StatsdEncoder::new().whole_counters());
+    let mut add = |shop: &str, value: f64| {
+        spent.at(&[shop]).add(value);
+        let snapshot = engine.refresh();
+        [send(&mut exact, &snapshot), send(&mut whole, &snapshot)]
+    };
+    assert_eq!(add("idle", 1e6), ["spent_total:1000000|c|#shop:idle\n"; 2]);
+    assert_eq!(add("busy", 0.75), ["spent_total:0.75|c|#shop:busy\n", ""]);
+    assert_eq!(
+        add("busy", 0.5),
+        ["spent_total:0.5|c|#shop:busy\n", "spent_total:1|c|#shop:busy\n"]
+    );
+}
+
+#[test]
+fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let size = registry.metric("size", "").float_histogram(&[10.0, 100.0]).unwrap();
+    let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
+    let (mut statsd, mut graphite) = (StatsdEncoder::new(), GraphiteEncoder::new());
+    graphite.prepare_for_push();
+    let mut record = |values: &[f64]| {
+        values.iter().for_each(|value| size.record(*value));
+        let snapshot = engine.refresh();
+        let request: Json = serde_json::from_slice(&otlp.to_vec(&snapshot)).unwrap();
+        otlp.commit();
+        let metric = &request["resourceMetrics"][0]["scopeMetrics"][0]["metrics"][0];
+        let point = &metric["histogram"]["dataPoints"][0];
+        let point = json!([point["bucketCounts"], point["sum"], point["min"], point["max"]]);
+        let graphite = String::from_utf8(graphite.to_vec(&snapshot)).unwrap();
+        let max = graphite.lines().find_map(|line| line.strip_prefix("size.max "));
+        let max = max.map(|rest| rest.split(' ').next().unwrap().parse::<f64>().unwrap());
+        (point, max, send(&mut statsd, &snapshot).matches("|h").count())
+    };
+    assert_eq!(
+        record(&[11.0, 11.0, 99.0]),
+        (json!([["0", "3", "0"], 121.0, 11.0, 99.0]), Some(99.0), 2)
+    );
+    assert_eq!(record(&[-1.0, 50.0]), (json!([["1", "1", "0"], 49.0, null, null]), None, 0));
+    let (point, max, lines) = record(&[20.0, 200.0]);
+    assert_eq!((point, lines), (json!([["0", "1", "1"], 220.0, 20.0, 200.0]), 2));
+    assert!((200.0..202.0).contains(&max.unwrap()), "{max:?}");
+    assert_eq!(record(&[]), (json!([["0", "0", "0"], 0.0, null, null]), None, 0));
+}
+
+#[test]
+fn a_sum_that_is_not_finite_is_left_out_where_a_format_cannot_hold_it() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    registry.metric("size", "").float_histogram(&[1.0]).unwrap().record(f64::INFINITY);
+    let snapshot = engine.refresh();
+    assert_eq!(
+        text(InfluxEncoder::new(), &snapshot),
+        "size count=1i,le_1=0i 1700000000000000000\n"
+    );
+    assert!(!text(GraphiteEncoder::new(), &snapshot).contains("sum"));
+    assert_eq!(text(StatsdEncoder::new(), &snapshot), "size_bucket:1|c|#le:+Inf\nsize_count:1|c\n");
+    let csv = text(CsvEncoder::new().with_hdr(true), &snapshot);
+    let rows = Vec::from_iter(csv.lines().skip(1).map(|row| row.split_once(',').unwrap().1));
+    let expected = ["count,1", "sum,+Inf", "le_1,0"].map(|end| format!("size,histogram,,,{end}"));
+    assert_eq!(rows, expected);
+}
+
+#[test]
+fn openmetrics_has_no_type_for_values_that_it_forbids() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let size = registry.metric("size", "").float_histogram(&[1.0]).unwrap();
+    let wait = registry.summary("wait", "", SummarySettings::new().quantiles(&[0.0])).unwrap();
+    let mut encoder = OpenMetricsEncoder::new();
+    let mut record = |value: f64| {
+        size.record(value);
+        wait.record(value);
+        String::from_utf8(encoder.to_vec(&engine.refresh())).unwrap()
+    };
+    let typed = r#"# TYPE size histogram
+size_bucket{le="1.0"} 1
+size_bucket{le="+Inf"} 1
+size_count 1
+size_sum 0.5
+size_created 1700000000
+# TYPE wait summary
+wait{quantile="0"} 0.5
+wait_count 1
+wait_sum 0.5
+wait_created 1700000000
+# EOF
+"#;
+    assert_eq!(record(0.5), typed);
+    let untyped = r#"# TYPE size_bucket unknown
+size_bucket{le="1.0"} 2
+size_bucket{le="+Inf"} 2
+# TYPE size_count unknown
+size_count 2
+# TYPE size_sum unknown
+size_sum -1.5
+# TYPE wait unknown
+wait{quantile="0"} -2
+# TYPE wait_count unknown
+wait_count 2
+# TYPE wait_sum gauge
+wait_sum -1.5
+# EOF
+"#;
+    assert_eq!(record(-2.0), untyped);
+    assert!(record(4.0).starts_with("# TYPE size histogram\n"));
+}
+
+#[test]
+fn a_summary_without_its_count_is_not_given_one() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    registry.summary("wait", "", SummarySettings::new().quantiles(&[0.5])).unwrap().record(2.0);
+    let part = engine.refresh().filtered(|name, _| name != "wait_count");
+    let families = protobuf::families(&ProtobufEncoder::new().to_vec(&part)).unwrap();
+    let gauges = families.iter().map(|family| (family.name.as_str(), family.metrics[0].gauge));
+    assert_eq!(Vec::from_iter(gauges), [("wait", Some(2.0)), ("wait_sum", Some(2.0))]);
+    for page in [text(OtlpEncoder::json(), &part), text(OpenMetricsEncoder::new(), &part)] {
+        assert!(!page.contains("summary") && page.matches("gauge").count() == 2, "{page}");
+    }
+}
+
+#[test]
+fn remote_write_describes_a_summary_once_after_falling_back() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    registry.summary("queue_count", "Queued.", SummarySettings::new()).unwrap().record(2.0);
+    let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
+    let body = older::body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
+    let message = snap::raw::Decoder::new().decompress_vec(&body).unwrap();
+    let metadata = protobuf::request_v1(&message).unwrap().metadata;
+    assert_eq!(metadata, [("queue_count".to_owned(), 5, "Queued.".to_owned(), String::new())]);
+}
+
+#[test]
+fn json_has_version_2_only_for_the_new_kinds_and_loses_nothing() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let version = |snapshot: &Snapshot| {
+        serde_json::from_slice::<Json>(&JsonEncoder::new().to_vec(snapshot)).unwrap()["version"]
+            .clone()
+    };
+    registry.counter("a_total", "").unwrap().add(1);
+    registry.metric("b_total", "").float_counter().unwrap().add(0.1);
+    let size = registry.metric("c", "").float_histogram(&[-1.0, 0.3]).unwrap();
+    [0.1, 0.2, -7.0].into_iter().for_each(|value| size.record(value));
+    registry.summary("d", "", SummarySettings::new().quantiles(&[0.5])).unwrap();
+    let snapshot = engine.refresh();
+    for (name, expected) in [("a_total", 1), ("b_total", 2), ("c", 2), ("d", 2), ("d_count", 1)] {
+        assert_eq!(version(&snapshot.filtered(|it, _| it == name)), expected, "{name}");
+    }
+
+    let page = text(JsonEncoder::new(), &snapshot);
+    let read = JsonSnapshot::parse(page.as_bytes()).unwrap().families;
+    let kinds = Vec::from_iter(read.iter().map(|family| family.kind));
+    assert_eq!(kinds[1..4], [Kind::FloatCounter, Kind::FloatHistogram, Kind::Summary]);
+    assert_eq!(read[1].series[0].value, JsonValue::FloatCounter(0.1));
+    let histogram = snapshot.histogram("c").unwrap();
+    assert_eq!(read[2].series[0].value, JsonValue::Histogram((*histogram).clone()));
+
+    for (valid, invalid, error) in [
+        ("[-1,0.3]", "[0.3,-1]", "bounds: a list of at most"),
+        ("[-1,0.3]", "[-1,\"+Inf\"]", "bounds: a list of at most"),
+        ("\"bounds\"", "\"other\"", "the field \"bounds\" is missing"),
+        ("[1,3]", "[1]", "cumulative: expected 2 counts"),
+        ("[1,3]", "[3,1]", "cumulative: the counts must not fall"),
+        ("[1,3]", "[1,4]", "nor exceed the count, 3"),
+        ("\"count\":3", "\"count\":\"18446744073709551615\"", "count: the value exceeds"),
+    ] {
+        let found = JsonSnapshot::parse(page.replace(valid, invalid).as_bytes()).unwrap_err();
+        assert!(found.to_string().contains(error), "{found}");
+    }
+}

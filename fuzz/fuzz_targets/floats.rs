@@ -1,0 +1,8 @@
+//! See `tachometer_fuzz::floats`.
+
+#![cfg_attr(fuzzing, no_main)]
+
+use tachometer_fuzz::floats::{Plan, run};
+use tachometer_fuzz::fuzz_target;
+
+fuzz_target!(|plan: Plan| run(&plan));

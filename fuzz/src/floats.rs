@@ -1,0 +1,92 @@
+//! Any operations on float counters, float histograms and summaries: the receiver of each format has what a plain model says
+//! ([`test_support::floats`]), and the strict readers take the text and OpenMetrics pages. Any values in the fields of a JSON
+//! snapshot of version 2: an error, or a histogram that is consistent.
+
+use crate::{metrics_page, page};
+use arbitrary::Arbitrary;
+use tachometer::{
+    Encoder, HistogramSnapshot, JsonSnapshot, JsonValue, OpenMetricsEncoder, Precision,
+    TextEncoder, Unit,
+};
+use test_support::floats::{self, BOUNDS, Operation};
+
+/// An input.
+#[derive(Arbitrary, Debug)]
+pub struct Plan {
+    bounds: u8,
+    document: Document,
+    /// The operation, the key and the value.
+    operations: Vec<(u8, u8, i8)>,
+}
+
+/// The fields of a float histogram in JSON.
+#[derive(Arbitrary, Debug)]
+struct Document {
+    /// Bounds and cumulative counts.
+    buckets: Vec<(i8, u8)>,
+    is_sorted: bool,
+    count: u64,
+    sum: f64,
+}
+
+/// Longer inputs are cut short.
+const MOST_OPERATIONS: usize = 48;
+
+/// Runs one input.
+pub fn run(plan: &Plan) {
+    let operation = |&(kind, key, value): &(u8, u8, i8)| match kind % 8 {
+        0 | 1 => Operation::Add(key, value as u8),
+        2 | 3 => Operation::Observe(key, value),
+        4 => Operation::Summarize(key, value),
+        5 => Operation::Remove(key),
+        _ => Operation::Send(value >= 0),
+    };
+    let operations = Vec::from_iter(plan.operations.iter().take(MOST_OPERATIONS).map(operation));
+    let (mut text, mut openmetrics) = (TextEncoder::new(), OpenMetricsEncoder::new());
+    floats::run(BOUNDS[usize::from(plan.bounds) % BOUNDS.len()], &operations, |snapshot| {
+        page::read(&text.to_vec(snapshot)).expect("valid text");
+        metrics_page::read(&openmetrics.to_vec(snapshot)).expect("valid OpenMetrics");
+    });
+    plan.document.check();
+}
+
+impl Document {
+    fn check(&self) {
+        let (mut bounds, mut counts): (Vec<i8>, Vec<u8>) = self.buckets.iter().copied().unzip();
+        if self.is_sorted {
+            bounds.sort_unstable();
+            counts.sort_unstable();
+        }
+        let detail = HistogramSnapshot::empty(Precision::Two, Unit::None).to_hdr_v2();
+        let detail = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, detail);
+        let sum = if self.sum.is_finite() { self.sum.into() } else { serde_json::json!("NaN") };
+        let value = serde_json::json!({
+            "count": self.count.to_string(), "sum": sum, "cumulative": counts,
+            "detail": {"count": 0, "sum": "0", "hdr": detail},
+        });
+        let document = serde_json::json!({
+            "format": "tachometer", "version": 2, "generation": 1, "unix_time_ns": "0",
+            "complete": true, "moving_shards": 0, "rejected": [],
+            "families": [{
+                "name": "a", "type": "float_histogram", "unit": "billionths", "help": "",
+                "bounds": bounds, "series": [{"labels": {}, "created_ns": "0", "value": value}],
+            }],
+        });
+        let is_valid = bounds.is_sorted_by(|a, b| a < b)
+            && bounds.len() <= tachometer::limits::MAX_BUCKETS
+            && counts.iter().map(|count| u64::from(*count)).chain([self.count]).is_sorted()
+            && self.count <= tachometer::limits::MAX_JSON_COUNT;
+        let read = JsonSnapshot::parse(document.to_string().as_bytes());
+        assert_eq!(read.is_ok(), is_valid, "{read:?}");
+        let Ok(read) = read else { return };
+        let JsonValue::Histogram(histogram) = &read.families[0].series[0].value else {
+            panic!("{read:?}")
+        };
+        assert_eq!((histogram.count(), histogram.min(), histogram.max()), (self.count, None, None));
+        let mut twice = histogram.clone();
+        twice.merge(histogram).expect("the same bounds");
+        let again = twice.since(histogram).expect("the same bounds");
+        let again = again.explicit().expect("explicit buckets").cumulative();
+        assert!(again.iter().copied().eq(counts.into_iter().map(u64::from)));
+    }
+}

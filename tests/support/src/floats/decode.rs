@@ -1,0 +1,265 @@
+//! Decodes each format into the samples that Prometheus would have. Label values need no escaping here.
+
+use super::{Name, name};
+use crate::protobuf;
+use serde_json::Value as Json;
+use tachometer::{JsonSnapshot, JsonValue, OtlpEncoder, RemoteWriteVersion};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Point {
+    Value(f64),
+    Ended,
+}
+
+type Points = Vec<(Name, Point)>;
+
+fn lines(page: &[u8]) -> std::str::Lines<'_> {
+    std::str::from_utf8(page).unwrap().lines()
+}
+
+fn value(text: &str) -> Point {
+    Point::Value(text.trim_end_matches('i').parse().unwrap())
+}
+
+/// The name of a sample with `labels`.
+fn labelled<'a>(metric: &str, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Name {
+    let (mut key, mut bound) = ("", None);
+    for (label, value) in labels {
+        match (label, value.trim_matches('"')) {
+            ("key", value) => key = value,
+            ("le" | "quantile", value) => bound = Some(value.parse().unwrap()),
+            ("__name__", _) => {}
+            other => panic!("{other:?}"),
+        }
+    }
+    name(metric, key, bound)
+}
+
+fn pairs(text: &str, separator: char, sign: char) -> impl Iterator<Item = (&str, &str)> {
+    text.split(separator).map(move |pair| pair.split_once(sign).unwrap())
+}
+
+fn borrowed(labels: &[(String, String)]) -> impl Iterator<Item = (&str, &str)> {
+    labels.iter().map(|(label, value)| (label.as_str(), value.as_str()))
+}
+
+/// The samples that a statistic of a line format stands for. Fine quantiles have none.
+fn statistic((metric, key, bound): Name, statistic: &str, point: Point) -> Points {
+    let part = |suffix: &str, bound| (name(&format!("{metric}_{suffix}"), &key, bound), point);
+    match (statistic, statistic.strip_prefix("le_")) {
+        (_, Some(bound)) => vec![part("bucket", Some(bound.parse().unwrap()))],
+        ("value", _) => vec![((metric, key, bound), point)],
+        ("count", _) => vec![part("count", None), part("bucket", Some(f64::INFINITY))],
+        ("sum" | "min" | "max", _) => vec![part(statistic, None)],
+        ("p50" | "p90" | "p99" | "p999", _) => Vec::new(),
+        _ => panic!("{statistic}"),
+    }
+}
+
+/// The samples of a histogram with the given cumulative counts.
+fn histogram(series: &Name, buckets: &[(f64, u64)], count: u64, sum: f64) -> Points {
+    let buckets = buckets.iter().map(|(bound, count)| (format!("le_{bound}"), *count as f64));
+    let all = buckets.chain([("count".to_owned(), count as f64), ("sum".to_owned(), sum)]);
+    all.flat_map(|(part, value)| statistic(series.clone(), &part, Point::Value(value))).collect()
+}
+
+fn summary((metric, key, _): &Name, quantiles: &[(f64, f64)], count: u64, sum: f64) -> Points {
+    let totals = [("count", count as f64), ("sum", sum)];
+    let totals = totals.map(|(part, value)| (name(&format!("{metric}_{part}"), key, None), value));
+    let quantiles = quantiles.iter().map(|(q, value)| (name(metric, key, Some(*q)), *value));
+    quantiles.chain(totals).map(|(name, value)| (name, Point::Value(value))).collect()
+}
+
+pub(super) fn text(page: &[u8]) -> Points {
+    let samples = lines(page).filter(|line| !line.starts_with('#') && !line.contains("_created"));
+    let sample = |line: &str| {
+        let (metric, rest) = line.split_once('{').unwrap();
+        let (labels, number) = rest.split_once("} ").unwrap();
+        (labelled(metric, pairs(labels, ',', '=')), value(number))
+    };
+    samples.map(sample).collect()
+}
+
+pub(super) fn protobuf(page: &[u8]) -> Points {
+    let mut points = Points::new();
+    for family in protobuf::families(page).unwrap() {
+        for metric in family.metrics {
+            let series = labelled(&family.name, borrowed(&metric.labels));
+            points.extend(match (family.kind, metric.histogram, metric.summary) {
+                (0, None, None) => vec![(series, Point::Value(metric.counter.unwrap()))],
+                (2, None, Some(it)) => summary(&series, &it.quantiles, it.count, it.sum),
+                (4, Some(it), None) => {
+                    assert_eq!((it.schema, it.zero_threshold, it.native.len()), (0, 0.0, 0));
+                    histogram(&series, &it.classic, it.count, it.sum)
+                }
+                other => panic!("{other:?}"),
+            });
+        }
+    }
+    points
+}
+
+pub(super) fn remote_write(version: RemoteWriteVersion, message: &[u8]) -> Points {
+    const STALE: u64 = 0x7ff0_0000_0000_0002;
+    let request = match version {
+        RemoteWriteVersion::V1 => protobuf::request_v1(message).unwrap(),
+        RemoteWriteVersion::V2 => protobuf::request_v2(message).unwrap(),
+    };
+    let types = [("spent_total", 1), ("size", 3), ("wait", 5)];
+    for (metric, kind, ..) in &request.metadata {
+        assert!(types.contains(&(metric.as_str(), *kind)), "{metric} has the type {kind}");
+    }
+    let sample = |series: &protobuf::Series| {
+        let ([(value, ..)], []) = (&series.samples[..], &series.histograms[..]) else {
+            panic!("{series:?}")
+        };
+        let expected = types.iter().find(|it| series.name().starts_with(it.0)).unwrap().1;
+        assert!(series.metadata.as_ref().is_none_or(|it| it.0 == expected), "{series:?}");
+        let point = if value.to_bits() == STALE { Point::Ended } else { Point::Value(*value) };
+        (labelled(series.name(), borrowed(&series.labels)), point)
+    };
+    request.series.iter().map(sample).collect()
+}
+
+pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
+    let request: Json = match content_type {
+        OtlpEncoder::JSON => serde_json::from_slice(body).unwrap(),
+        _ => serde_json::to_value(crate::otlp::oracle::decode(content_type, body)).unwrap(),
+    };
+    fn list<'a>(object: &'a Json, key: &str) -> impl Iterator<Item = &'a Json> + use<'a> {
+        object[key].as_array().into_iter().flatten()
+    }
+    let number =
+        |json: &Json| json.as_f64().unwrap_or_else(|| json.as_str().unwrap().parse().unwrap());
+    let scopes = list(&request, "resourceMetrics").flat_map(|it| list(it, "scopeMetrics"));
+    let mut all = Points::new();
+    for metric in scopes.flat_map(|scope| list(scope, "metrics")) {
+        assert_eq!(metric["unit"].as_str().unwrap_or(""), "");
+        let metric_name = metric["name"].as_str().unwrap();
+        let data = match metric_name {
+            "spent_total" => "sum",
+            "size" => "histogram",
+            "wait" => "summary",
+            other => panic!("{other}"),
+        };
+        assert_eq!(metric[data]["isMonotonic"] == true, data == "sum");
+        for point in list(&metric[data], "dataPoints") {
+            let key = point["attributes"][0]["value"]["stringValue"].as_str().unwrap();
+            let (series, has_ended) = (name(metric_name, key, None), point["flags"] == 1);
+            let totals = || (number(&point["count"]) as u64, number(&point["sum"]));
+            let mut points = match data {
+                "sum" if has_ended => vec![(series.clone(), Point::Ended)],
+                "sum" => vec![(series.clone(), Point::Value(number(&point["asDouble"])))],
+                "summary" => {
+                    let pair = |it: &Json| (number(&it["quantile"]), number(&it["value"]));
+                    let quantiles = Vec::from_iter(list(point, "quantileValues").map(pair));
+                    summary(&series, &quantiles, totals().0, totals().1)
+                }
+                _ => {
+                    let mut below = 0;
+                    let counts = Vec::from_iter(list(point, "bucketCounts").map(|count| {
+                        below += number(count) as u64;
+                        below
+                    }));
+                    let bounds = Vec::from_iter(list(point, "explicitBounds").map(number));
+                    assert_eq!((counts.len(), below), (bounds.len() + 1, totals().0));
+                    let buckets = Vec::from_iter(bounds.into_iter().zip(counts));
+                    histogram(&series, &buckets, totals().0, totals().1)
+                }
+            };
+            for extreme in ["min", "max"].into_iter().filter(|it| !point[it].is_null()) {
+                let value = Point::Value(number(&point[extreme]));
+                points.extend(statistic(series.clone(), extreme, value));
+            }
+            let mark = |(name, point)| (name, if has_ended { Point::Ended } else { point });
+            all.extend(points.into_iter().map(mark));
+        }
+    }
+    all
+}
+
+/// Only the counters.
+pub(super) fn statsd(page: &[u8]) -> Points {
+    let counter = |line: &str| {
+        let (path, rest) = line.split_once(':').unwrap();
+        let (number, tags) = rest.split_once("|c")?;
+        let series = match tags.strip_prefix("|#") {
+            Some(tags) => labelled(path, pairs(tags, ',', ':')),
+            None => {
+                let parts = Vec::from_iter(path.split('.'));
+                let bound = parts.get(4).map(|it| it.replace("_Inf", "Inf").replace('_', "."));
+                name(parts[0], parts[2], bound.map(|bound| bound.parse().unwrap()))
+            }
+        };
+        Some((series, value(number)))
+    };
+    lines(page).filter_map(counter).collect()
+}
+
+pub(super) fn graphite(page: &[u8]) -> Points {
+    let line = |line: &str| {
+        let [path, number, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+        let (metric, tags) = path.split_once(';').unwrap();
+        let (metric, part) = metric.split_once('.').unwrap_or((metric, "value"));
+        let (metric, key, bound) = labelled(metric, pairs(tags, ';', '='));
+        match part {
+            "bucket" | "count" => vec![((format!("{metric}_{part}"), key, bound), value(number))],
+            _ => statistic((metric, key, bound), part, value(number)),
+        }
+    };
+    lines(page).flat_map(line).collect()
+}
+
+pub(super) fn influx(page: &[u8]) -> Points {
+    let line = |line: &str| {
+        let [series, fields, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+        let (metric, tags) = series.split_once(',').unwrap();
+        // InfluxDB rejects a field whose type changes.
+        assert!(metric != "spent_total" || !fields.ends_with('i'), "{line}");
+        let series = labelled(metric, pairs(tags, ',', '='));
+        let field = |(field, number)| statistic(series.clone(), field, value(number));
+        Vec::from_iter(pairs(fields, ',', '=').flat_map(field))
+    };
+    lines(page).flat_map(line).collect()
+}
+
+pub(super) fn csv(page: &[u8]) -> Points {
+    let row = |row: &str| {
+        let (head, rest) = row.split_once(",\"").unwrap();
+        let (labels, rest) = rest.rsplit_once("\",").unwrap();
+        let (part, number) = rest.split_once(',').unwrap();
+        let series = labelled(head.split(',').nth(1).unwrap(), pairs(labels, ',', '='));
+        statistic(series, part, value(number))
+    };
+    lines(page).skip(1).flat_map(row).collect()
+}
+
+pub(super) fn json(page: &[u8]) -> Points {
+    let mut points = Points::new();
+    for family in JsonSnapshot::parse(page).unwrap().families {
+        for one in family.series {
+            let series = labelled(&family.name, borrowed(&one.labels));
+            match one.value {
+                JsonValue::Counter(count) => points.push((series, Point::Value(count as f64))),
+                JsonValue::FloatCounter(value) | JsonValue::Gauge(value) => {
+                    points.push((series, Point::Value(value)));
+                }
+                JsonValue::Histogram(values) => {
+                    let it = values.explicit().unwrap();
+                    let counts = it.cumulative().iter().copied();
+                    let buckets = Vec::from_iter(it.bounds().iter().copied().zip(counts));
+                    points.extend(histogram(&series, &buckets, it.count(), it.sum()));
+                    let exported = |value: u64| value as f64 / values.unit().divisor() as f64;
+                    for (part, value) in [("min", values.min()), ("max", values.max())] {
+                        let point = value.map(|value| Point::Value(exported(value)));
+                        points.extend(
+                            point.into_iter().flat_map(|it| statistic(series.clone(), part, it)),
+                        );
+                    }
+                }
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+    points
+}

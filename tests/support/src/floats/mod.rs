@@ -1,0 +1,141 @@
+//! Applies operations to float counters, float histograms and summaries, and compares what the receiver of each export format
+//! has with a plain model. Values are multiples of a quarter, so that all sums are exact.
+
+mod decode;
+mod receivers;
+
+use crate::by_hand_with;
+use receivers::{Receiver, receivers};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::{ManualClock, Registry, Snapshot, Summary, SummarySettings};
+
+/// The lists of bounds from which a run takes one.
+pub const BOUNDS: [&[f64]; 3] = [&[0.0, 1.0, 10.0], &[-2.5, 0.5], &[]];
+
+/// One step. The first field selects the value of the label `key`, and the second is a number of quarters.
+#[derive(Clone, Copy, Debug)]
+pub enum Operation {
+    Add(u8, u8),
+    Observe(u8, i8),
+    Summarize(u8, i8),
+    /// Ends the series of a key, after a snapshot that is delivered.
+    Remove(u8),
+    /// Takes a snapshot, whose requests are delivered or lost.
+    Send(bool),
+}
+
+/// A sample as Prometheus has it: its name, its `key`, and its `le` or `quantile` as [`f64`] prints it, or nothing. The extremes
+/// of the histogram are `size_min` and `size_max`.
+type Name = (String, String, String);
+type Samples = BTreeMap<Name, f64>;
+
+fn name(metric: &str, key: &str, bound: Option<f64>) -> Name {
+    (metric.to_owned(), key.to_owned(), bound.map_or(String::new(), |bound| bound.to_string()))
+}
+
+/// Everything that was recorded, by key.
+#[derive(Clone, Default)]
+struct Model {
+    spent: BTreeMap<String, Vec<f64>>,
+    sizes: BTreeMap<String, Vec<f64>>,
+    waits: BTreeMap<String, Vec<f64>>,
+}
+
+impl Model {
+    fn samples(&self, bounds: &[f64]) -> Samples {
+        let mut all = Samples::new();
+        let sum = |values: &[f64]| values.iter().sum::<f64>();
+        let min = |values: &[f64]| values.iter().copied().fold(f64::INFINITY, f64::min);
+        let max = |values: &[f64]| values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+        for (key, values) in &self.spent {
+            all.insert(name("spent_total", key, None), sum(values));
+        }
+        for (key, values) in &self.sizes {
+            for &bound in bounds.iter().chain([&f64::INFINITY]) {
+                let below = values.iter().filter(|value| **value <= bound).count();
+                all.insert(name("size_bucket", key, Some(bound)), below as f64);
+            }
+            all.insert(name("size_sum", key, None), sum(values));
+            all.insert(name("size_count", key, None), values.len() as f64);
+            if min(values) >= 0.0 {
+                all.insert(name("size_min", key, None), min(values));
+                all.insert(name("size_max", key, None), max(values));
+            }
+        }
+        for (key, values) in &self.waits {
+            all.insert(name("wait", key, Some(0.0)), min(values));
+            all.insert(name("wait", key, Some(1.0)), max(values));
+            all.insert(name("wait_sum", key, None), sum(values));
+            all.insert(name("wait_count", key, None), values.len() as f64);
+        }
+        all
+    }
+}
+
+/// Runs `operations`, and passes each snapshot to `inspect`.
+///
+/// # Panics
+/// A receiver has something else than what was recorded.
+pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Snapshot)) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+    let engine = by_hand_with(&registry, &clock);
+    let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["key"]).unwrap();
+    let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["key"], bounds).unwrap();
+    let settings =
+        SummarySettings::new().quantiles(&[0.0, 1.0]).window(Duration::from_secs(1 << 20));
+    let mut waits = BTreeMap::<String, (Registry, Summary)>::new();
+    // The series that exist, and the counters and histograms of all time.
+    let (mut live, mut total) = (Model::default(), Model::default());
+    let mut receivers: Vec<Receiver> = receivers();
+    let mut send = |live: &Model, total: &Model, is_delivered: bool| {
+        clock.advance(Duration::from_secs(1));
+        let snapshot: Arc<Snapshot> = engine.refresh();
+        inspect(&snapshot);
+        let (live, total) = (live.samples(bounds), total.samples(bounds));
+        for receiver in &mut receivers {
+            receiver.check(&snapshot, is_delivered, &live, &total);
+        }
+    };
+    let key_of = |key: u8| format!("k{}", key % 3);
+    for &operation in operations.iter().chain([&Operation::Send(true)]) {
+        match operation {
+            Operation::Add(key, quarters) => {
+                let (key, value) = (key_of(key), f64::from(quarters) / 4.0);
+                spent.at(&[&key]).add(value);
+                live.spent.entry(key.clone()).or_default().push(value);
+                total.spent.entry(key).or_default().push(value);
+            }
+            Operation::Observe(key, quarters) => {
+                let (key, value) = (key_of(key), f64::from(quarters) / 4.0);
+                sizes.at(&[&key]).record(value);
+                live.sizes.entry(key.clone()).or_default().push(value);
+                total.sizes.entry(key).or_default().push(value);
+            }
+            Operation::Summarize(key, quarters) => {
+                let (key, value) = (key_of(key), f64::from(quarters) / 4.0);
+                let (_, summary) = waits.entry(key.clone()).or_insert_with(|| {
+                    let scope = registry.scope([("key", key.clone())]).unwrap();
+                    let summary = scope.summary("wait", "Waits.", settings.clone()).unwrap();
+                    (scope, summary)
+                });
+                summary.record(value);
+                live.waits.entry(key).or_default().push(value);
+            }
+            Operation::Remove(key) => {
+                let key = key_of(key);
+                spent.remove(&[&key]);
+                sizes.remove(&[&key]);
+                if let Some((scope, _)) = waits.remove(&key) {
+                    scope.unregister();
+                }
+                send(&live, &total, true);
+                for series in [&mut live.spent, &mut live.sizes, &mut live.waits] {
+                    series.remove(&key);
+                }
+            }
+            Operation::Send(is_delivered) => send(&live, &total, is_delivered),
+        }
+    }
+}
