@@ -101,7 +101,7 @@ impl<T: Copy + Default + PartialOrd + std::ops::Sub<Output = T>> CounterIncrease
         CounterIncrease { change, from, to }
     }
 
-    /// Returns the increase. It is zero for a float counter that stays NaN or infinite.
+    /// Returns the increase. It is zero for a float counter that is NaN or stays infinite, unless that has just started.
     pub fn amount(self) -> T {
         if self.change == Change::Unchanged { T::default() } else { self.to - self.from }
     }
@@ -137,6 +137,20 @@ impl Cursor {
             staged.histograms.extend(columns.histograms.iter().cloned().map(Some));
         }
         self.has_staged = true;
+        if self.staged.has_scalars {
+            self.skip_unknown_counts(snapshot);
+        }
+    }
+
+    /// Keeps the committed value of each float counter that is NaN, so that its next number is not counted as a whole.
+    fn skip_unknown_counts(&mut self, snapshot: &Snapshot) {
+        let families = snapshot.columns.layout.families.iter();
+        let counters = families.filter(|family| family.definition.kind == Kind::FloatCounter);
+        for series in counters.flat_map(|family| &family.series) {
+            if f64::from_bits(snapshot.columns.scalars[series.value]).is_nan() {
+                self.rollback_series(Kind::FloatCounter, series.value);
+            }
+        }
     }
 
     /// Returns `true` if `snapshot` is staged.
@@ -247,11 +261,12 @@ impl<'a> Diff<'a> {
         CounterIncrease::new(earlier, now, earlier == Some(now))
     }
 
-    /// Returns the increase of a counter of floats. Becoming NaN or ceasing to be NaN is a reset.
+    /// Returns the increase of a counter of floats. It is unchanged for as long as its value is NaN.
     #[inline]
     pub fn float_counter(self, at: usize) -> CounterIncrease<f64> {
         let (earlier, now) = self.scalars(at);
-        CounterIncrease::new(earlier.map(f64::from_bits), f64::from_bits(now), earlier == Some(now))
+        let (earlier, now) = (earlier.map(f64::from_bits), f64::from_bits(now));
+        CounterIncrease::new(earlier, now, now.is_nan() || earlier == Some(now))
     }
 
     #[inline]

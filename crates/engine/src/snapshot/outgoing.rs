@@ -112,8 +112,7 @@ impl Gone {
             let Position { family, at } = ended.position;
             let FamilyLayout { definition, bounds, series } = &then.layout.families[family];
             let series = series[at].clone();
-            let accumulates =
-                is_cumulative(definition.kind) || is_summary_sum(&then.layout, definition);
+            let accumulates = is_cumulative(definition.kind) || series.is_summary_sum();
             let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::Outside(_));
             if accumulates || is_recorded || is_summary(definition) {
                 let value = Recorded::of(then, definition.kind, series.value);
@@ -201,14 +200,6 @@ struct Draft {
 fn shape(of: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
     let explicit = if of.kind == Kind::FloatHistogram { of.bounds() } else { &[] };
     (of.kind, of.unit, of.precision, explicit)
-}
-
-/// Whether `definition` is the gauge that holds the sums of a summary in `layout`.
-fn is_summary_sum(layout: &Layout, definition: &Definition) -> bool {
-    let Some(name) = definition.name.strip_suffix("_sum") else { return false };
-    let found = layout.families.binary_search_by(|it| it.definition.name.as_str().cmp(name));
-    definition.kind == Kind::Gauge
-        && found.is_ok_and(|at| is_summary(&layout.families[at].definition))
 }
 
 /// Whether a family counts something of tachometer's own.

@@ -1,5 +1,6 @@
 use super::*;
 use crate::columns::{HistogramExt as _, Position, explicit_definition};
+use crate::external::{Collected, CollectedFamily, CollectedValue};
 use crate::{Counter, Engine, Histogram, ManualClock, Registry};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,19 +145,31 @@ fn a_series_with_other_constant_labels_goes_on_counting() {
 }
 
 #[test]
-fn a_float_counter_that_falls_or_is_not_finite_is_counted_once() {
-    let step = |earlier: Option<f64>, now: f64| {
-        let is_same = earlier.map(f64::to_bits) == Some(now.to_bits());
-        let increase = CounterIncrease::new(earlier, now, is_same);
-        (increase.change, increase.amount())
+fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
+    let registry = Registry::new();
+    let (engine, mut collected) = (engine_of(&registry), Collected::new(&registry));
+    let (mut deltas, mut whole) = (Cursor::new(Tracked::Values), Cursor::new(Tracked::Series));
+    let mut step = |collected: &mut Collected, value: f64| {
+        let series = vec![(Vec::new(), CollectedValue::Counter(value))];
+        let family = CollectedFamily { name: "n_total".to_owned(), help: String::new(), series };
+        assert!(collected.update(&[family]).is_empty());
+        let snapshot = engine.refresh();
+        let at = snapshot.columns.layout.families[0].series[0].value;
+        let increase = deltas.diff(&snapshot).float_counter(at);
+        assert_eq!(whole.diff(&snapshot).float_counter(at).amount().to_bits(), value.to_bits());
+        deltas.advance(&snapshot);
+        whole.advance(&snapshot);
+        (increase.change.is_continued(), increase.amount())
     };
-    assert_eq!(step(None, 0.5), (Change::Started, 0.5));
-    assert_eq!(step(Some(0.5), 2.0), (Change::Increased, 1.5));
-    assert_eq!(step(Some(2.0), 0.25), (Change::Reset, 0.25));
-    assert_eq!(step(Some(f64::NAN), 1.0), (Change::Reset, 1.0));
-    for stuck in [3.0, f64::NAN, f64::INFINITY] {
-        assert_eq!(step(Some(stuck), stuck), (Change::Unchanged, 0.0));
-    }
+    assert_eq!(step(&mut collected, 0.5), (false, 0.5));
+    assert_eq!(step(&mut collected, 2.0), (true, 1.5));
+    assert_eq!(step(&mut collected, f64::NAN), (true, 0.0));
+    assert_eq!(step(&mut collected, 2.25), (true, 0.25));
+    collected.interrupt();
+    assert_eq!(step(&mut collected, 3.0), (true, 0.75));
+    assert_eq!(step(&mut collected, 1.0), (false, 1.0));
+    assert_eq!(step(&mut collected, f64::INFINITY), (true, f64::INFINITY));
+    assert_eq!(step(&mut collected, f64::INFINITY), (true, 0.0));
 }
 
 #[test]
