@@ -236,7 +236,7 @@ fn what_is_no_page_is_refused_with_its_place() {
     assert_eq!(error("[]"), format!("{at} $: an object was expected, not []"));
     assert_eq!(error("{}"), format!("{at} $: the field \"format\" is missing"));
     let newer = "{\"format\":\"tachometer\",\"version\":3}";
-    assert_eq!(error(newer), format!("{at} $: expected format \"tachometer\" and version 1"));
+    assert_eq!(error(newer), format!("{at} $: expected format \"tachometer\" and version 1 to 2"));
     assert!(error(&"[".repeat(100_000)).contains("recursion limit"));
     let long = vec![b' '; limits::MAX_JSON_BYTES + 1];
     assert!(matches!(JsonSnapshot::parse(&long), Err(Error::Unreadable { .. })));

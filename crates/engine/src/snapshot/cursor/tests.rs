@@ -1,7 +1,7 @@
 use super::*;
 use crate::columns::{HistogramExt as _, Position, explicit_definition};
-use crate::external::{Collected, CollectedFamily, CollectedValue};
-use crate::{Counter, Engine, Histogram, ManualClock, Registry};
+use crate::external::{ExternalValue, Origin, SeriesKey, Table};
+use crate::{Counter, Definition, Engine, Histogram, ManualClock, Registry, Unit};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -147,12 +147,13 @@ fn a_series_with_other_constant_labels_goes_on_counting() {
 #[test]
 fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
     let registry = Registry::new();
-    let (engine, mut collected) = (engine_of(&registry), Collected::new(&registry));
+    let (engine, mut table) = (engine_of(&registry), Table::new(&registry, Origin::Collected));
     let (mut deltas, mut whole) = (Cursor::new(Tracked::Values), Cursor::new(Tracked::Series));
-    let mut step = |collected: &mut Collected, value: f64| {
-        let series = vec![(Vec::new(), CollectedValue::Counter(value))];
-        let family = CollectedFamily { name: "n_total".to_owned(), help: String::new(), series };
-        assert!(collected.update(&[family]).is_empty());
+    let mut step = |table: &mut Table, value: f64| {
+        let (key, kind) = (SeriesKey::new("n_total", &[]), Kind::FloatCounter);
+        let describe = || (Definition::new("n_total", "", kind, Unit::None), Vec::new());
+        let refused = table.update(|it| it.set(key, kind, ExternalValue::Number(value), describe));
+        assert!(refused.is_empty());
         let snapshot = engine.refresh();
         let at = snapshot.columns.layout.families[0].series[0].value;
         let increase = deltas.diff(&snapshot).float_counter(at);
@@ -161,15 +162,15 @@ fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
         whole.advance(&snapshot);
         (increase.change.is_continued(), increase.amount())
     };
-    assert_eq!(step(&mut collected, 0.5), (false, 0.5));
-    assert_eq!(step(&mut collected, 2.0), (true, 1.5));
-    assert_eq!(step(&mut collected, f64::NAN), (true, 0.0));
-    assert_eq!(step(&mut collected, 2.25), (true, 0.25));
-    collected.interrupt();
-    assert_eq!(step(&mut collected, 3.0), (true, 0.75));
-    assert_eq!(step(&mut collected, 1.0), (false, 1.0));
-    assert_eq!(step(&mut collected, f64::INFINITY), (true, f64::INFINITY));
-    assert_eq!(step(&mut collected, f64::INFINITY), (true, 0.0));
+    assert_eq!(step(&mut table, 0.5), (false, 0.5));
+    assert_eq!(step(&mut table, 2.0), (true, 1.5));
+    assert_eq!(step(&mut table, f64::NAN), (true, 0.0));
+    assert_eq!(step(&mut table, 2.25), (true, 0.25));
+    table.interrupt(|_| {});
+    assert_eq!(step(&mut table, 3.0), (true, 0.75));
+    assert_eq!(step(&mut table, 1.0), (false, 1.0));
+    assert_eq!(step(&mut table, f64::INFINITY), (true, f64::INFINITY));
+    assert_eq!(step(&mut table, f64::INFINITY), (true, 0.0));
 }
 
 #[test]
