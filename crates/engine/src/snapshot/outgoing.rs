@@ -308,7 +308,9 @@ impl Last {
             return false;
         }
         let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
-        if live.is_ok() && !self.accumulates {
+        // The quantiles of a successor wait with its sum and count.
+        let displaces = self.accumulates || is_summary(definition) && !end;
+        if live.is_ok() && !displaces {
             return false;
         }
         let mut value = self.value.clone();
