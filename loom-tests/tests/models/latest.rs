@@ -4,7 +4,8 @@ use crate::{canaries, models};
 use loom_tests::Kind::Counter;
 use loom_tests::Start::{self, Guest, Idle, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, close, finish, sometimes};
-use tachometer_kernel::cut::Cut;
+use tachometer_kernel::cut::{Banks, Cut, latest};
+use tachometer_kernel::record::apply_shared;
 
 /// A thread makes two updates while the counter is read before and after a cut.
 fn around_a_cut(start: Start, cut: fn(&mut Process) -> Cut) {
@@ -43,7 +44,38 @@ fn staged() {
     assert_eq!(process.latest(counter), 1, "an update is missing or doubled");
 }
 
+/// A thread reads a counter while a cut moves its one update from a bank to the total.
+fn during_a_cut(start: Start) {
+    let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
+    Thread::new(&mut process, start).run(|| counter.increment());
+    let slot = counter.slot as usize;
+    let reader = loom::thread::spawn(move || latest(slot..slot + 1, Banks::All));
+    process.cut();
+    assert_eq!(reader.join().unwrap(), 1, "an update is missing or doubled");
+}
+
+/// A thread updates one counter in its own bank and then another in a shared bank, and the reverse.
+fn sparse(start: Start) {
+    let (mut process, [dense, sparse]) = Process::new(SCALARS, [Counter; 2]);
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        dense.increment();
+        apply_shared([sparse.update()]).expect("no group is open");
+        dense.increment();
+    });
+    assert!(process.cut().is_complete());
+    let seen = (process.value(dense), process.value(sparse));
+    assert!([(0, 0), (1, 0), (1, 1), (2, 1)].contains(&seen), "out of order: {seen:?}");
+    sometimes("the cut ends with the shared update", seen == (1, 1));
+    finish(thread);
+    let slot = sparse.slot as usize;
+    assert_eq!(latest(slot..slot + 1, Banks::Shared), 1, "an update is missing or doubled");
+    process.assert_totals(&[(dense, 2), (sparse, 1)]);
+}
+
 models! {
+    during_the_drain_of_a_shard: 3, during_a_cut(Warm);
+    during_the_drain_of_a_shared_bank: 3, during_a_cut(Guest);
+    of_a_sparse_series: 2, sparse(Warm);
     around_a_complete_cut: 2, around_a_cut(Warm, Process::cut);
     around_an_incomplete_cut: 2, around_a_cut(Warm, Process::cut_without_waiting);
     from_the_slow_path: 1, around_a_cut(Idle, Process::cut_without_waiting);
@@ -52,5 +84,6 @@ models! {
 }
 
 canaries! {
+    canary_read_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
     canary_earlier_banks: EarlierBanks, "missing", 2, staged();
 }

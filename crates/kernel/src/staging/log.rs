@@ -21,6 +21,8 @@ enum Kind {
     SetGauge,
     /// The sum of the additions to a gauge.
     AddGauge,
+    /// The sum of the additions to a gauge of integers.
+    AddIntegerGauge,
     /// Values of a histogram.
     Values,
     /// A value and its weight.
@@ -30,14 +32,15 @@ enum Kind {
 }
 
 impl Kind {
-    const ALL: [Kind; 7] = {
+    const ALL: [Kind; 8] = {
         use Kind::*;
-        [Add, AddFloat, SetGauge, AddGauge, Values, Weighted, Traced]
+        [Add, AddFloat, SetGauge, AddGauge, AddIntegerGauge, Values, Weighted, Traced]
     };
 
     /// Whether entries of these kinds can be combined. Handles of several kinds share the sink, so a slot does not imply a kind.
     fn combines_with(self, other: Kind) -> bool {
-        let is_gauge = |kind| matches!(kind, Kind::SetGauge | Kind::AddGauge);
+        let is_gauge =
+            |kind| matches!(kind, Kind::SetGauge | Kind::AddGauge | Kind::AddIntegerGauge);
         self == other || is_gauge(self) && is_gauge(other)
     }
 }
@@ -103,6 +106,9 @@ impl Log {
             Update::Gauge { slot, change: GaugeChange::Add(value) } => {
                 self.push_scalar(Kind::AddGauge, slot, value.to_bits())
             }
+            Update::Gauge { slot, change: GaugeChange::AddInteger(n) } => {
+                self.push_scalar(Kind::AddIntegerGauge, slot, n)
+            }
             Update::Record { slot, value, n: 1 } => self.push_value(slot, value),
             Update::Record { slot, value, n } => {
                 self.append(Header { kind: Kind::Weighted, slot, extra: 2 }, &[value, n])
@@ -126,7 +132,7 @@ impl Log {
         };
         let combined = &self.entries[link];
         match kind {
-            Kind::Add => combined.set(combined.get().wrapping_add(data)),
+            Kind::Add | Kind::AddIntegerGauge => combined.set(combined.get().wrapping_add(data)),
             Kind::SetGauge => {
                 self.entries[link - 1].set(Header { kind, ..header }.encode());
                 combined.set(data);
@@ -198,7 +204,7 @@ impl Log {
             match kind {
                 Kind::Add => each(Update::Add { slot, n: first }),
                 Kind::AddFloat => each(Update::AddFloat { slot, value: f64::from_bits(first) }),
-                Kind::SetGauge | Kind::AddGauge => {
+                Kind::SetGauge | Kind::AddGauge | Kind::AddIntegerGauge => {
                     each(Update::Gauge { slot, change: gauge_change(kind, first) });
                 }
                 Kind::Values => {
@@ -227,6 +233,7 @@ impl Log {
 fn gauge_change(kind: Kind, data: u64) -> GaugeChange {
     match kind {
         Kind::SetGauge => GaugeChange::Set(data),
+        Kind::AddIntegerGauge => GaugeChange::AddInteger(data),
         _ => GaugeChange::Add(f64::from_bits(data)),
     }
 }

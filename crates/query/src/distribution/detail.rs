@@ -87,7 +87,7 @@ impl Distribution {
             detail.merge_shown(more, sign);
         }
         *self = Distribution::of_views(Distribution { is_gauge, ..explicit }, detail);
-        if self.layout == Layout::Free { Fit::Good } else { fit }
+        if self.layout == Layout::Free { Fit::Compatible } else { fit }
     }
 
     /// Limits the number of values below `value`, which the fine buckets estimate as `rank`, to what the explicit buckets allow.
@@ -136,7 +136,7 @@ mod tests {
             assert_eq!(added, expected);
             for is_mean in [false, true] {
                 let mut sum = HistogramSum::new(&terms[0], is_mean);
-                assert!(terms[1..].iter().all(|term| sum.add(term) == Fit::Good));
+                assert!(terms[1..].iter().all(|term| sum.add(term) == Fit::Compatible));
                 let mut expected = expected.clone();
                 expected.divide(if is_mean { 3.0 } else { 1.0 });
                 assert_eq!(sum.finish(), expected);

@@ -241,7 +241,9 @@ impl Distribution {
         for bucket in &mut self.buckets {
             bucket.count *= factor;
         }
-if let Some(hidden) = &mut self.hidden { hidden.scale(factor); }
+        if let Some(hidden) = &mut self.hidden {
+            hidden.scale(factor);
+        }
     }
 
     /// Divides all counts and the sum. As in Prometheus, division by zero leaves only the zero
@@ -252,7 +254,9 @@ if let Some(hidden) = &mut self.hidden { hidden.scale(factor); }
         for bucket in &mut self.buckets {
             bucket.count /= by;
         }
-if let Some(hidden) = &mut self.hidden { hidden.divide(by); }
+        if let Some(hidden) = &mut self.hidden {
+            hidden.divide(by);
+        }
         if by == 0.0 {
             let zeros = self.buckets.iter().find(|bucket| bucket.has_zero());
             let count = zeros.map_or(f64::NAN, |bucket| bucket.count);
