@@ -78,7 +78,7 @@ impl HistogramSum {
         }
         if let Some(total) = &mut self.with_views {
             let fit = total.merge(other, 1.0);
-            if fit != Fit::Impossible {
+            if fit != Fit::Incompatible {
                 total.is_gauge |= other.is_gauge;
                 self.mean.iter_mut().for_each(|mean| mean.histograms += 1.0);
             }
