@@ -31,7 +31,7 @@ fn traced(slot: u32, value: u64) -> Update {
 
 /// Does what a log does, by linear search.
 fn push_plainly(updates: &mut Vec<Update>, new: Update) {
-    use GaugeChange::{Add, Set};
+    use GaugeChange::{Add, AddInteger, Set};
     for old in updates.iter_mut() {
         match (old, new) {
             (Update::Add { slot, n }, Update::Add { slot: other, n: more }) if *slot == other => {
@@ -47,7 +47,11 @@ fn push_plainly(updates: &mut Vec<Update>, new: Update) {
             {
                 *change = match (*change, next) {
                     (Add(first), Add(second)) => Add(first + second),
+                    (AddInteger(first), AddInteger(second)) => {
+                        AddInteger(first.wrapping_add(second))
+                    }
                     (Set(bits), _) | (_, Set(bits)) => Set(next.apply(bits)),
+                    _ => unreachable!("a gauge holds floats or integers"),
                 };
             }
             _ => continue,
@@ -74,6 +78,7 @@ fn random_updates_match_a_plain_list() {
                 0 => Update::Add { slot, n },
                 1 => Update::AddFloat { slot, value: float },
                 2 => Update::Gauge { slot, change: GaugeChange::Set(float.to_bits()) },
+                3 if slot % 2 == 0 => Update::Gauge { slot, change: GaugeChange::AddInteger(n) },
                 3 => Update::Gauge { slot, change: GaugeChange::Add(float) },
                 4 => Update::Record { slot, value: random(), n },
                 5 => traced(slot, n),
