@@ -9,25 +9,27 @@
 //! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two
 //! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
-pub use crate::registry::definition::{
+pub use crate::sums::{LabelSums, SumOver};
+pub use tachometer_kernel::histogram::{Cells, Extremes};
+pub use tachometer_model::definition::{
     add_scalars, explicit_definition, is_counter, is_cumulative, is_gauge, is_histogram,
     is_summary, precision_of, shape_of,
 };
-pub use crate::registry::layout::{
+pub use tachometer_model::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
 };
-pub use crate::snapshot::Columns;
-pub use crate::snapshot::SnapshotExt;
-pub use crate::snapshot::cursor::{
+pub use tachometer_model::snapshot::Columns;
+pub use tachometer_model::snapshot::SnapshotExt;
+pub use tachometer_model::snapshot::cursor::{
     Change, CounterIncrease, Cursor, Diff, Ended, HistogramIncrease, Tracked,
 };
-pub use crate::snapshot::gain::{Gain, Gains};
+pub use tachometer_model::snapshot::gain::{Gain, Gains};
 #[cfg(feature = "hdr-v2")]
-pub use crate::snapshot::hdr_v2;
+pub use tachometer_model::snapshot::hdr_v2;
 #[cfg(feature = "hdr-v2")]
-pub use crate::snapshot::histogram::parts::octaves_of;
-pub use crate::snapshot::histogram::parts::{HistogramCells, Parts, Sums, ends, most_ordinals};
-pub use crate::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
-pub use crate::snapshot::outgoing::{Gone, Outgoing};
-pub use crate::snapshot::sums::{LabelSums, SumOver};
-pub use tachometer_kernel::histogram::{Cells, Extremes};
+pub use tachometer_model::snapshot::histogram::parts::octaves_of;
+pub use tachometer_model::snapshot::histogram::parts::{
+    HistogramCells, Parts, Sums, ends, most_ordinals,
+};
+pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
+pub use tachometer_model::snapshot::outgoing::{Gone, Outgoing};

@@ -25,29 +25,25 @@ pub mod columns;
 pub mod declare;
 mod degraded;
 pub mod diagnostics;
-mod error;
 pub mod external;
-mod labels;
 pub mod limits;
-mod moment;
 pub mod naming;
-mod page;
 mod process;
 mod record;
 mod registry;
 pub mod resources;
 pub mod runtime;
 mod setters;
-mod snapshot;
 pub mod standalone;
 mod summary;
-mod tell;
+mod sums;
 mod thread;
+
+use tachometer_model::tell;
 
 pub use crate::aggregate::engine::{Engine, EngineBuilder};
 pub use crate::aggregate::time::{Clock, ManualClock, Moment};
 pub use crate::budget::Budget;
-pub use crate::error::Error;
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;
 pub use crate::record::bundle::{BundleField, Unregister};
@@ -71,11 +67,12 @@ pub use crate::registry::{
     Buckets, Collector, Definition, Kind, Precision, Registry, RegistrySettings, Rejected, Unit,
     WeakRegistry,
 };
-#[cfg(feature = "hdr-v2")]
-pub use crate::snapshot::hdr_log::HdrInterval;
-pub use crate::snapshot::{
-    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value,
-};
 pub use crate::summary::{Summary, SummarySettings};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
+pub use tachometer_model::Error;
+#[cfg(feature = "hdr-v2")]
+pub use tachometer_model::snapshot::hdr_log::HdrInterval;
+pub use tachometer_model::snapshot::{
+    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value,
+};

@@ -6,17 +6,10 @@ pub use tachometer_kernel::limits::{
     ARENA_BYTES, BATCH_VALUES, MAX_HISTOGRAMS, MAX_PREEMPTION, MAX_SCALARS, MAX_SHARDS,
     MAX_STAGED_UPDATES, MAX_STRAGGLERS, SHARED_ARENA_BYTES,
 };
+pub use tachometer_model::limits::*;
 
 /// The maximum number of labels on one series, including constant labels.
 pub const MAX_LABELS: usize = 32;
-/// The maximum length of a metric or label name, in bytes.
-pub const MAX_NAME_BYTES: usize = 256;
-/// The maximum length of a metric's help text, in bytes.
-pub const MAX_HELP_BYTES: usize = 4096;
-/// The maximum length of a label value, in bytes.
-pub const MAX_LABEL_VALUE_BYTES: usize = 4096;
-/// The maximum number of `le` bounds that a histogram exports.
-pub const MAX_BUCKETS: usize = 512;
 /// The default limit on the number of series in a family.
 pub const DEFAULT_FAMILY_LIMIT: usize = 1_000;
 /// The highest limit that [`RegistrySettings`](crate::RegistrySettings) can give to all families.
@@ -55,9 +48,6 @@ pub const CLOCK_PATIENCE: Duration = Duration::from_secs(5 * 60);
 /// The largest backward jump that the engine absorbs by running its clock 10 % slower. If the wall
 /// clock is further behind, the engine's clock steps back.
 pub const CLOCK_SLEW: Duration = Duration::from_secs(2 * 60 * 60);
-/// The maximum number of values in a decoded histogram. The counts of 256 such histograms can be
-/// added without overflow.
-pub const MAX_JSON_COUNT: u64 = 1 << 55;
 /// The memory that all queries and responses may use together, unless a [`Budget`](crate::Budget)
 /// overrides it.
 pub const DEFAULT_REQUESTS_BYTES: usize = 1 << 30;
@@ -68,6 +58,3 @@ pub const MIN_BUDGET_PROCESSOR: f64 = 0.001;
 /// The longest time between rule evaluations, and between history rows, when the CPU budget slows
 /// them down.
 pub const LONGEST_STEP: Duration = Duration::from_secs(15);
-/// The maximum number of different lists of bucket bounds that are accepted from other processes. Histograms with further lists are
-/// exported with the default bounds, and a warning is logged.
-pub const MAX_RECEIVED_BUCKET_LISTS: usize = 1_024;

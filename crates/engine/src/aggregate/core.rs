@@ -18,8 +18,6 @@ use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
 use crate::record::clock;
 use crate::registry::Registry;
-use crate::registry::layout::Labels;
-use crate::snapshot::SnapshotExt as _;
 use crate::tell::{Level, tell};
 use crate::{Error, Snapshot};
 use std::cell::Cell;
@@ -29,6 +27,8 @@ use std::time::{Duration, Instant};
 use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
 use tachometer_kernel::sync::{Ordering, fence};
+use tachometer_model::layout::Labels;
+use tachometer_model::snapshot::SnapshotExt as _;
 
 /// What the engine's thread and its handles share.
 #[derive(Debug)]
@@ -227,7 +227,7 @@ impl Core {
         let mut making = self.lock();
         making.generations.tells = true;
         let latest = self.publisher.latest();
-        let known = (latest.generation > 0).then_some(&*latest);
+        let known = (latest.generation() > 0).then_some(&*latest);
         meet(known, making.generations.base.is_none());
         self.subscribers.add(subscriber);
     }
@@ -295,7 +295,7 @@ impl Core {
         let degradations = self.conditions.current();
         if let Some(own) = &self.own {
             own.degraded(&degradations);
-            own.record(&cut, began.elapsed(), snapshot.len(), snapshot.rejected.len());
+            own.record(&cut, began.elapsed(), snapshot.len(), snapshot.rejected_records().len());
             making.stragglers.show(&snapshot, cut.waited, own);
             own.panicked(panics);
             own.clock(jumps, making.jumps);

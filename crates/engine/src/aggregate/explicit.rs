@@ -1,10 +1,10 @@
 //! Reads a float histogram from its [cells](crate::record::float::cells).
 
 use crate::record::float::cells::accumulate;
-use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Definition, HistogramSnapshot};
 use std::sync::Arc;
 use tachometer_kernel::histogram::Counts;
+use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// Whether `words`, which are the sum and the buckets of a histogram, have changed since it was `last`.
 pub(super) fn has_changed(mut words: impl Iterator<Item = u64>, last: &HistogramSnapshot) -> bool {

@@ -7,19 +7,21 @@ use super::callbacks::{Callback, Callbacks};
 use super::histograms;
 use super::sources::{Source, Sources};
 use super::time::{Clock, Moment};
-use crate::page::PageReader;
-use crate::registry::layout::{Labels, Layout, ValueSource};
-use crate::registry::outside::Place;
 use crate::registry::{Kind, Registry, Rejected, expiry};
-use crate::snapshot::SnapshotExt as _;
-use crate::snapshot::Straggler;
-use crate::snapshot::columns::Columns;
-use crate::snapshot::gain::Gains;
 use crate::{Error, Snapshot};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
 use tachometer_kernel::{locks, statistic};
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::layout::{Labels, Layout, ValueSource};
+use tachometer_model::page::PageReader;
+use tachometer_model::page::Place;
+use tachometer_model::snapshot::Header;
+use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_model::snapshot::columns::Columns;
+use tachometer_model::snapshot::gain::Gains;
+use tachometer_model::snapshot::straggler::stragglers_of;
 
 /// A registry's generations, one after the other.
 #[derive(Debug)]
@@ -56,9 +58,10 @@ impl Generations {
         let failed = self.callbacks.collect(self.registry.inner.collectors());
         let spare = self.spare.take().and_then(Arc::into_inner);
         let is_current = std::mem::take(&mut self.is_spare_current) && spare.is_some();
-        let mut columns = spare.map_or_else(Columns::default, |spare| spare.columns);
+        let mut columns =
+            spare.map_or_else(Columns::default, |mut spare| std::mem::take(spare.columns_mut()));
         if let Some(base) = self.base.as_ref().filter(|_| !is_current) {
-            columns.catch_up(&base.columns);
+            columns.catch_up(&base.columns());
         }
         let moment = clock.now();
         let mut cutter = locks::cutter();
@@ -71,25 +74,39 @@ impl Generations {
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
         }
-        let since = if last.generation == 0 { self.started } else { last.moment };
+        let since = if last.generation() == 0 { self.started } else { last.moment() };
         let none = Snapshot::none(moment);
         let base = self.base.as_deref().unwrap_or(&none);
         // Where time stepped back, no series can have begun later than now.
         let newest = self.layout.as_ref().filter(|_| since.unix <= moment.unix);
-        let known = self.layout.as_ref().unwrap_or(&base.columns.layout);
+        let known = self.layout.as_ref().unwrap_or(&base.columns().layout);
         let since = since.unix.min(moment.unix);
         self.registry.inner.find_first_durations(|slot| count(&cutter, slot, Kind::Histogram) > 0);
-        let layout = Layout::of(&self.registry.inner, newest, &self.constant, known, since);
+        let layout = crate::registry::layout::layout_of(
+            &self.registry.inner,
+            newest,
+            &self.constant,
+            known,
+            since,
+        );
         self.sources.follow(&layout);
-        let (mut snapshot, callbacks) = self.take(&mut cutter, (&cut, moment), base, columns);
-        snapshot.generation = last.generation + 1;
+        let (mut columns, callbacks) = self.take(&mut cutter, (&cut, moment), base, columns);
+        let (rejected, reasons) = self.rejected(&cutter);
         let removed = registry.remove_ended(ended);
         drop(cutter);
         // It may own callbacks, whose destructors may use the registry.
         drop(removed);
-        snapshot.stragglers = Straggler::of(&cut, moment.elapsed, &last.stragglers);
-        let (snapshot, panics) = self.call_back(snapshot, callbacks);
-        let snapshot = Arc::new(snapshot);
+        let header = Header {
+            generation: last.generation() + 1,
+            moment,
+            moving: cut.moving,
+            deferred: cut.deferred,
+            stragglers: stragglers_of(&cut, moment.elapsed, last.stragglers()),
+            rejected,
+            reasons,
+        };
+        let panics = self.call_back(&mut columns, callbacks);
+        let snapshot = Arc::new(Snapshot::new(header, columns));
         self.layout = Some(layout);
         if cut.is_complete() {
             self.spare = self.base.replace(snapshot.clone());
@@ -102,7 +119,7 @@ impl Generations {
     pub(super) fn release_old_counts(&mut self) {
         if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
         {
-            spare.columns.catch_up(&base.columns);
+            spare.columns_mut().catch_up(&base.columns());
             self.is_spare_current = true;
         }
     }
@@ -114,11 +131,11 @@ impl Generations {
         (cut, moment): (&Cut, Moment),
         base: &Snapshot,
         mut all: Columns,
-    ) -> (Snapshot, Vec<(usize, Callback)>) {
+    ) -> (Columns, Vec<(usize, Callback)>) {
         let (sources, layout) = (&self.sources, &self.sources.layout);
         let (mut callbacks, mut pages) = (Vec::new(), PageReader::default());
         histograms::carry_over(sources, &mut all);
-        let gains = || Gains::with_capacity(layout.histograms, &base.columns.gains);
+        let gains = || Gains::with_capacity(layout.histograms, &base.columns().gains);
         let mut gains = self.tells.then(gains);
         histograms::read(sources, (cutter, &mut pages), moment.unix, &mut all, gains.as_mut());
         sources.read_slots(cutter, all.turn, &mut all.scalars);
@@ -150,35 +167,22 @@ impl Generations {
         }
         (all.layout, all.turn, all.gains) =
             (layout.clone(), cutter.cuts(), gains.unwrap_or_default());
-        let (rejected, reasons) = self.rejected(cutter);
-        let snapshot = Snapshot {
-            moving: cut.moving,
-            deferred: cut.deferred,
-            columns: all,
-            rejected,
-            reasons,
-            ..Snapshot::none(moment)
-        };
         self.registry.inner.expire(&expiry::Generation {
             now: moment.elapsed,
             settled: cut.is_settled(),
             value: &|slot, kind| count(cutter, slot, kind),
         });
-        (snapshot, callbacks)
+        (all, callbacks)
     }
 
     /// Calls the gauges' callbacks, outside every lock of the process; returns how many panicked.
-    fn call_back(
-        &mut self,
-        mut snapshot: Snapshot,
-        gauges: Vec<(usize, Callback)>,
-    ) -> (Snapshot, u64) {
+    fn call_back(&mut self, columns: &mut Columns, gauges: Vec<(usize, Callback)>) -> u64 {
         let (places, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
         let results = self.callbacks.read(gauges);
         for (at, value) in places.into_iter().zip(results.values) {
-            snapshot.columns.scalars[at] = value.to_bits();
+            columns.scalars[at] = value.to_bits();
         }
-        (snapshot, results.panics)
+        results.panics
     }
 
     fn rejected(&self, cutter: &Cutter) -> (Vec<(String, u64)>, Vec<Error>) {

@@ -6,13 +6,13 @@ use super::subscribe::Subscriber;
 use super::time::{Clock, EngineClock, Moment};
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
-use crate::registry::layout::Labels;
-use crate::snapshot::SnapshotExt as _;
 use crate::{Engine, Registry, Snapshot};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
+use tachometer_model::layout::Labels;
+use tachometer_model::snapshot::SnapshotExt as _;
 
 /// A weak handle to an engine. After the engine is dropped, [`vital`](EngineHandle::vital) returns
 /// [`Vital::Stopped`] and its final snapshot remains available.

@@ -5,13 +5,6 @@
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};
-use crate::page::{PageReader, Versioned};
-use crate::registry::definition::is_histogram;
-use crate::registry::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
-use crate::registry::outside::Place;
-use crate::snapshot::columns::{Columns, HistogramRow, Leftovers};
-use crate::snapshot::gain::Gains;
-use crate::snapshot::histogram::HistogramExt as _;
 use crate::{HistogramSnapshot, Precision, Unit};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,6 +12,13 @@ use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
+use tachometer_model::definition::is_histogram;
+use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
+use tachometer_model::page::Place;
+use tachometer_model::page::{PageReader, Versioned};
+use tachometer_model::snapshot::columns::{Columns, HistogramRow, Leftovers};
+use tachometer_model::snapshot::gain::Gains;
+use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// The version of a row that has not been read yet.
 const UNREAD: u64 = u64::MAX;

@@ -3,13 +3,14 @@
 use crate::budget::processor;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::registry::REJECTED_RECORDS;
-use crate::snapshot::SnapshotExt as _;
 use crate::tell::Level;
 use crate::{Snapshot, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::{Statistic, statistic};
+use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_model::snapshot::straggler::held_up;
 
 /// The counter of what adapters could not record unchanged, with the labels `facade` and `reason`. Monitoring is degraded while it rises.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
@@ -81,7 +82,7 @@ impl Losses {
         interval: Duration,
         panics: u64,
     ) {
-        match snapshot.held_up(interval) {
+        match held_up(snapshot, interval) {
             Some(what) => self.stragglers.raise(Level::Warn, what),
             None => self.stragglers.clear(),
         }
@@ -165,16 +166,14 @@ impl FullFamilies {
         }
         (self.searches, self.searched) = (self.searches - 1, Some(now));
         let before = std::mem::take(&mut self.counts);
-        let all = snapshot.columns.layout.series();
+        let all = snapshot.columns().layout.series();
         for (definition, series) in all.filter(|(_, it)| it.labels.get("overflow") == Some("true"))
         {
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
-                // An update need not change these, so any overflow in the process counts.
-                Value::UpDownCounter(_) | Value::Gauge(_) | Value::FloatCounter(_) => {
-                    self.overflows.1
-                }
+                // An update need not change the other kinds, so any overflow in the process counts.
+                _ => self.overflows.1,
             };
             let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);

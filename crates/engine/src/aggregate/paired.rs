@@ -1,14 +1,14 @@
-//! Reads a histogram series that keeps integers and durations in a [pair of slots](crate::registry::durations).
+//! Reads a histogram series that keeps integers and durations in a [pair of slots](tachometer_model::durations).
 
-use crate::registry::durations::{saturate, second_of_pair};
-use crate::registry::layout::FamilyLayout;
-use crate::snapshot::columns::HistogramRow;
-use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Exemplar, HistogramSnapshot, Unit};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::{Cutter, magnitude};
 use tachometer_kernel::histogram::Extremes;
+use tachometer_model::durations::{saturate, second_of_pair};
+use tachometer_model::layout::FamilyLayout;
+use tachometer_model::snapshot::columns::HistogramRow;
+use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// A number that changes whenever either slot does. It is above every version that the first slot had alone.
 pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {

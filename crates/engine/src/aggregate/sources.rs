@@ -1,11 +1,11 @@
 //! Where each value in a snapshot's columns comes from. These tables follow the engine's layout, and change only where it does.
 
 use crate::Kind;
-use crate::registry::definition::is_histogram;
-use crate::registry::layout::{Changes, Layout, Position, SeriesLayout, ValueSource};
-use crate::snapshot::columns::grow;
 use std::sync::Arc;
 use tachometer_kernel::cut::Cutter;
+use tachometer_model::definition::is_histogram;
+use tachometer_model::layout::{Changes, Layout, Position, SeriesLayout, ValueSource};
+use tachometer_model::snapshot::columns::grow;
 
 /// The slot of a scalar that has none, and the scalar of a slot that none shows.
 const NONE: u32 = u32::MAX;

@@ -1,6 +1,6 @@
 //! Where the aggregator takes the time from: the system, or a clock that a test moves. Neither's jumps reach it: see `steady`.
 
-pub use crate::moment::Moment;
+pub use tachometer_model::Moment;
 
 use super::steady::{Reading, Steady};
 use once_cell::race::OnceBox;

@@ -112,10 +112,10 @@ fn kind_and_unit(series: &Series) -> String {
         kind => kind.name(),
     };
     let unit = match series.recorded_unit() {
-        Unit::None | Unit::Billionths => "",
         Unit::Nanoseconds | Unit::Seconds => ", seconds",
         Unit::Bytes => ", bytes",
         Unit::Ratio => ", ratio",
+        _ => "",
     };
     format!("{kind}{unit}")
 }

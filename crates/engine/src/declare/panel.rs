@@ -211,9 +211,7 @@ pub(super) fn defaults(series: &Series) -> Defaults {
             (PanelKind::Heatmap, quantiles.into())
         }
         Kind::StateSet => (PanelKind::Timeline, vec![Target::new(name, "")]),
-        Kind::Gauge | Kind::UpDownCounter | Kind::Info | Kind::Summary => {
-            (PanelKind::Lines, vec![Target::new(name, "")])
-        }
+        _ => (PanelKind::Lines, vec![Target::new(name, "")]),
     };
     let unit = match (series.recorded_unit(), series.kind()) {
         (Unit::Bytes, Kind::Counter | Kind::FloatCounter) => PanelUnit::BytesPerSecond,
@@ -225,7 +223,7 @@ pub(super) fn defaults(series: &Series) -> Defaults {
         (Unit::Bytes, _) => PanelUnit::Bytes,
         (Unit::Nanoseconds | Unit::Seconds, _) => PanelUnit::Seconds,
         (Unit::Ratio, _) => PanelUnit::Ratio,
-        (Unit::None | Unit::Billionths, _) => PanelUnit::Number,
+        _ => PanelUnit::Number,
     };
     Defaults { kind, unit, targets }
 }

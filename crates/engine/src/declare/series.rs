@@ -3,10 +3,10 @@
 use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
 use super::prefix::Rename;
-use crate::registry::definition::is_histogram;
 use crate::registry::members::Options;
 use crate::{Buckets, Kind, Precision, Unit};
 use std::time::Duration;
+use tachometer_model::definition::is_histogram;
 
 /// A label of a declared series.
 #[derive(Clone, Debug, PartialEq, Eq)]

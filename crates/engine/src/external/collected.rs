@@ -2,10 +2,11 @@
 
 use super::{ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update};
 use crate::limits::MAX_HELP_BYTES;
-use crate::registry::definition::explicit_definition;
-use crate::snapshot::histogram::HistogramExt as _;
-use crate::{Buckets, Definition, HistogramSnapshot, Kind, Registry, Unit};
+use crate::{Definition, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::explicit_definition;
+use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// The current values of one metric.
 #[derive(Clone, Debug)]
@@ -141,7 +142,7 @@ impl CollectedFamily {
             return None;
         };
         let bounds: Vec<f64> = buckets.iter().map(|bucket| bucket.0).collect();
-        Buckets::check_float_bounds(&bounds, &self.name).ok()?;
+        tachometer_model::definition::check_float_bounds(&bounds, &self.name).ok()?;
         let fits = |(_, value): &(_, CollectedValue)| match value {
             CollectedValue::Histogram { buckets, count, .. } => {
                 buckets.iter().map(|bucket| &bucket.0).eq(&bounds)

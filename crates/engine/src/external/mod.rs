@@ -9,11 +9,11 @@ mod publisher;
 mod table;
 mod update;
 
-pub use crate::page::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 pub use crate::registry::outside::{Cause, Refusal, needs_scrape_times, request_scrape_times};
 pub use collected::{Collected, CollectedFamily, CollectedValue};
 pub use publisher::{Publisher, is_process_metric};
 pub use table::{Origin, Table};
+pub use tachometer_model::page::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 pub use update::{ExternalValue, SeriesKey, Update};
 
 /// A label set, in any order.

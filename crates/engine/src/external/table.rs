@@ -1,11 +1,11 @@
 //! Keeps track of which external series exist, and where their values are on the page.
 
 use super::update::{SeriesKey, Update};
-use crate::page::{Baseline, Page, Values};
-use crate::registry::outside::{Cause, Place, Placed, Refusal};
+use crate::registry::outside::{Cause, Placed, Refusal};
 use crate::{Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
+use tachometer_model::page::{Baseline, Page, Place, Values};
 
 /// A map by the bytes of a [`SeriesKey`].
 type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;

@@ -2,12 +2,13 @@
 
 use super::LabelPairs;
 use super::table::{Entry, Interrupted, Origin, Table};
-use crate::page::{Baseline, Values, Versioned};
-use crate::registry::definition::{canonical_bound, is_counter, is_histogram};
-use crate::registry::outside::{Cause, Foreign, NewSeries, Place, Placed, Refusal, Role};
-use crate::snapshot::histogram::HistogramExt as _;
+use crate::registry::outside::{Cause, NewSeries, Placed, Refusal};
 use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::{canonical_bound, is_counter, is_histogram};
+use tachometer_model::page::{Baseline, Foreign, Place, Role, Values, Versioned};
+use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// Identifies a series within its table, from one update to the next.
 #[derive(Clone, Copy, Debug)]

@@ -6,13 +6,13 @@ use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
 use super::handle::HandleSlot;
 use super::state_set::{StateSet, states};
 use crate::registry::HeldSlot;
-use crate::registry::layout::ValueSource;
 use crate::registry::members::{Members, Options};
 use crate::registry::{Buckets, Definition, Kind, Precision, Registry, Unit};
 use crate::{Counter, Error, Gauge, Histogram, UpDownCounter};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::Statistic;
+use tachometer_model::layout::ValueSource;
 
 /// A builder for registering a metric. Create one with [`Registry::metric`], and finish with the
 /// method named after the metric type.

@@ -8,6 +8,7 @@ use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
 use crate::registry::{HeldSlot, Precision, Unit};
 use std::mem::ManuallyDrop;
 use std::panic::Location;
+use tachometer_model::definition::UNITS;
 
 /// Some of the bits of [`Details`].
 #[derive(Clone, Copy)]
@@ -33,20 +34,6 @@ const IS_HELD: Field = Field { shift: 31, width: 1 };
 // Text that is cut to fit is still too long for the registry.
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
-
-const UNITS: [Unit; 6] =
-    [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
-
-const fn index_of(unit: Unit) -> u32 {
-    match unit {
-        Unit::None => 0,
-        Unit::Nanoseconds => 1,
-        Unit::Seconds => 2,
-        Unit::Bytes => 3,
-        Unit::Ratio => 4,
-        Unit::Billionths => 5,
-    }
-}
 
 /// The declaration of a `static` handle or the [`HeldSlot`] of any other, and the setters that were ignored.
 #[repr(C, packed(4))]
@@ -94,7 +81,7 @@ impl Details {
     }
 
     pub(super) const fn set_unit(&mut self, unit: Unit) {
-        self.set(UNIT, index_of(unit));
+        self.set(UNIT, unit as u32);
     }
 
     pub(super) const fn set_precision(&mut self, precision: Precision) {

@@ -3,7 +3,6 @@
 use super::handle::{HandleSlot, single};
 use super::ignored::Setter;
 use super::timer::{SampledTimer, Timer};
-use crate::registry::durations::DurationScale;
 use crate::registry::{Buckets, Kind, Precision};
 use crate::{Error, Unit};
 use std::marker::PhantomData;
@@ -11,6 +10,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::record::{Traced, Update, apply, record_all, try_record};
+use tachometer_model::durations::DurationScale;
 
 /// A distribution of values, such as latencies or sizes.
 ///

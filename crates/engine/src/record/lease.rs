@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::lease;
 use tachometer_kernel::record::{Access, Entry, Update, try_add_leased};
 use tachometer_kernel::slots::SINK;
+use tachometer_model::definition::DefinitionExt as _;
 
 /// Access to a storage slot that can be reclaimed while handles still refer to it.
 ///

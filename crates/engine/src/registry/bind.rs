@@ -1,17 +1,18 @@
 //! How a metric gets its series and their slots: found, made, or refused.
 
-use super::definition::{check_label_name, check_label_value};
 use super::held::{Allotted, Flag, class_of};
 use super::interner::borrowed;
-use super::layout::{Labels, ValueSource};
 use super::{Definition, HeldSlot, Kind, Life, REJECTED_RECORDS, Registry, Rejected, Unit};
-use crate::error::Error;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::locks::{self, reclaim};
 use tachometer_kernel::slots::Class;
+use tachometer_model::Error;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::names::{check_label_name, check_label_value};
 
 impl Registry {
     /// Registers one series per element of `combinations`, in neighbouring slots, or finds them registered alike.

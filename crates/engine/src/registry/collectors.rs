@@ -1,10 +1,10 @@
 //! Collectors: functions of the application that are called before each cut.
 
-use super::layout::Labels;
 use super::{Inner, Registry};
 use std::any::Any;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
+use tachometer_model::layout::Labels;
 
 /// A function that is called before each cut.
 #[derive(Clone)]

@@ -8,7 +8,6 @@
 
 use super::held::{Flag, NO_DETAIL, width_of};
 use super::interner::Key;
-use super::layout::ValueSource;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
@@ -17,6 +16,7 @@ use crate::tell::{Level, tell};
 use std::sync::Arc;
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
+use tachometer_model::layout::ValueSource;
 
 /// What was taken out of a registry. It must be dropped outside the locks, because a callback's destructor may use the registry.
 #[derive(Debug, Default)]

@@ -12,6 +12,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::locks;
+use tachometer_model::definition::DefinitionExt as _;
 
 /// The information about a snapshot that is needed to expire series.
 pub struct Generation<'a> {

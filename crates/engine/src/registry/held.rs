@@ -1,7 +1,5 @@
 //! Ownership of slots, shared between a registry's series and their handles.
 
-use super::durations::DurationScale;
-use super::layout::{Labels, ValueSource};
 use super::scope::Scope;
 use super::{Definition, Kind, Precision};
 use crate::standalone::Borrowed;
@@ -12,6 +10,9 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::{Class, Full, Range, SINK, Slots};
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::durations::DurationScale;
+use tachometer_model::layout::{Labels, ValueSource};
 
 /// In place of the slot of a float histogram's detail, if the process had none left.
 pub(crate) const NO_DETAIL: u32 = u32::MAX;

@@ -1,10 +1,10 @@
 //! Shares equal label sets between the series of a registry.
 
-use super::layout::Labels;
 use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::hash::BuildHasher;
+use tachometer_model::layout::Labels;
 
 /// The most sets in a [`Bucket`]: the capacity of a hash table with 512 entries.
 const MOST_SETS: usize = 448;

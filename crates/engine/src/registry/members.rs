@@ -18,10 +18,8 @@ pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 pub(crate) use register::Options;
 
-use super::durations::DurationScale;
 use super::expiry::Idle;
 use super::held::{Allotted, Flag, Life};
-use super::layout::Labels;
 use super::scope::Scope;
 use super::{Definition, HeldSlot};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
@@ -37,6 +35,8 @@ use tachometer_kernel::record::{Access, Inside};
 use tachometer_kernel::slots::Slots;
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::{Hashed, Table};
+use tachometer_model::durations::DurationScale;
+use tachometer_model::layout::Labels;
 
 /// A family with dynamic labels.
 #[derive(Debug)]

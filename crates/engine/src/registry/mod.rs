@@ -7,10 +7,8 @@
 pub(crate) mod attached;
 mod bind;
 mod borrowed;
-pub(crate) mod bounds;
 pub(crate) mod collectors;
-pub(crate) mod definition;
-pub(crate) mod durations;
+mod durations;
 mod end;
 pub(crate) mod expiry;
 pub(crate) mod held;
@@ -24,8 +22,9 @@ pub(crate) mod settings;
 mod sorted_map;
 mod state;
 
-pub use definition::{Buckets, Definition, Kind, Precision, Unit};
 pub use settings::RegistrySettings;
+pub use tachometer_model::snapshot::REJECTED_RECORDS;
+pub use tachometer_model::{Buckets, Definition, Kind, Precision, Unit};
 
 pub use bind::checked_labels;
 pub use collectors::Collector;
@@ -35,16 +34,14 @@ pub(crate) use held::Life;
 pub(crate) use state::{Family, Inner, Series, Tables};
 
 use crate::declare::Bundle;
-use crate::error::Error;
-use layout::Labels;
 use once_cell::sync::Lazy;
 use std::fmt;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::Busy;
-
-/// The name of the counter that shows the updates of `static` handles that could not be registered.
-pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
+use tachometer_model::Error;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::labels::Labels;
 
 /// A namespace of metrics. Clones refer to the same registry.
 #[derive(Clone)]

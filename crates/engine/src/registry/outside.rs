@@ -6,57 +6,17 @@
 //! The application's own metrics come first. An external series is evicted if the application registers the same series, or its
 //! name with another definition. [`Placed::is_evicted`] tells its table.
 
-use super::definition::is_counter;
 use super::held::Flag;
 use super::interner::Key;
-use super::{Buckets, Definition, Family, Kind, Life, Registry, Tables, Unit, checked_labels};
+use super::{Definition, Family, Kind, Life, Registry, Tables, checked_labels};
 use crate::Error;
-use crate::page::{Baseline, Page, UNREAD};
-use crate::registry::layout::{Labels, ValueSource};
-use once_cell::race::OnceBox;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use tachometer_kernel::locks;
-
-/// The position of a value in a page.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
-    /// An index in [`Values::scalars`](crate::page::Values::scalars).
-    Scalar(usize),
-    /// An index in [`Values::histograms`](crate::page::Values::histograms).
-    Histogram(usize),
-}
-
-/// What an external series means beyond its kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
-    Plain,
-    SummarySum,
-    ScrapeTime,
-}
-
-/// Where the value of an external series is.
-#[derive(Debug)]
-pub(crate) struct Foreign {
-    pub(crate) page: Arc<Page>,
-    /// Takes the place of `page` if the series has ended while that page is still being set.
-    pub(crate) last_page: OnceBox<Page>,
-    /// The bits of the number, or the version of the histogram, that the latest snapshot has read; [`UNREAD`] before the first.
-    pub(crate) read: AtomicU64,
-    pub(crate) place: Place,
-    pub(crate) role: Role,
-    /// Whether this process has counted it from zero.
-    pub(crate) starts_at_zero: bool,
-    /// The last value of the interrupted series that this one resumes.
-    pub(crate) baseline: Option<Baseline>,
-}
-
-impl Foreign {
-    pub(crate) fn new(page: Arc<Page>, place: Place, role: Role) -> Foreign {
-        let (last_page, read) = (OnceBox::new(), AtomicU64::new(UNREAD));
-        Foreign { page, last_page, read, place, role, starts_at_zero: false, baseline: None }
-    }
-}
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::is_counter;
+use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::page::Foreign;
+use tachometer_model::page::Place;
 
 /// An external series to be added to a registry.
 #[derive(Debug)]
@@ -161,28 +121,6 @@ pub fn needs_scrape_times(registry: &Registry) -> bool {
     registry.inner.lock().has_history
 }
 
-impl Definition {
-    /// Whether a scalar of this metric can show `exported`. Only a counter of integers is limited.
-    pub(crate) fn holds(&self, exported: f64) -> bool {
-        let recorded = exported * self.unit.divisor() as f64;
-        let is_precise = match self.unit {
-            Unit::Nanoseconds => true,
-            Unit::Billionths => (recorded.round() - recorded).abs() <= recorded * 1e-9,
-            _ => exported.fract() == 0.0,
-        };
-        self.kind != Kind::Counter || is_precise && (0.0..=u64::MAX as f64).contains(&recorded)
-    }
-
-    /// A number of a page as a snapshot has it. Counters have whole numbers of their recorded unit.
-    pub(crate) fn bits_of(&self, exported: f64) -> u64 {
-        match (self.kind, self.unit.divisor()) {
-            (Kind::Counter, 1) => exported as u64,
-            (Kind::Counter, divisor) => (exported * divisor as f64).round() as u64,
-            _ => exported.to_bits(),
-        }
-    }
-}
-
 impl Family {
     /// Whether an external series that has `definition` can join this family, which keeps its own definition.
     fn admits(&self, definition: &Definition, foreign: &Foreign) -> bool {
@@ -257,8 +195,9 @@ impl Tables {
             return Err(refuse(Cause::Conflict, format!("{known} with the same labels")));
         }
         // HDR buckets give the count at any bound, so each source gets the bounds that it exports.
-        let more = (family.outside && known.kind == Kind::Histogram)
-            .then(|| Buckets::extended(known.buckets, definition.buckets, known.unit));
+        let more = (family.outside && known.kind == Kind::Histogram).then(|| {
+            tachometer_model::bounds::extended(known.buckets, definition.buckets, known.unit)
+        });
         let extended = more.flatten().map(|buckets| Definition { buckets, ..(**known).clone() });
         let has_changed = extended.is_some();
         if let Some(extended) = extended {

@@ -1,7 +1,6 @@
 //! What was registered through each view of a registry, so that unregistering or sweeping a scope does not look at the others.
 
 use super::attached::Attached;
-use super::layout::Labels;
 use super::members::Members;
 use super::scan::CHUNK;
 use super::sorted_map::SortedMap;
@@ -12,6 +11,7 @@ use std::hash::{BuildHasher, Hash};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
+use tachometer_model::layout::Labels;
 
 /// What the series and handles of one scope share.
 #[derive(Debug)]

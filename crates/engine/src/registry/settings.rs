@@ -4,11 +4,11 @@
 //! Made before the first histogram or family asks, and final from then on: a handle that recorded with one shape must
 //! never meet another. The first to ask does so under the registry's lock, so that no answer can differ from an earlier one.
 
-use super::definition::check_metric_name;
 use super::{Buckets, Kind, Precision, Registry};
 use crate::Error;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_FAMILY_LIMIT};
 use tachometer_kernel::locks;
+use tachometer_model::names::check_metric_name;
 
 /// Defaults and overrides for the metrics of a [`Registry`]; see [`Registry::configure`].
 ///
@@ -94,7 +94,7 @@ impl RegistrySettings {
         self.by_name.iter().try_for_each(|(pattern, _)| check_pattern(pattern))?;
         for (pattern, buckets) in &self.buckets {
             check_pattern(pattern)?;
-            buckets.check(pattern)?;
+            tachometer_model::definition::check_buckets(*buckets, pattern)?;
         }
         let most = MAX_FAMILY_LIMIT;
         if (1..=most).contains(&self.family_limit) {

@@ -1,17 +1,14 @@
 //! The tables of a registry.
 
 use super::collectors::{Deferred, Hook};
-use super::durations::DurationScale;
 use super::held::{Flag, HeldSlot, Life};
 use super::interner::{Interner, Key};
-use super::layout::{Edit, EditLog, Labels, ValueSource};
+use super::layout::{Edit, EditLog};
 use super::members::{Members, RecentKeys};
 use super::scan::List;
 use super::scope::Scopes;
 use super::sorted_map::SortedMap;
 use super::{Definition, Kind, Rejected, expiry, settings};
-use crate::error::Error;
-use crate::registry::definition::is_cumulative;
 use once_cell::race::OnceBox;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -19,6 +16,11 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_model::Error;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::is_cumulative;
+use tachometer_model::durations::DurationScale;
+use tachometer_model::layout::{Labels, ValueSource};
 
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
@@ -46,7 +48,7 @@ pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, Family>,
     /// Name on the page, to the family that claims it.
     pub(super) claims: BTreeMap<String, String>,
-    /// The histograms whose series have a [pair of slots](super::durations). Once one has a duration, the definition that snapshots
+    /// The histograms whose series have a [pair of slots](tachometer_model::durations). Once one has a duration, the definition that snapshots
     /// show for it.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
     /// What was registered through each view.

@@ -9,15 +9,16 @@ use super::metric::{Metric, Type};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::limits::MAX_HELP_BYTES;
 use crate::registry::collectors::add_named_collector;
-use crate::registry::definition::explicit_definition;
 use crate::registry::held::{NO_DETAIL, allot_detail};
-use crate::registry::layout::ValueSource;
 use crate::{Collector, Definition, Kind, Registry, Unit, WeakRegistry};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 use tachometer_kernel::sync::held::lock;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::explicit_definition;
+use tachometer_model::layout::ValueSource;
 
 /// How a metric appears in a registry.
 #[derive(Clone, Debug)]

@@ -4,7 +4,6 @@ use super::cells::Series;
 use super::inclusion::View;
 use crate::record::float::bounds::Bounds;
 use crate::record::label_values::with_text;
-use crate::registry::definition::detail_unit;
 use crate::registry::members::key::{hash_of, is_key};
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -13,6 +12,7 @@ use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, Entry, Inside};
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::Table;
+use tachometer_model::definition::detail_unit;
 
 /// What the series of a metric hold.
 #[derive(Clone, Debug, PartialEq)]

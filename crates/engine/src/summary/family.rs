@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::time::Duration;
 use tachometer_kernel::locks;
+use tachometer_model::definition::DefinitionExt as _;
 
 /// The number of slices in the window of a summary.
 const SLICES: u32 = 3;

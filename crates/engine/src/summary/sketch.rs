@@ -44,7 +44,7 @@ fn used<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
 
 impl Sketch {
     pub(super) fn new(precision: Precision) -> Sketch {
-        let bits = precision.shape().half_bits();
+        let bits = tachometer_model::definition::shape_of(precision).half_bits();
         Sketch { bits, octaves: level(), min: AtomicU64::new(u64::MAX), max: AtomicU64::new(0) }
     }
 

@@ -5,6 +5,7 @@ mod bad_input;
 mod barrier;
 mod callbacks;
 mod clock;
+mod cursor;
 mod declare;
 mod degraded;
 mod durations;

@@ -293,3 +293,24 @@ fn threads_that_were_idle_over_many_cuts_are_not_forgotten() {
     drop(ask);
     threads.into_iter().for_each(|thread| thread.join().unwrap());
 }
+
+#[test]
+fn reusing_old_rows_changes_nothing_that_a_reader_holds() {
+    use tachometer_engine::columns::SnapshotExt as _;
+    let registry = Registry::new();
+    let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
+    let engine = engine.start().unwrap();
+    let sizes = registry.metric("size", "Sizes.").buckets(tachometer::Buckets::Fixed(&[5.0]));
+    let sizes = sizes.histogram().unwrap();
+    let (mut histograms, mut cumulative) = (Vec::new(), Vec::new());
+    for n in 1..=30_u64 {
+        [1, 10].into_iter().for_each(|value| sizes.record(value));
+        let snapshot = engine.refresh();
+        let columns = snapshot.columns();
+        assert_eq!((columns.histograms[0].sum(), columns.cumulative[0][0]), ((11 * n).into(), n));
+        histograms.extend((n % 5 == 0).then(|| (n, columns.histograms[0].clone())));
+        cumulative.extend((n % 7 == 0).then(|| (n, columns.cumulative[0].clone())));
+    }
+    assert!(histograms.iter().all(|(n, it)| it.buckets().eq([(1, 1, *n), (10, 10, *n)])));
+    assert!(cumulative.iter().all(|(n, it)| **it == [*n]));
+}

@@ -4,12 +4,12 @@ use super::{Metric, SeriesAt};
 use crate::declare::Label;
 use crate::record::handle::{Combinations, HandleSlot, discard_route};
 use crate::record::ignored::Setter;
-use crate::registry::durations::DurationScale;
 use crate::registry::{Buckets, HeldSlot, Kind, Precision};
 use crate::{Error, Unit};
 use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
+use tachometer_model::durations::DurationScale;
 
 /// A label with a fixed set of values. The [`labels!`](crate::labels) macro implements this trait.
 pub trait LabelEnum: Copy + 'static {

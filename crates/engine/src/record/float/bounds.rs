@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::lock;
+use tachometer_model::definition::DefinitionExt as _;
 
 /// The most entries of a lookup table.
 const MOST_STARTS: i64 = 1024;

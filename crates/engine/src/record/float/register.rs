@@ -7,6 +7,7 @@ use crate::declare::Label;
 use crate::record::builder::register_slot;
 use crate::record::clock;
 use crate::{Buckets, BundleField, Error, Kind, MetricBuilder, Unit};
+use tachometer_model::definition::DefinitionExt as _;
 
 impl MetricBuilder<'_> {
     /// Registers a counter of `f64` values.
@@ -72,7 +73,7 @@ impl MetricBuilder<'_> {
             return Err(Error::InvalidSetting { setting, reason });
         }
         crate::Definition::new(&self.name, "", Kind::FloatCounter, options.unit).check()?;
-        Buckets::check_float_bounds(bounds, &self.name)?;
+        tachometer_model::definition::check_float_bounds(bounds, &self.name)?;
         Ok(self)
     }
 

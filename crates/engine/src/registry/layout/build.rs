@@ -4,7 +4,8 @@
 //! one hold of the lock, so a layout has all of an enum family or state set, or none of it. Exchanges and expiry cannot overlap a
 //! build, because they hold [`locks::cutter`](tachometer_kernel::locks::cutter) too.
 
-use super::constants::Constants;
+use super::Constants;
+use super::update::updated;
 use super::{Labels, Layout, SeriesLayout, SeriesList};
 use crate::registry::scan::{Cursor, Progress, after};
 use crate::registry::{Definition, Inner};
@@ -12,35 +13,32 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-impl Layout {
-    /// The layout of `registry` now; `last` if nothing changed since. The caller holds the cutter's lock.
-    ///
-    /// `constant` labels are added to every series that has no label of that name. What is not in `known`, the layout that
-    /// this engine or the one before it had, began after `since`, the time of the last snapshot.
-    pub(crate) fn of(
-        registry: &Inner,
-        last: Option<&Arc<Layout>>,
-        constant: &Labels,
-        known: &Layout,
-        since: Duration,
-    ) -> Arc<Layout> {
-        if let Some(last) = last {
-            let (mut tables, next) = (registry.lock(), Layout::unique());
-            if tables.edits.is_empty_since(last.id) {
-                return last.clone();
-            }
-            let log = tables.edits.restart(next.id, last.len()).filter(|(id, _)| *id == last.id);
-            drop(tables);
-            if let Some(next) =
-                log.and_then(|(_, edits)| last.updated(next, &edits, constant, since))
-            {
-                return Arc::new(next);
-            }
+/// The layout of `registry` now; `last` if nothing changed since. The caller holds the cutter's lock.
+///
+/// `constant` labels are added to every series that has no label of that name. What is not in `known`, the layout that
+/// this engine or the one before it had, began after `since`, the time of the last snapshot.
+pub(crate) fn layout_of(
+    registry: &Inner,
+    last: Option<&Arc<Layout>>,
+    constant: &Labels,
+    known: &Layout,
+    since: Duration,
+) -> Arc<Layout> {
+    if let Some(last) = last {
+        let (mut tables, next) = (registry.lock(), Layout::unique());
+        if tables.edits.is_empty_since(last.id) {
+            return last.clone();
         }
-        let mut reader = Reader::new(registry, since);
-        while reader.step() {}
-        Arc::new(reader.finish(constant, known))
+        let log = tables.edits.restart(next.id, last.len()).filter(|(id, _)| *id == last.id);
+        drop(tables);
+        if let Some(next) = log.and_then(|(_, edits)| updated(last, next, &edits, constant, since))
+        {
+            return Arc::new(next);
+        }
     }
+    let mut reader = Reader::new(registry, since);
+    while reader.step() {}
+    Arc::new(reader.finish(constant, known))
 }
 
 /// Copies the series that a registry had when the reader was created.

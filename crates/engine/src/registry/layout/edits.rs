@@ -20,7 +20,7 @@ pub(in crate::registry) struct Edit {
 }
 
 impl Edit {
-    /// `with_durations` is the definition of a histogram that shows its [pair of slots](crate::registry::durations).
+    /// `with_durations` is the definition of a histogram that shows its [pair of slots](tachometer_model::durations).
     pub(in crate::registry) fn add(
         definition: &Arc<Definition>,
         with_durations: Option<&Arc<Definition>>,

@@ -3,7 +3,7 @@
 //! Only the series that were added or removed are searched for and sorted, and the registry is not read. The other series keep their
 //! indices in a snapshot's columns, and both layouts share them.
 
-use super::constants::Constants;
+use super::{Changes, Constants, Position};
 use super::{Edit, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,30 +12,6 @@ use std::time::Duration;
 /// A layout is built from scratch, which closes the gaps in the columns, if it has more unused indices than this plus a quarter of
 /// its series.
 const LEAST_UNUSED: usize = 1 << 10;
-
-/// How a layout differs from the one before it.
-///
-/// A series that is in both layouts keeps its [`SeriesLayout::value`] index. A new series can reuse
-/// the index of a removed one. If a series was replaced by another with the same labels, it is
-/// listed as both removed and added.
-#[derive(Debug, Default)]
-pub struct Changes {
-    /// The ID of the earlier layout.
-    pub since: u64,
-    /// The new series, as positions in this layout, in ascending order.
-    pub added: Vec<Position>,
-    /// The series that are gone, as positions in the earlier layout, in ascending order.
-    pub removed: Vec<Position>,
-}
-
-/// The series `families[family].series[at]` of a layout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
-    /// The index of the family.
-    pub family: usize,
-    /// The index of the series in its family.
-    pub at: usize,
-}
 
 /// One family of the earlier layout, if it has it, and its net edits.
 #[derive(Default)]
@@ -56,46 +32,44 @@ struct Updater<'a> {
     created: Duration,
 }
 
-impl Layout {
-    /// Fills `next`, which is empty, with this layout after `edits`. Returns `None` if that takes a build from scratch.
-    pub(super) fn updated(
-        &self,
-        next: Layout,
-        edits: &[Edit],
-        constant: &Labels,
-        created: Duration,
-    ) -> Option<Layout> {
-        if self.has_collisions {
-            return None;
-        }
-        let mut by_name = BTreeMap::<&str, FamilyEdits<'_>>::new();
-        for old in self.families.iter().enumerate() {
-            by_name.entry(&old.1.definition.name).or_default().old = Some(old);
-        }
-        for edit in edits {
-            let family = by_name.entry(&edit.definition.name).or_default();
-            let key = (edit.life, edit.labels.address());
-            if edit.source.is_some() {
-                family.added.insert(key, edit);
-            } else {
-                family.added.remove(&key);
-                family.removed.push(edit);
-            }
-        }
-        let (scalars, histograms, unused) = (self.scalars, self.histograms, self.unused.clone());
-        let mut updater = Updater {
-            layout: Layout { scalars, histograms, unused, ..next },
-            changes: Changes { since: self.id, ..Changes::default() },
-            constants: Constants::new(constant),
-            created,
-        };
-        by_name.values_mut().for_each(|family| updater.remove(family));
-        by_name.values().try_for_each(|family| updater.add(family))?;
-        let Updater { layout, changes, .. } = updater;
-        let unused: usize = layout.unused.iter().map(Vec::len).sum();
-        let is_dense = unused <= LEAST_UNUSED + layout.len() / 4;
-        is_dense.then_some(Layout { changes: Some(changes), ..layout })
+/// Fills `next`, which is empty, with `last` after `edits`. Returns `None` if that takes a build from scratch.
+pub(super) fn updated(
+    last: &Layout,
+    next: Layout,
+    edits: &[Edit],
+    constant: &Labels,
+    created: Duration,
+) -> Option<Layout> {
+    if last.has_collisions {
+        return None;
     }
+    let mut by_name = BTreeMap::<&str, FamilyEdits<'_>>::new();
+    for old in last.families.iter().enumerate() {
+        by_name.entry(&old.1.definition.name).or_default().old = Some(old);
+    }
+    for edit in edits {
+        let family = by_name.entry(&edit.definition.name).or_default();
+        let key = (edit.life, edit.labels.address());
+        if edit.source.is_some() {
+            family.added.insert(key, edit);
+        } else {
+            family.added.remove(&key);
+            family.removed.push(edit);
+        }
+    }
+    let (scalars, histograms, unused) = (last.scalars, last.histograms, last.unused.clone());
+    let mut updater = Updater {
+        layout: Layout { scalars, histograms, unused, ..next },
+        changes: Changes { since: last.id, ..Changes::default() },
+        constants: Constants::new(constant),
+        created,
+    };
+    by_name.values_mut().for_each(|family| updater.remove(family));
+    by_name.values().try_for_each(|family| updater.add(family))?;
+    let Updater { layout, changes, .. } = updater;
+    let unused: usize = layout.unused.iter().map(Vec::len).sum();
+    let is_dense = unused <= LEAST_UNUSED + layout.len() / 4;
+    is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 
 // A layout that was built during an edit may already reflect it, so edits are matched by their life.

@@ -3,11 +3,8 @@
 use super::{Members, NONE};
 use crate::adapter::configured_buckets;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
-use crate::registry::definition::explicit_definition;
-use crate::registry::durations::DurationScale;
 use crate::registry::held::{Allotted, Flag};
 use crate::registry::interner::Key;
-use crate::registry::layout::Labels;
 use crate::registry::scope::Scope;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
 use crate::tell::{Level, tell};
@@ -18,6 +15,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_kernel::locks::{self, reclaim};
 use tachometer_kernel::table::Table;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::explicit_definition;
+use tachometer_model::durations::DurationScale;
+use tachometer_model::layout::Labels;
 
 /// The settings of a metric or family beside its name.
 #[derive(Clone, Copy, Debug, PartialEq)]

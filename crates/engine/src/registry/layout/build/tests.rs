@@ -2,6 +2,7 @@ use super::*;
 use crate::external::{ExternalValue, Origin, SeriesKey, Table};
 use crate::registry::scan::CHUNK;
 use crate::{Kind, Registry, Unit};
+use tachometer_model::definition::DefinitionExt as _;
 
 const SERIES: usize = 3 * CHUNK;
 
@@ -14,7 +15,13 @@ fn id(id: usize) -> Vec<(String, String)> {
 }
 
 fn layout(registry: &Registry, last: Option<&Arc<Layout>>, constant: &Labels) -> Arc<Layout> {
-    Layout::of(&registry.inner, last, constant, &Layout::default(), Duration::ZERO)
+    crate::registry::layout::layout_of(
+        &registry.inner,
+        last,
+        constant,
+        &Layout::default(),
+        Duration::ZERO,
+    )
 }
 
 #[test]

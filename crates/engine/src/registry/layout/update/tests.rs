@@ -1,7 +1,8 @@
 use super::*;
-use crate::registry::layout::Identity;
 use crate::{Counter, Engine, Family, Gauge, Kind, ManualClock, Registry, Snapshot};
 use proptest::prelude::*;
+use tachometer_model::layout::Identity;
+use tachometer_model::snapshot::SnapshotExt as _;
 
 crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } }
 
@@ -77,11 +78,11 @@ proptest! {
         inner.claim_engine::<()>(tachometer_kernel::locks::forks()).unwrap();
         let constant = has_constant.then(|| ("host".to_owned(), "a".to_owned()));
         let constant: Labels = constant.into_iter().collect();
-        let layout = |last| Layout::of(inner, last, &constant, &none, Duration::ZERO);
+        let layout = |last| crate::registry::layout::layout_of(inner, last, &constant, &none, Duration::ZERO);
         let mut last = layout(None);
         for round in rounds {
             round.into_iter().for_each(|(what, group, host)| change(&registry, what, group, host));
-            let derived = Layout::of(inner, Some(&last), &constant, &none, Duration::ZERO);
+            let derived = crate::registry::layout::layout_of(inner, Some(&last), &constant, &none, Duration::ZERO);
             if derived.id != last.id {
                 prop_assert!(has_constant || derived.changes.is_some());
                 derived.changes.iter().for_each(|changes| check_changes(&last, &derived, changes));
@@ -129,7 +130,7 @@ fn columns_shrink_once_many_indices_are_unused() {
         all.drain(kept * LEAST_UNUSED..).for_each(|counter| counter.unregister());
         engine.refresh();
         let now = engine.refresh();
-        assert_eq!(now.columns.scalars.len(), columns * LEAST_UNUSED);
+        assert_eq!(now.columns().scalars.len(), columns * LEAST_UNUSED);
         assert_eq!((now.len(), now.counter("a_total").unwrap()), (all.len(), all.len() as u64));
     }
 }

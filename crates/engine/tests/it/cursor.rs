@@ -1,0 +1,180 @@
+//! Cursors: what started, changed, reset or ended between two snapshots.
+
+use proptest::prelude::*;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tachometer_engine::columns::*;
+use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
+use tachometer_engine::{
+    Counter, Definition, Engine, Histogram, Kind, ManualClock, Registry, Unit,
+};
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::labels::Labels;
+
+fn engine_of(registry: &Registry) -> Engine {
+    let clock = ManualClock::at(Duration::ZERO);
+    let builder = Engine::builder().registry(registry).manual(&clock);
+    builder.cut_timeout(Duration::from_secs(60)).start().unwrap()
+}
+
+/// The identities of all series, by name and labels.
+fn series_of(layout: &Layout) -> BTreeMap<(String, Labels), Identity> {
+    layout
+        .series()
+        .map(|(of, one)| ((of.name.clone(), one.labels.clone()), one.identity()))
+        .collect()
+}
+
+#[derive(Clone, Debug)]
+enum Operation {
+    Record(u8, u64),
+    Remove(u8),
+    /// A snapshot that the reader does not see.
+    Skip,
+    /// The reader gets a snapshot, and loses the series whose bit is set. `None` loses all of it.
+    Send(Option<u8>),
+}
+
+fn operation() -> impl Strategy<Value = Operation> {
+    prop_oneof![
+        4 => (0..6_u8, 1..1_000_u64).prop_map(|(key, value)| Operation::Record(key, value)),
+        1 => (0..6_u8).prop_map(Operation::Remove),
+        1 => Just(Operation::Skip),
+        2 => Just(Operation::Send(Some(0))),
+        1 => any::<Option<u8>>().prop_map(Operation::Send),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        failure_persistence: None,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(7),
+        ..ProptestConfig::default()
+    })]
+
+    /// Consecutive snapshots use a layout's list of changes, and the others the walk.
+    #[test]
+    fn delivered_increases_add_up_to_the_values(
+        operations in prop::collection::vec(operation(), 1..60),
+    ) {
+        let registry = Registry::new();
+        let engine = engine_of(&registry);
+        let mut handles = BTreeMap::<u8, (Counter, Histogram)>::new();
+        let (mut cursor, mut increase) = (Cursor::new(Tracked::Values), HistogramIncrease::default());
+        // The receiver's total of each series, and the series of the last snapshot that it got.
+        let (mut totals, mut known) = (std::collections::HashMap::new(), series_of(&Layout::default()));
+        for operation in operations {
+            let lost = match operation {
+                Operation::Record(key, value) => {
+                    let metric = |name: &str| registry.metric(name, "").label("key", key.to_string());
+                    let (counter, histogram) = handles.entry(key).or_insert_with(|| {
+                        (metric("n_total").counter().unwrap(), metric("size").histogram().unwrap())
+                    });
+                    counter.add(value);
+                    histogram.record(value);
+                    continue;
+                }
+                Operation::Remove(key) => {
+                    if let Some((counter, histogram)) = handles.remove(&key) {
+                        counter.unregister();
+                        histogram.unregister();
+                    }
+                    continue;
+                }
+                Operation::Skip => {
+                    engine.refresh();
+                    continue;
+                }
+                Operation::Send(lost) => lost,
+            };
+            let snapshot = engine.refresh();
+            let (columns, diff) = (&snapshot.columns, cursor.diff(&snapshot));
+            let live = series_of(&columns.layout);
+
+            let ended = diff.ended().iter().map(|ended| {
+                let Position { family, at } = ended.position;
+                let family = &diff.earlier_layout().families[family];
+                let key = (family.definition.name.clone(), family.series[at].labels.clone());
+                (key, ended.is_replaced, ended.is_renamed)
+            });
+            let expected = known.iter().filter(|(key, identity)| live.get(*key) != Some(*identity));
+            let expected = expected.map(|(key, _)| (key.clone(), live.contains_key(key), false));
+            prop_assert_eq!(Vec::from_iter(ended), Vec::from_iter(expected));
+
+            let mut rolled_back = Vec::new();
+            for (index, (of, one)) in columns.layout.series().enumerate() {
+                let (gained, total) = if is_histogram(of.kind) {
+                    prop_assert_ne!(diff.histogram(one.value, &mut increase), Change::Reset);
+                    let in_cells: u64 = increase.octaves().flat_map(|it| it.1).sum();
+                    prop_assert_eq!(in_cells, increase.count());
+                    (increase.sum() as u64, columns.histograms[one.value].sum() as u64)
+                } else {
+                    (diff.counter(one.value).amount(), columns.scalars[one.value])
+                };
+                let received = totals.entry(one.identity()).or_insert(0);
+                prop_assert_eq!(*received + gained, total);
+                match lost {
+                    Some(lost) if lost >> (index % 8) & 1 == 0 => *received = total,
+                    _ => rolled_back.push((of.kind, one.value)),
+                }
+            }
+            cursor.stage(&snapshot);
+            if lost.is_some() {
+                for (kind, at) in rolled_back {
+                    cursor.rollback_series(kind, at);
+                }
+                known = live;
+            } else {
+                cursor.rollback();
+            }
+            cursor.commit();
+        }
+    }
+}
+
+#[test]
+fn a_series_with_other_constant_labels_goes_on_counting() {
+    let registry = Registry::new();
+    let counter = registry.counter("n_total", "").unwrap();
+    let engine = engine_of(&registry);
+    let mut cursor = Cursor::new(Tracked::Values);
+    counter.add(3);
+    cursor.advance(&engine.refresh());
+    counter.add(4);
+    let mut outgoing = Outgoing::new([("a".to_owned(), "b".to_owned())].into());
+    let (labelled, _) = outgoing.of(&engine.refresh(), &Default::default(), false);
+    let diff = cursor.diff(&labelled);
+    assert_eq!(diff.counter(0), CounterIncrease { change: Change::Increased, from: 3, to: 7 });
+    let flags = diff.ended().iter().map(|ended| (ended.is_replaced, ended.is_renamed));
+    assert_eq!(BTreeSet::from_iter(flags), [(false, true)].into());
+}
+
+#[test]
+fn a_float_counter_is_counted_once_through_nan_resets_and_interruptions() {
+    let registry = Registry::new();
+    let (engine, mut table) = (engine_of(&registry), Table::new(&registry, Origin::Collected));
+    let (mut deltas, mut whole) = (Cursor::new(Tracked::Values), Cursor::new(Tracked::Series));
+    let mut step = |table: &mut Table, value: f64| {
+        let (key, kind) = (SeriesKey::new("n_total", &[]), Kind::FloatCounter);
+        let describe = || (Definition::new("n_total", "", kind, Unit::None), Vec::new());
+        let refused = table.update(|it| it.set(key, kind, ExternalValue::Number(value), describe));
+        assert!(refused.is_empty());
+        let snapshot = engine.refresh();
+        let at = snapshot.columns().layout.families[0].series[0].value;
+        let increase = deltas.diff(&snapshot).float_counter(at);
+        assert_eq!(whole.diff(&snapshot).float_counter(at).amount().to_bits(), value.to_bits());
+        deltas.advance(&snapshot);
+        whole.advance(&snapshot);
+        (increase.change.is_continued(), increase.amount())
+    };
+    assert_eq!(step(&mut table, 0.5), (false, 0.5));
+    assert_eq!(step(&mut table, 2.0), (true, 1.5));
+    assert_eq!(step(&mut table, f64::NAN), (true, 0.0));
+    assert_eq!(step(&mut table, 2.25), (true, 0.25));
+    table.interrupt(|_| {});
+    assert_eq!(step(&mut table, 3.0), (true, 0.75));
+    assert_eq!(step(&mut table, 1.0), (false, 1.0));
+    assert_eq!(step(&mut table, f64::INFINITY), (true, f64::INFINITY));
+    assert_eq!(step(&mut table, f64::INFINITY), (true, 0.0));
+}

@@ -1,0 +1,71 @@
+//! Bucket bounds that are computed at run time.
+
+use super::{Buckets, Unit};
+use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
+use crate::tell::{Level, tell};
+use std::collections::BTreeMap;
+use std::num::NonZeroU16;
+use std::sync::{Mutex, Once, PoisonError};
+
+/// The lists of bounds that other processes have sent.
+static RECEIVED: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
+
+/// A list of bounds that another process has sent.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Received(NonZeroU16);
+
+impl Received {
+    /// Stores `bounds` for good. Returns `None` if they are invalid, or if too many lists are stored.
+    pub(crate) fn new(bounds: &[f64]) -> Option<Received> {
+        Buckets::check_bounds(bounds, "").ok()?;
+        let mut lists = RECEIVED.lock().unwrap_or_else(PoisonError::into_inner);
+        let at = lists.iter().position(|known| *known == bounds).unwrap_or(lists.len());
+        if at == MAX_RECEIVED_BUCKET_LISTS {
+            drop(lists);
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| {
+                let what = format!(
+                    "other processes have sent more than {MAX_RECEIVED_BUCKET_LISTS} different \
+                     lists of bucket bounds; further histograms are exported with default bounds"
+                );
+                tell(Level::Warn, what);
+            });
+            return None;
+        }
+        if at == lists.len() {
+            lists.push(bounds.to_vec().leak());
+        }
+        NonZeroU16::new(u16::try_from(at + 1).ok()?).map(Received)
+    }
+
+    pub(crate) fn buckets(self) -> Buckets {
+        let lists = RECEIVED.lock().unwrap_or_else(PoisonError::into_inner);
+        Buckets::Fixed(lists[usize::from(self.0.get()) - 1])
+    }
+}
+
+impl Buckets {
+    /// Returns [`Buckets::Fixed`] with a copy of `bounds`, for bounds that are computed at run time.
+    ///
+    /// Each distinct list is stored once and never freed.
+    pub fn computed(bounds: &[f64]) -> Buckets {
+        static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
+        let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
+        // `fork` holds this lock, so a child never inherits the other one locked.
+        let _setup = tachometer_kernel::locks::setup();
+        let mut lists = LISTS.lock().unwrap_or_else(PoisonError::into_inner);
+        Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
+    }
+}
+
+/// Returns the union of both lists, or `None` if `more` adds nothing or the union exceeds a limit.
+pub fn extended(known: Buckets, more: Buckets, unit: Unit) -> Option<Buckets> {
+    if known == more {
+        return None;
+    }
+    let mut all = [known.bounds(unit), more.bounds(unit)].concat();
+    all.sort_by(f64::total_cmp);
+    all.dedup();
+    let has_grown = all.len() > known.bounds(unit).len();
+    has_grown.then(|| Received::new(&all)).flatten().map(Received::buckets)
+}

@@ -1,0 +1,486 @@
+//! What a metric is: name, help, type, unit, and for a histogram its precision and the bounds it exports.
+//!
+//! Names follow the data models of Prometheus and OpenMetrics
+//! (<https://prometheus.io/docs/concepts/data_model/>, <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
+
+use super::durations::DurationScale;
+use crate::error::Error;
+use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES};
+use crate::names::check_metric_name;
+use std::fmt;
+use tachometer_kernel::histogram::Shape;
+
+/// The type of a metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Kind {
+    /// A count that only increases.
+    Counter,
+    /// A count that threads add to and subtract from. Exported as a gauge.
+    UpDownCounter,
+    /// A value that is set.
+    Gauge,
+    /// A distribution of values.
+    Histogram,
+    /// Labels about the program itself, with the value 1. Exported as a gauge where a format has no such type.
+    Info,
+    /// The current state out of a fixed set, with one series per state. Exported as a gauge where
+    /// a format has no such type.
+    StateSet,
+    /// A total of `f64` values that only increases.
+    FloatCounter,
+    /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at explicit bounds.
+    FloatHistogram,
+    /// The quantiles of a summary, with one series for each. The counter and the gauge whose names add `_count` and `_sum` hold
+    /// the rest.
+    Summary,
+}
+
+impl Kind {
+    /// Returns the name of the type, as used in error messages.
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::Counter => "counter",
+            Kind::UpDownCounter => "up-down counter",
+            Kind::Gauge => "gauge",
+            Kind::Histogram => "histogram",
+            Kind::Info => "info metric",
+            Kind::StateSet => "state set",
+            Kind::FloatCounter => "float counter",
+            Kind::FloatHistogram => "float histogram",
+            Kind::Summary => "summary",
+        }
+    }
+}
+
+/// Returns `true` if formats that lack the type `kind` export it as a gauge whose value is set.
+#[inline]
+pub fn is_gauge(kind: Kind) -> bool {
+    matches!(kind, Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary)
+}
+
+/// Returns `true` for a counter of integers or of floats.
+#[inline]
+pub fn is_counter(kind: Kind) -> bool {
+    matches!(kind, Kind::Counter | Kind::FloatCounter)
+}
+
+/// Returns `true` if the values of `kind` are in a snapshot's histogram columns.
+#[inline]
+pub fn is_histogram(kind: Kind) -> bool {
+    matches!(kind, Kind::Histogram | Kind::FloatHistogram)
+}
+
+/// Returns `true` if a series of `kind` accumulates its updates, so that readers take differences.
+#[inline]
+pub fn is_cumulative(kind: Kind) -> bool {
+    is_counter(kind) || is_histogram(kind)
+}
+
+/// Adds the bits of two scalars of `kind`.
+#[inline]
+pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
+    match kind {
+        Kind::FloatCounter => (f64::from_bits(left) + f64::from_bits(right)).to_bits(),
+        _ => left.wrapping_add(right),
+    }
+}
+
+/// The detail of a float histogram is in billionths if no bound is above this, and otherwise in whole units.
+const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
+
+/// The unit of the HDR buckets of a float histogram. Its divisor does not depend on `name`.
+pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
+    let stem = name.strip_suffix("_total").unwrap_or(name);
+    if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
+        Unit::None
+    } else if stem.ends_with("_seconds") {
+        Unit::Nanoseconds
+    } else {
+        Unit::Billionths
+    }
+}
+
+/// Returns the definition of a float histogram with the default precision. Its unit is that of its HDR buckets.
+pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
+    let (unit, buckets) = (detail_unit(name, bounds), Buckets::computed(bounds));
+    Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
+}
+
+/// Returns `true` if `definition` holds the quantiles of a summary. The metrics whose names add `_sum` and `_count` to its name hold
+/// the rest.
+pub fn is_summary(definition: &Definition) -> bool {
+    definition.kind == Kind::Summary
+}
+
+/// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
+/// seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Unit {
+    /// No unit, or one given only by the name; exported as recorded.
+    /// Durations are converted to the unit of time that the name ends in.
+    None,
+    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's name may also omit the unit.
+    Nanoseconds,
+    /// Recorded and exported in seconds; the name ends in `_seconds`. Durations keep their
+    /// fractions.
+    Seconds,
+    /// Recorded and exported in bytes; the name ends in `_bytes`.
+    Bytes,
+    /// A ratio from 0 to 1; the name ends in `_ratio`.
+    Ratio,
+    /// Recorded in billionths and exported in whole units. This suits histograms of fractional
+    /// values without a known unit.
+    Billionths,
+}
+
+/// Every unit, at the index of its discriminant.
+pub const UNITS: [Unit; 6] =
+    [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio, Unit::Billionths];
+
+impl Unit {
+    /// Returns the suffix that a name with this unit must have, before any `_total`.
+    pub fn suffix(self) -> Option<&'static str> {
+        match self {
+            Unit::None | Unit::Billionths => None,
+            Unit::Nanoseconds | Unit::Seconds => Some("seconds"),
+            Unit::Bytes => Some("bytes"),
+            Unit::Ratio => Some("ratio"),
+        }
+    }
+
+    /// Returns the number of recorded units in one exported unit.
+    pub fn divisor(self) -> u64 {
+        match self {
+            Unit::Nanoseconds | Unit::Billionths => 1_000_000_000,
+            _ => 1,
+        }
+    }
+}
+
+/// The `le` bounds that a histogram exports, in the exported unit and in ascending order. `+Inf` is
+/// always added.
+///
+/// The histogram's internal buckets are finer (see [`Precision`]); the bounds only select what is
+/// exported. A bound that falls inside an internal bucket includes that whole bucket, so each count
+/// is exact for a bound that is within the histogram's precision of the exported one (0.8 % at two
+/// figures).
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Buckets {
+    /// Bounds that depend on the unit: [`Buckets::LATENCY`] for nanoseconds, [`Buckets::SIZE`] for
+    /// bytes, [`Buckets::FRACTION`] for billionths, and [`Buckets::COUNT`] otherwise.
+    Auto,
+    /// The given bounds.
+    Fixed(&'static [f64]),
+}
+
+impl Buckets {
+    /// From 1 µs to 10 s, three per decade: 22 bounds.
+    pub const LATENCY: &'static [f64] = &[
+        1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2,
+        2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
+    ];
+    /// From 64 B to 1 GiB, by factors of four: 13 bounds.
+    pub const SIZE: &'static [f64] = &[
+        64.0,
+        256.0,
+        1024.0,
+        4096.0,
+        16384.0,
+        65536.0,
+        262144.0,
+        1048576.0,
+        4194304.0,
+        16777216.0,
+        67108864.0,
+        268435456.0,
+        1073741824.0,
+    ];
+    /// From 1 to 100,000, three per decade: 16 bounds.
+    pub const COUNT: &'static [f64] =
+        &[1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5];
+
+    /// From 0.001 to 100,000, three per decade: 25 bounds.
+    pub const FRACTION: &'static [f64] = &[
+        1e-3, 2e-3, 5e-3, 1e-2, 2e-2, 5e-2, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
+        200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5,
+    ];
+
+    /// The bounds for a histogram of `unit`.
+    pub fn bounds(self, unit: Unit) -> &'static [f64] {
+        match (self, unit) {
+            (Buckets::Fixed(bounds), _) => bounds,
+            (Buckets::Auto, Unit::Nanoseconds) => Self::LATENCY,
+            (Buckets::Auto, Unit::Bytes) => Self::SIZE,
+            (Buckets::Auto, Unit::Billionths) => Self::FRACTION,
+            (Buckets::Auto, _) => Self::COUNT,
+        }
+    }
+
+    pub(crate) fn check(self, name: &str) -> Result<(), Error> {
+        let Buckets::Fixed(bounds) = self else { return Ok(()) };
+        Buckets::check_bounds(bounds, name)
+    }
+
+    pub(super) fn check_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
+        if let Some(bound) = bounds.iter().find(|bound| **bound < 0.0) {
+            let reason = format!(
+                "{name} has the bound {bound}; bounds must be finite and not negative, except in \
+                 a float histogram"
+            );
+            return Err(Error::InvalidSetting { setting: "buckets", reason });
+        }
+        Buckets::check_float_bounds(bounds, name)
+    }
+
+    pub(crate) fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
+        let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
+        if bounds.len() > MAX_BUCKETS {
+            return Err(invalid(format!(
+                "{name} has {} bounds, but the limit is {MAX_BUCKETS}; use fewer bounds, which \
+                 does not reduce the histogram's internal precision",
+                bounds.len()
+            )));
+        }
+        if let Some(bound) = bounds.iter().find(|bound| !bound.is_finite()) {
+            return Err(invalid(format!(
+                "{name} has the bound {bound}; bounds must be finite (+Inf is added automatically)"
+            )));
+        }
+        match bounds.windows(2).find(|pair| pair[0] >= pair[1]) {
+            Some(pair) => Err(invalid(format!(
+                "{name} has {} before {}; bounds must be in strictly ascending order",
+                pair[0], pair[1]
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The precision of a histogram in significant decimal figures, as in HdrHistogram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Precision {
+    /// Buckets are at most 6.25 % wide. A thread's buffer needs 192 bytes for each power-of-two
+    /// range in use.
+    One,
+    /// Buckets are at most 0.8 % wide. A thread's buffer needs about 1 KiB for each power-of-two
+    /// range in use. This is the default.
+    Two,
+    /// Buckets are at most 0.1 % wide. A thread's buffer needs about 8 KiB for each power-of-two
+    /// range in use.
+    Three,
+}
+
+impl Precision {
+    /// Returns the number of significant figures: 1, 2 or 3.
+    pub const fn figures(self) -> u8 {
+        match self {
+            Precision::One => 1,
+            Precision::Two => 2,
+            Precision::Three => 3,
+        }
+    }
+
+    /// The inverse of [`Precision::figures`].
+    pub(crate) const fn of(figures: u8) -> Precision {
+        match figures {
+            1 => Precision::One,
+            2 => Precision::Two,
+            _ => Precision::Three,
+        }
+    }
+
+    #[inline]
+    pub(crate) const fn shape(self) -> Shape {
+        Shape::new(self.figures())
+    }
+}
+
+/// The inverse of [`Precision::figures`].
+pub const fn precision_of(figures: u8) -> Precision {
+    Precision::of(figures)
+}
+
+/// Returns the bucket layout of a precision.
+#[inline]
+pub const fn shape_of(precision: Precision) -> Shape {
+    precision.shape()
+}
+
+/// A metric's definition. Two registrations of the same name must have identical definitions.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Definition {
+    /// The full name, prefix and suffixes included.
+    pub name: String,
+    /// The help text: one sentence that describes the metric.
+    pub help: String,
+    /// The type.
+    pub kind: Kind,
+    /// The unit of recorded values.
+    pub unit: Unit,
+    /// The precision of a histogram. Other types ignore it.
+    pub precision: Precision,
+    /// The bounds that a histogram exports; other types ignore them.
+    pub buckets: Buckets,
+}
+
+impl fmt::Display for Definition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {:?}, unit {:?}", self.kind.name(), self.name, self.unit)?;
+        if is_histogram(self.kind) {
+            write!(
+                f,
+                ", {} significant figures, buckets {:?}",
+                self.precision.figures(),
+                self.buckets
+            )?;
+        }
+        write!(f, ", help {:?}", self.help)
+    }
+}
+
+impl Definition {
+    /// Whether this is a histogram of nanoseconds whose name does not contradict that it is exported in seconds.
+    fn is_unnamed_duration(&self) -> bool {
+        let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
+        let last = stem.rsplit('_').next().unwrap_or_default();
+        (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
+            && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&last)
+            && DurationScale::named(&self.name, Unit::Billionths) == DurationScale::NANOSECONDS
+    }
+}
+
+/// The methods of a [`Definition`] that are not part of the public API.
+pub trait DefinitionExt {
+    /// A definition with the default precision and buckets.
+    fn new(name: &str, help: &str, kind: Kind, unit: Unit) -> Definition;
+
+    /// Checks name, unit, help and buckets.
+    fn check(&self) -> Result<(), Error>;
+
+    /// The bounds that a histogram exports, in the exported unit.
+    fn bounds(&self) -> &'static [f64];
+
+    /// The bounds that a histogram exports, in the unit that is recorded.
+    fn recorded_bounds(&self) -> Box<[u64]>;
+
+    /// The names of the series that the page shows: a histogram's suffixes must not meet another metric's name.
+    fn claims(&self) -> impl Iterator<Item = String> + '_;
+
+    /// Whether a scalar of this metric can show `exported`. Only a counter of integers is limited.
+    fn holds(&self, exported: f64) -> bool;
+
+    /// A number of a page as a snapshot has it. Counters have whole numbers of their recorded unit.
+    fn bits_of(&self, exported: f64) -> u64;
+}
+
+impl DefinitionExt for Definition {
+    fn new(name: &str, help: &str, kind: Kind, unit: Unit) -> Definition {
+        let (name, help) = (name.to_owned(), help.to_owned());
+        Definition { name, help, kind, unit, precision: Precision::Two, buckets: Buckets::Auto }
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        check_metric_name(&self.name)?;
+        let refuse = |reason: String| Err(Error::InvalidName { name: self.name.clone(), reason });
+        if self.kind == Kind::Info && self.name.strip_suffix("_info").is_none_or(str::is_empty) {
+            return refuse("the name of an info metric must end in _info".to_owned());
+        }
+        if matches!(self.kind, Kind::Info | Kind::StateSet) && self.unit != Unit::None {
+            return refuse(format!("a metric of type {} cannot have a unit", self.kind.name()));
+        }
+        if let Some(unit) = self.unit.suffix().filter(|_| !self.is_unnamed_duration()) {
+            let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
+            if !stem.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')) {
+                return refuse(format!(
+                    "its unit is {:?}, so it must end in _{unit} (a counter: _{unit}_total); values are exported in {unit}",
+                    self.unit
+                ));
+            }
+        }
+        if self.help.len() > MAX_HELP_BYTES {
+            return Err(Error::TooMany {
+                what: format!("bytes of help for {:?}", self.name),
+                limit: MAX_HELP_BYTES,
+                advice: "shorten the help text",
+            });
+        }
+        match self.kind {
+            Kind::FloatHistogram => Buckets::check_float_bounds(self.bounds(), &self.name),
+            _ => self.buckets.check(&self.name),
+        }
+    }
+
+    fn bounds(&self) -> &'static [f64] {
+        self.buckets.bounds(self.unit)
+    }
+
+    fn recorded_bounds(&self) -> Box<[u64]> {
+        let bounds = if is_histogram(self.kind) { self.bounds() } else { &[] };
+        bounds.iter().map(|&bound| recorded(bound, self.unit)).collect()
+    }
+
+    fn claims(&self) -> impl Iterator<Item = String> + '_ {
+        let suffixes: &[&str] = if is_histogram(self.kind) { &RESERVED } else { &[""] };
+        suffixes.iter().map(|suffix| format!("{}{suffix}", self.name))
+    }
+
+    fn holds(&self, exported: f64) -> bool {
+        let recorded = exported * self.unit.divisor() as f64;
+        let is_precise = match self.unit {
+            Unit::Nanoseconds => true,
+            Unit::Billionths => (recorded.round() - recorded).abs() <= recorded * 1e-9,
+            _ => exported.fract() == 0.0,
+        };
+        self.kind != Kind::Counter || is_precise && (0.0..=u64::MAX as f64).contains(&recorded)
+    }
+
+    fn bits_of(&self, exported: f64) -> u64 {
+        match (self.kind, self.unit.divisor()) {
+            (Kind::Counter, 1) => exported as u64,
+            (Kind::Counter, divisor) => (exported * divisor as f64).round() as u64,
+            _ => exported.to_bits(),
+        }
+    }
+}
+
+/// Formats a bucket bound as the value of the `le` label, which is the same in every export format.
+///
+/// This is the "canonical number" form of OpenMetrics, to which Prometheus 3 normalizes the bounds
+/// that it scrapes: Go's float format, but always with a decimal point or an exponent.
+pub fn canonical_bound(bound: f64) -> String {
+    if bound == f64::INFINITY {
+        return "+Inf".to_owned();
+    }
+    let scientific = format!("{bound:e}");
+    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    match exponent.parse::<i32>() {
+        Ok(exponent @ ..-4) => format!("{mantissa}e-{:02}", exponent.unsigned_abs()),
+        Ok(exponent @ 6..) => format!("{mantissa}e+{exponent:02}"),
+        _ => format!("{bound:?}"),
+    }
+}
+
+/// The largest recorded value that a bound of the exported unit counts.
+pub(crate) fn recorded(bound: f64, unit: Unit) -> u64 {
+    let exact = bound * unit.divisor() as f64;
+    // 2.5 µs are 2500 ns, whatever the product of the floats says; 2.5 items count those of two.
+    let nearest = exact.round();
+    let is_whole = (nearest - exact).abs() <= 4.0 * f64::EPSILON * exact;
+    // A float too large for the type becomes its largest value; the bounds are checked at registration.
+    (if is_whole { nearest } else { exact.floor() }) as u64
+}
+
+const RESERVED: [&str; 3] = ["_bucket", "_count", "_sum"];
+
+/// Checks the bounds of the float histogram `name`, which may be negative.
+pub fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
+    Buckets::check_float_bounds(bounds, name)
+}
+
+/// Checks the bounds of the histogram `name`.
+pub fn check_buckets(buckets: Buckets, name: &str) -> Result<(), Error> {
+    buckets.check(name)
+}

@@ -1,0 +1,146 @@
+//! How a histogram stores durations.
+//!
+//! Cells hold integers. A histogram of whole seconds can store `record(3)`, but not 250 ms. So each series of a histogram whose unit
+//! is a whole unit of time has a *pair* of neighbouring slots: the first for integers, the second for durations, in billionths of the
+//! unit. Neither kind of record has to know about the other.
+//!
+//! Snapshots show the first slot alone, in the declared unit, until a cut finds a duration in any series of the metric. From then
+//! on they show the sum of both slots in billionths, for as long as the metric is registered.
+
+use crate::tell::{Level, tell};
+use crate::{Definition, Kind, Unit};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer_kernel::sync::held::Busy;
+
+const NANOS_PER_SECOND: u128 = 1_000_000_000;
+
+/// The units of time that a name can end in, with their length in nanoseconds.
+const TIME_UNITS: [(&[&str], u128); 6] = [
+    (&["seconds", "secs"], NANOS_PER_SECOND),
+    (&["milliseconds", "millis", "ms"], 1_000_000),
+    (&["microseconds", "micros", "us"], 1_000),
+    (&["minutes"], 60 * NANOS_PER_SECOND),
+    (&["hours"], 3_600 * NANOS_PER_SECOND),
+    (&["days"], 86_400 * NANOS_PER_SECOND),
+];
+
+/// How a duration is converted for a histogram, and in which slot it is stored. Fits the tag of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DurationScale(pub u8);
+
+impl DurationScale {
+    /// Durations are stored as nanoseconds, with all other values.
+    pub const NANOSECONDS: DurationScale = DurationScale(0);
+    /// The unit is not one of time.
+    const MISMATCH: DurationScale = DurationScale(Self::UNIT);
+    /// The bits that hold an index in [`TIME_UNITS`].
+    const UNIT: u8 = 0b111;
+    /// The series has a pair of slots.
+    const PAIRED: u8 = 0b1000;
+
+    /// The scale of the series of `definition`.
+    pub fn of(definition: &Definition) -> DurationScale {
+        match (definition.kind, definition.unit) {
+            (Kind::Histogram, unit) if unit != Unit::Nanoseconds => {
+                Self::named(&definition.name, unit)
+            }
+            _ => Self::NANOSECONDS,
+        }
+    }
+
+    /// The scale of the histogram `name`.
+    pub fn named(name: &str, unit: Unit) -> DurationScale {
+        let stem = name.strip_suffix("_total").unwrap_or(name);
+        let suffix = stem.rsplit_once('_').map_or(stem, |(_, suffix)| suffix);
+        let time_unit = TIME_UNITS.iter().position(|(names, _)| names.contains(&suffix));
+        match (unit, time_unit) {
+            (Unit::Bytes | Unit::Ratio, _) => Self::MISMATCH,
+            (Unit::None | Unit::Seconds, Some(unit)) => DurationScale(unit as u8 | Self::PAIRED),
+            (Unit::Billionths, Some(unit)) => DurationScale(unit as u8),
+            (Unit::Nanoseconds, _) | (_, None) => Self::NANOSECONDS,
+        }
+    }
+
+    /// Whether durations have a slot of their own.
+    #[inline(always)]
+    pub fn is_paired(self) -> bool {
+        self.0 & Self::PAIRED != 0
+    }
+
+    /// Whether a stored value is the same length of time on both scales.
+    pub fn has_time_unit_of(self, other: DurationScale) -> bool {
+        self.0 & Self::UNIT == other.0 & Self::UNIT
+    }
+
+    /// The number of slots of one series.
+    #[inline(always)]
+    pub fn width(self) -> usize {
+        1 + usize::from(self.is_paired())
+    }
+
+    /// The slot that holds the durations of the series at `slot`.
+    #[inline(always)]
+    pub fn slot(self, slot: u32) -> u32 {
+        slot + u32::from(self.is_paired())
+    }
+
+    /// The value to store for `duration`.
+    #[inline(always)]
+    pub fn value(self, duration: Duration) -> u64 {
+        match self.0 & Self::UNIT {
+            // Billionths of a second.
+            0 => u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX),
+            _ => self.convert(duration),
+        }
+    }
+
+    /// The inverse of [`DurationScale::value`].
+    pub fn duration(self, value: u64) -> Duration {
+        let unit = TIME_UNITS.get(usize::from(self.0 & Self::UNIT));
+        let nanos =
+            unit.map_or(value.into(), |(_, unit)| u128::from(value) * unit / NANOS_PER_SECOND);
+        // The seconds fit: a unit is less than a billion of them.
+        Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn convert(self, duration: Duration) -> u64 {
+        static MISMATCHED: AtomicBool = AtomicBool::new(false);
+        let Some((_, unit)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT)) else {
+            let message = "a duration was recorded, as nanoseconds, in a histogram of \
+                           `Unit::Bytes` or `Unit::Ratio`; use a histogram of `Unit::Nanoseconds`";
+            warn_once(&MISMATCHED, message);
+            return Self::NANOSECONDS.value(duration);
+        };
+        saturate(duration.as_nanos() * NANOS_PER_SECOND / unit)
+    }
+}
+
+/// The second slot of the pair that begins at `slot`.
+#[inline(always)]
+pub const fn second_of_pair(slot: usize) -> usize {
+    slot + 1
+}
+
+/// Limits a number of billionths to what a histogram can hold, and logs a warning if it is more.
+pub fn saturate(billionths: u128) -> u64 {
+    static SATURATED: AtomicBool = AtomicBool::new(false);
+    u64::try_from(billionths).unwrap_or_else(|_| {
+        let message = "a value in a histogram of durations exceeds 18,446,744,073 of the unit in \
+                       its name (5.1 hours for microseconds) and was clamped; use `_seconds`";
+        warn_once(&SATURATED, message);
+        u64::MAX
+    })
+}
+
+fn warn_once(logged: &AtomicBool, message: &str) {
+    // Relaxed, both: the flag publishes nothing. Logging allocates, and the allocator may record: hence `Busy`.
+    if !logged.load(Ordering::Relaxed)
+        && let Some(_busy) = Busy::begin()
+        && !logged.swap(true, Ordering::Relaxed)
+    {
+        tell(Level::Warn, message);
+    }
+}

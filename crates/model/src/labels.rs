@@ -1,0 +1,274 @@
+//! Label sets that share their parts.
+//!
+//! The series of a bundle have the same labels in every scope, apart from those of the scope and the engine. So a set is either a
+//! list, or the union of two sets that it shares with others.
+
+use once_cell::race::OnceBox;
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::mem::MaybeUninit;
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// A label's name and value.
+type Pair = (String, String);
+
+/// The labels of a series, sorted by name. Cloning shares them.
+///
+/// Sets compare and hash by their contents. Code that visits every series should use [`Labels::iter`] and [`Labels::get`]:
+/// dereferencing a set to a slice can allocate a list, which then stays in memory for as long as the set does.
+#[derive(Clone)]
+pub struct Labels(Arc<Node>);
+
+enum Node {
+    List(Box<[Pair]>),
+    /// Two sets that have no name in common.
+    Union {
+        first: Labels,
+        second: Labels,
+        list: OnceBox<Aliases>,
+    },
+}
+
+/// The labels of a union as one list. They are bitwise copies, which refer to the text that its parts own.
+struct Aliases(Box<[MaybeUninit<Pair>]>);
+
+impl Labels {
+    /// Returns the union of two sets that have no name in common.
+    pub fn union(&self, other: &Labels) -> Labels {
+        if other.is_empty() {
+            return self.clone();
+        }
+        if self.is_empty() {
+            return other.clone();
+        }
+        let (first, second) = (self.clone(), other.clone());
+        Labels(Arc::new(Node::Union { first, second, list: OnceBox::new() }))
+    }
+
+    /// Returns the labels in the order of their names.
+    #[inline]
+    pub fn iter(&self) -> LabelIter<'_> {
+        LabelIter(match &*self.0 {
+            Node::List(all) => [all, &[], &[]],
+            Node::Union { first, second, .. } => match &*first.0 {
+                Node::List(first) => [first, second, &[]],
+                Node::Union { first, second: middle, .. } => [first, middle, second],
+            },
+        })
+    }
+
+    /// Returns the number of labels.
+    #[inline]
+    pub fn len(&self) -> usize {
+        self.iter().len()
+    }
+
+    /// Returns `true` if there are no labels.
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        matches!(&*self.0, Node::List(all) if all.is_empty())
+    }
+
+    /// Returns the value of the label `name`.
+    #[inline]
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let mut all = self.iter().0.into_iter().flatten();
+        all.find(|label| label.0 == name).map(|label| label.1.as_str())
+    }
+
+    /// Returns `true` if the set has a label with this name and value.
+    pub fn contains(&self, (name, value): &Pair) -> bool {
+        self.get(name) == Some(value)
+    }
+
+    /// Returns a copy of the labels.
+    pub fn to_vec(&self) -> Vec<Pair> {
+        self.iter().cloned().collect()
+    }
+
+    /// Returns the labels as a slice. If this requires a copy, it is made in `buffer`, reusing its
+    /// allocations.
+    pub fn in_buffer<'a>(&'a self, buffer: &'a mut Vec<Pair>) -> &'a [Pair] {
+        if let Node::List(all) = &*self.0 {
+            return all;
+        }
+        if buffer.len() < self.len() {
+            buffer.resize(self.len(), Pair::default());
+        }
+        for (copy, (name, value)) in buffer.iter_mut().zip(self) {
+            copy.0.clone_from(name);
+            copy.1.clone_from(value);
+        }
+        &buffer[..self.len()]
+    }
+
+    /// Returns a number that identifies this set and its clones. It is unique for as long as one of
+    /// them exists.
+    #[inline]
+    pub fn address(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
+    /// Returns `true` if the set has a clone, or is part of a union.
+    pub fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+}
+
+/// An iterator over [`Labels`].
+#[derive(Clone, Debug)]
+pub struct LabelIter<'a>([&'a [Pair]; 3]);
+
+impl<'a> Iterator for LabelIter<'a> {
+    type Item = &'a Pair;
+
+    #[inline]
+    fn next(&mut self) -> Option<&'a Pair> {
+        let lists = self.0.iter_mut().filter(|list| !list.is_empty());
+        // Names are short and mostly differ at once, so this is faster than calling `memcmp`.
+        lists.min_by(|a, b| a[0].0.bytes().cmp(b[0].0.bytes()))?.split_off_first()
+    }
+
+    #[inline]
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        let len = self.0.iter().map(|list| list.len()).sum();
+        (len, Some(len))
+    }
+}
+
+impl ExactSizeIterator for LabelIter<'_> {}
+
+impl<'a> IntoIterator for &'a Labels {
+    type Item = &'a Pair;
+    type IntoIter = LabelIter<'a>;
+
+    fn into_iter(self) -> LabelIter<'a> {
+        self.iter()
+    }
+}
+
+impl Deref for Labels {
+    type Target = [Pair];
+
+    #[inline]
+    #[allow(unsafe_code)]
+    fn deref(&self) -> &[Pair] {
+        let list = match &*self.0 {
+            Node::List(all) => return all,
+            Node::Union { list, .. } => list,
+        };
+        // SAFETY: a reference is valid for reads, and a `MaybeUninit` neither drops its contents nor claims to own them.
+        let alias =
+            |label| unsafe { std::ptr::from_ref::<Pair>(label).cast::<MaybeUninit<Pair>>().read() };
+        let Aliases(all) = list.get_or_init(|| Box::new(Aliases(self.iter().map(alias).collect())));
+        // SAFETY: each element is a copy of a label in a list that this node keeps alive and that never changes. The result
+        // borrows from the node, and allows only reads.
+        unsafe { std::slice::from_raw_parts(all.as_ptr().cast(), all.len()) }
+    }
+}
+
+impl Default for Labels {
+    fn default() -> Labels {
+        Vec::new().into()
+    }
+}
+
+impl From<Vec<Pair>> for Labels {
+    fn from(sorted: Vec<Pair>) -> Labels {
+        Labels(Arc::new(Node::List(sorted.into())))
+    }
+}
+
+impl<const N: usize> From<[Pair; N]> for Labels {
+    fn from(sorted: [Pair; N]) -> Labels {
+        Vec::from(sorted).into()
+    }
+}
+
+impl FromIterator<Pair> for Labels {
+    fn from_iter<I: IntoIterator<Item = Pair>>(sorted: I) -> Labels {
+        Vec::from_iter(sorted).into()
+    }
+}
+
+impl PartialEq for Labels {
+    #[inline]
+    fn eq(&self, other: &Labels) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || self.iter().eq(other)
+    }
+}
+
+impl Eq for Labels {}
+
+impl Ord for Labels {
+    #[inline]
+    fn cmp(&self, other: &Labels) -> Ordering {
+        if Arc::ptr_eq(&self.0, &other.0) { Ordering::Equal } else { self.iter().cmp(other) }
+    }
+}
+
+impl PartialOrd for Labels {
+    fn partial_cmp(&self, other: &Labels) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for Labels {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_usize(self.len());
+        self.iter().for_each(|label| label.hash(state));
+    }
+}
+
+impl fmt::Debug for Labels {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::collections::BTreeMap;
+    use std::hash::{BuildHasher, RandomState};
+
+    /// The labels as a list, and as a union of the parts that they are assigned to.
+    fn forms(all: &BTreeMap<String, (String, u8)>) -> (Vec<Pair>, Labels) {
+        let pair = |(name, (value, _)): (&String, &(String, u8))| (name.clone(), value.clone());
+        let part = |part| all.iter().filter(|it| it.1.1 == part).map(pair).collect::<Labels>();
+        let union = (0..4).map(part).fold(Labels::default(), |all, part| all.union(&part));
+        (all.iter().map(pair).collect(), union)
+    }
+
+    #[test]
+    fn the_slice_of_a_union_shares_the_text_of_its_parts() {
+        let part = |name: &str| Labels::from([(name.to_owned(), "value".to_owned())]);
+        let first = part("a");
+        let union = part("c").union(&part("d").union(&first)).union(&part("b"));
+        assert_eq!(union[0].1.as_ptr(), first[0].1.as_ptr());
+        assert!(union[..].iter().map(|label| &label.0).eq(["a", "b", "c", "d"]));
+        drop(union);
+        assert_eq!(first.get("a"), Some("value"));
+    }
+
+    proptest! {
+        #[test]
+        fn a_union_behaves_like_the_sorted_list_of_its_labels(
+            [a, b] in prop::array::uniform2(prop::collection::btree_map("[ab]{1,3}", ("[xy]", 0..4_u8), 0..7)),
+        ) {
+            let ((list, union), (other_list, other)) = (forms(&a), forms(&b));
+            prop_assert_eq!((union.len(), union.is_empty()), (list.len(), list.is_empty()));
+            prop_assert_eq!(&union.to_vec(), &list);
+            prop_assert_eq!(union.get("ab"), a.get("ab").map(|it| it.0.as_str()));
+            prop_assert_eq!(union.cmp(&other), list.cmp(&other_list));
+            let (flat, hasher) = (Labels::from(list.clone()), RandomState::new());
+            prop_assert_eq!((&union, hasher.hash_one(&union)), (&flat, hasher.hash_one(&flat)));
+            let mut buffer = other_list;
+            prop_assert_eq!(union.in_buffer(&mut buffer), &list[..]);
+            prop_assert_eq!(&union[..], &list[..]);
+        }
+    }
+}

@@ -1,0 +1,326 @@
+//! Layout of a snapshot: families and series in the order of their names, each with its index among the values.
+//!
+//! A layout is made when the registry has changed since the last one and shared by all snapshots until it changes again.
+
+mod constants;
+mod list;
+
+pub use crate::labels::Labels;
+pub use constants::{Constants, with_constants};
+pub use list::{SeriesIter, SeriesList};
+
+use super::definition::is_histogram;
+use super::{Definition, Kind};
+use crate::HistogramSnapshot;
+use crate::definition::DefinitionExt as _;
+use crate::page::Baseline;
+use crate::page::{Foreign, Role};
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tachometer_kernel::Statistic;
+
+/// Where a series' value comes from.
+#[derive(Clone)]
+pub enum ValueSource {
+    /// A counter or a gauge, as the cut has it.
+    Cells(usize),
+    /// A statistic of the process, read after the cut.
+    Process(Statistic),
+    /// A histogram.
+    Head(usize),
+    /// In a layout only: the first of a histogram's [pair of slots](crate::durations), both of which are shown.
+    Pair(usize),
+    /// A float histogram.
+    Buckets {
+        /// The first of its slots.
+        slot: usize,
+        /// The slot of the HDR histogram that refines its buckets.
+        detail: u32,
+    },
+    /// A gauge whose slot holds an integer.
+    Integer {
+        /// Its slot.
+        slot: usize,
+        /// Whether the bits are an `i64` rather than a `u64`.
+        is_signed: bool,
+    },
+    /// One state of a set: 1 if the gauge in the slot has its index.
+    State(usize, u32),
+    /// Always 1.
+    One,
+    /// A function of the host's, called after the cut. The outer pointer is thin, which keeps this type at two words.
+    Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
+    /// A place on a page that was read elsewhere.
+    Outside(Arc<Foreign>),
+}
+
+impl fmt::Debug for ValueSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ValueSource::Cells(slot) => write!(f, "Cells({slot})"),
+            ValueSource::Head(slot) => write!(f, "Head({slot})"),
+            ValueSource::Pair(slot) => write!(f, "Pair({slot})"),
+            ValueSource::State(slot, index) => write!(f, "State({slot}, {index})"),
+            ValueSource::Buckets { slot, detail } => write!(f, "Buckets({slot}, {detail})"),
+            ValueSource::Integer { slot, .. } => write!(f, "Integer({slot})"),
+            ValueSource::One => write!(f, "One"),
+            ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
+            ValueSource::Callback(_) => write!(f, "Callback"),
+            ValueSource::Outside(foreign) => write!(f, "Outside({:?})", foreign.place),
+        }
+    }
+}
+
+impl ValueSource {
+    /// The source of a series of `kind` in `slot`.
+    pub fn of(kind: Kind, slot: usize) -> ValueSource {
+        match kind {
+            Kind::Histogram => ValueSource::Head(slot),
+            Kind::Info => ValueSource::One,
+            Kind::StateSet => ValueSource::State(slot, 0),
+            _ => ValueSource::Cells(slot),
+        }
+    }
+
+    /// As [`ValueSource::of`], for the series at `index` of those that were registered together from `slot` on.
+    pub fn nth(kind: Kind, slot: usize, index: usize) -> ValueSource {
+        match kind {
+            // One cell has the state of all of them.
+            Kind::StateSet => ValueSource::State(slot, index as u32),
+            kind => ValueSource::of(kind, slot + index),
+        }
+    }
+
+    /// Whether both show the same cell.
+    pub fn is_same(&self, other: &ValueSource) -> bool {
+        match (self, other) {
+            (ValueSource::Cells(a), ValueSource::Cells(b))
+            | (ValueSource::Head(a), ValueSource::Head(b)) => a == b,
+            (ValueSource::State(a, i), ValueSource::State(b, j)) => (a, i) == (b, j),
+            _ => false,
+        }
+    }
+
+    /// The first slot of the series, if it has one.
+    pub fn slot(&self) -> Option<usize> {
+        match self {
+            ValueSource::Cells(slot)
+            | ValueSource::Head(slot)
+            | ValueSource::Pair(slot)
+            | ValueSource::Integer { slot, .. }
+            | ValueSource::Buckets { slot, .. }
+            | ValueSource::State(slot, _) => Some(*slot),
+            ValueSource::Process(_)
+            | ValueSource::One
+            | ValueSource::Callback(_)
+            | ValueSource::Outside(..) => None,
+        }
+    }
+}
+
+/// The families and series of a registry at one moment.
+#[derive(Debug, Default)]
+pub struct Layout {
+    /// An ID that is unique within the process. Encoders use it as the cache key for rendered names
+    /// and labels.
+    pub id: u64,
+    /// The families, sorted by name.
+    pub families: Vec<FamilyLayout>,
+    /// The length of a snapshot's column of scalars. Some of its indices may have no series.
+    pub scalars: usize,
+    /// The length of a snapshot's histogram columns. Some of their indices may have no series.
+    pub histograms: usize,
+    /// The indices that series have left, among the scalars and among the histograms.
+    pub unused: [Vec<usize>; 2],
+    /// How it differs from the layout before it. `None` if it was built from scratch.
+    pub changes: Option<Changes>,
+    /// Whether a series lacks the constant labels, because it would otherwise have the labels of another.
+    pub has_collisions: bool,
+}
+
+/// How a layout differs from the one before it.
+///
+/// A series that is in both layouts keeps its [`SeriesLayout::value`] index. A new series can reuse
+/// the index of a removed one. If a series was replaced by another with the same labels, it is
+/// listed as both removed and added.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// The ID of the earlier layout.
+    pub since: u64,
+    /// The new series, as positions in this layout, in ascending order.
+    pub added: Vec<Position>,
+    /// The series that are gone, as positions in the earlier layout, in ascending order.
+    pub removed: Vec<Position>,
+}
+
+/// The series `families[family].series[at]` of a layout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// The index of the family.
+    pub family: usize,
+    /// The index of the series in its family.
+    pub at: usize,
+}
+
+/// The series of one metric.
+#[derive(Clone, Debug)]
+pub struct FamilyLayout {
+    /// The metric.
+    pub definition: Arc<Definition>,
+    /// The bounds that a histogram exports, in the recorded unit.
+    pub bounds: Box<[u64]>,
+    /// Its series, of which there is at least one.
+    pub series: SeriesList,
+}
+
+/// One series.
+#[derive(Clone, Debug)]
+pub struct SeriesLayout {
+    /// Its labels, including the constant labels of the engine.
+    pub labels: Labels,
+    /// Where its value is.
+    pub source: ValueSource,
+    /// The ID of its registration, which tells it from another series that had the same labels before.
+    pub life: u64,
+    /// See [`SeriesLayout::created`]. Every clock of an engine counts nanoseconds in 64 bits.
+    pub created_ns: u64,
+    /// Index among the snapshot's scalars, or among its histograms.
+    pub value: usize,
+}
+
+/// Identifies a series within the process. Labels are not enough for this, because a series that
+/// expires and is recreated has the same labels, and engines add labels of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Identity {
+    life: u64,
+    slot: Option<usize>,
+}
+
+impl Identity {
+    /// An identity that matches no series of this process.
+    pub const NOBODY: Identity = Identity { life: 0, slot: None };
+}
+
+impl SeriesLayout {
+    /// A series that has no index yet.
+    pub fn new(labels: Labels, source: ValueSource, life: u64, created: Duration) -> SeriesLayout {
+        let created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
+        SeriesLayout { labels, source, life, created_ns, value: 0 }
+    }
+
+    /// The start time of the series: the time of the last snapshot that lacked it, or of the
+    /// engine's start.
+    #[inline]
+    pub fn created(&self) -> Duration {
+        Duration::from_nanos(self.created_ns)
+    }
+
+    /// See [`Identity`].
+    pub fn identity(&self) -> Identity {
+        Identity { life: self.life, slot: self.source.slot() }
+    }
+
+    /// Returns a number that identifies the source of a scraped series within this layout, or
+    /// `None` if the series is not scraped.
+    pub fn scraped_page(&self) -> Option<usize> {
+        let ValueSource::Outside(foreign) = &self.source else { return None };
+        let page = crate::page::Page::of(foreign);
+        page.is_scraped().then(|| std::ptr::from_ref(page).addr())
+    }
+
+    /// Whether this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) of its page.
+    pub fn is_scrape_time(&self) -> bool {
+        self.has_role(Role::ScrapeTime)
+    }
+
+    /// Whether this is the `_sum` of a summary. It is a gauge, but accumulates like a counter and is reset with its `_count`.
+    pub fn is_summary_sum(&self) -> bool {
+        self.has_role(Role::SummarySum)
+    }
+
+    fn has_role(&self, role: Role) -> bool {
+        matches!(&self.source, ValueSource::Outside(foreign) if foreign.role == role)
+    }
+
+    /// For a counter or the sum of a summary that resumes an interrupted series, returns that series' last value as a snapshot has it.
+    pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
+        match self.baseline()? {
+            Baseline::Count(count) => Some(definition.bits_of(*count)),
+            Baseline::Histogram(_) => None,
+        }
+    }
+
+    /// For a histogram that resumes an interrupted series, returns that series' last contents.
+    pub fn baseline_histogram(&self) -> Option<&Arc<HistogramSnapshot>> {
+        match self.baseline()? {
+            Baseline::Histogram(histogram) => Some(histogram),
+            Baseline::Count(_) => None,
+        }
+    }
+
+    fn baseline(&self) -> Option<&Baseline> {
+        let ValueSource::Outside(foreign) = &self.source else { return None };
+        foreign.baseline.as_ref()
+    }
+
+    /// Whether the series was zero when it was registered. A scraped series may have been counting long before.
+    pub fn starts_at_zero(&self) -> bool {
+        match &self.source {
+            ValueSource::Outside(foreign) => foreign.starts_at_zero,
+            _ => true,
+        }
+    }
+}
+
+// A layout is immutable. It refers to callbacks and pages, but only the aggregator uses those. Encoders hold a layout, and
+// programs may use encoders across `catch_unwind`.
+impl std::panic::RefUnwindSafe for Layout {}
+impl std::panic::UnwindSafe for Layout {}
+
+impl Layout {
+    /// An empty layout with an identity of its own.
+    pub fn unique() -> Layout {
+        // Zero is the empty layout of a snapshot before the first.
+        static IDS: AtomicU64 = AtomicU64::new(1);
+        // Relaxed: only unique.
+        Layout { id: IDS.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
+    }
+
+    /// Returns the number of series.
+    pub fn len(&self) -> usize {
+        self.families.iter().map(|family| family.series.len()).sum()
+    }
+
+    /// Returns `true` if there are no series.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Appends a family.
+    pub fn push_family(&mut self, definition: Arc<Definition>, series: SeriesList) {
+        let bounds = definition.recorded_bounds();
+        self.families.push(FamilyLayout { definition, bounds, series });
+    }
+
+    /// Returns a free index in the column for series of `kind`.
+    pub fn take_index(&mut self, kind: Kind) -> usize {
+        let is_histogram = is_histogram(kind);
+        self.unused[usize::from(is_histogram)].pop().unwrap_or_else(|| {
+            let len = if is_histogram { &mut self.histograms } else { &mut self.scalars };
+            *len += 1;
+            *len - 1
+        })
+    }
+
+    /// Makes the index of a removed series of `kind` available again.
+    pub fn free_index(&mut self, kind: Kind, index: usize) {
+        self.unused[usize::from(is_histogram(kind))].push(index);
+    }
+
+    /// All series, with their definitions.
+    pub fn series(&self) -> impl Iterator<Item = (&Definition, &SeriesLayout)> {
+        self.families.iter().flat_map(|f| f.series.iter().map(move |s| (&*f.definition, s)))
+    }
+}

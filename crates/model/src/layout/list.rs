@@ -1,0 +1,268 @@
+//! The series of one family in a layout.
+
+use super::SeriesLayout;
+use std::cmp::Ordering;
+use std::iter::Peekable;
+use std::ops::Index;
+use std::sync::Arc;
+
+/// The most items in a chunk.
+const CHUNK: usize = if cfg!(test) { 4 } else { 64 };
+
+/// A list of series, sorted by their labels.
+///
+/// It is a tree of three levels, and a list that is derived from it shares the parts that have not changed.
+#[derive(Clone, Debug, Default)]
+pub struct SeriesList {
+    branches: Vec<Branch>,
+    len: usize,
+}
+
+/// Neighbouring series, or neighbouring chunks of them. It is never empty.
+#[derive(Clone, Debug)]
+struct Chunk<T> {
+    /// The number of series before it in its parent.
+    start: u32,
+    /// The number of its series.
+    len: u32,
+    items: Arc<[T]>,
+}
+
+type Leaf = Chunk<SeriesLayout>;
+type Branch = Chunk<Leaf>;
+
+/// The edits that have not been applied yet, in ascending order of their indices.
+struct Edits<'a> {
+    removed: Peekable<std::slice::Iter<'a, usize>>,
+    added: Peekable<std::vec::IntoIter<(usize, SeriesLayout)>>,
+}
+
+/// What a chunk consists of.
+trait Item: Clone {
+    /// Tells `items` their positions in one parent, and returns the number of their series.
+    fn number(items: &mut [Self]) -> usize;
+
+    /// Appends the edited `items`, whose first series has the index `start`, to `out`.
+    fn edit(items: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>);
+}
+
+impl Item for SeriesLayout {
+    fn number(series: &mut [Self]) -> usize {
+        series.len()
+    }
+
+    fn edit(series: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
+        out.reserve(series.len() + 1);
+        for (at, one) in (start..).zip(series.iter().map(Some).chain([None])) {
+            out.extend(std::iter::from_fn(|| edits.added.next_if(|it| it.0 == at)).map(|it| it.1));
+            out.extend(one.filter(|_| edits.removed.next_if_eq(&&at).is_none()).cloned());
+        }
+    }
+}
+
+impl<T: Item> Item for Chunk<T> {
+    fn number(chunks: &mut [Self]) -> usize {
+        chunks.iter_mut().fold(0, |start, chunk| {
+            chunk.start = start as u32;
+            start + chunk.len as usize
+        })
+    }
+
+    fn edit(chunks: &[Self], start: usize, edits: &mut Edits<'_>, out: &mut Vec<Self>) {
+        out.reserve(chunks.len() + 1);
+        // Copied from the chunks that have changed, and not yet in `out`.
+        let mut copied = Vec::new();
+        for chunk in chunks {
+            let start = start + chunk.start as usize;
+            let end = start + chunk.len as usize;
+            let has_changed = edits.removed.peek().is_some_and(|at| **at < end)
+                || edits.added.peek().is_some_and(|(at, _)| *at <= end);
+            // A short rest joins the next chunk.
+            if has_changed || (1..=CHUNK / 4).contains(&copied.len()) {
+                T::edit(&chunk.items, start, edits, &mut copied);
+            } else {
+                pack(&mut copied, out);
+                out.push(chunk.clone());
+            }
+        }
+        pack(&mut copied, out);
+    }
+}
+
+/// Moves `items` to the end of `out`, in chunks of about equal length.
+fn pack<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
+    let mut rest = items.drain(..);
+    for chunks in (1..=rest.len().div_ceil(CHUNK)).rev() {
+        let next = (0..rest.len() / chunks).map(|_| rest.next().expect("it has that many"));
+        let mut items: Arc<[T]> = next.collect();
+        let len = T::number(Arc::get_mut(&mut items).expect("it is new")) as u32;
+        out.push(Chunk { start: 0, len, items });
+    }
+}
+
+/// The last of `chunks` that `is_reached`.
+fn last_where<T>(chunks: &[T], is_reached: impl FnMut(&T) -> bool) -> Option<&T> {
+    chunks[..chunks.partition_point(is_reached)].last()
+}
+
+impl SeriesList {
+    /// Returns the number of series.
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Returns `true` if there are no series.
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Returns the series in order.
+    #[inline]
+    pub fn iter(&self) -> SeriesIter<'_> {
+        let branches = self.branches.iter();
+        SeriesIter { current: [].iter(), leaves: [].iter(), branches, later: self.len }
+    }
+
+    /// Like [`slice::binary_search_by`].
+    pub fn binary_search_by(
+        &self,
+        mut compare: impl FnMut(&SeriesLayout) -> Ordering,
+    ) -> Result<usize, usize> {
+        let mut is_reached = |leaf: &Leaf| compare(&leaf.items[0]).is_le();
+        let branch = last_where(&self.branches, |it| is_reached(&it.items[0])).ok_or(0_usize)?;
+        let leaf = last_where(&branch.items[1..], is_reached).unwrap_or(&branch.items[0]);
+        let start = (branch.start + leaf.start) as usize;
+        leaf.items.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
+    }
+
+    /// Returns this list without the series at the indices `removed`, and with each series of `added` before its index. Both are
+    /// in ascending order.
+    pub fn edited(&self, removed: &[usize], added: Vec<(usize, SeriesLayout)>) -> Self {
+        if self.is_empty() {
+            return Vec::from_iter(added.into_iter().map(|(_, one)| one)).into();
+        }
+        let (removed, added) = (removed.iter().peekable(), added.into_iter().peekable());
+        let mut branches = Vec::new();
+        Branch::edit(&self.branches, 0, &mut Edits { removed, added }, &mut branches);
+        SeriesList { len: Branch::number(&mut branches), branches }
+    }
+}
+
+impl From<Vec<SeriesLayout>> for SeriesList {
+    fn from(mut sorted: Vec<SeriesLayout>) -> SeriesList {
+        let mut leaves = Vec::with_capacity(sorted.len().div_ceil(CHUNK));
+        pack(&mut sorted, &mut leaves);
+        let mut branches = Vec::with_capacity(leaves.len().div_ceil(CHUNK));
+        pack(&mut leaves, &mut branches);
+        SeriesList { len: Branch::number(&mut branches), branches }
+    }
+}
+
+impl Index<usize> for SeriesList {
+    type Output = SeriesLayout;
+
+    fn index(&self, at: usize) -> &SeriesLayout {
+        let branch = last_where(&self.branches, |it| it.start as usize <= at);
+        let branch = branch.expect("the list is not empty");
+        let at = at - branch.start as usize;
+        let leaf = last_where(&branch.items, |it| it.start as usize <= at);
+        let leaf = leaf.expect("the first one starts at zero");
+        &leaf.items[at - leaf.start as usize]
+    }
+}
+
+impl<'a> IntoIterator for &'a SeriesList {
+    type Item = &'a SeriesLayout;
+    type IntoIter = SeriesIter<'a>;
+
+    #[inline]
+    fn into_iter(self) -> SeriesIter<'a> {
+        self.iter()
+    }
+}
+
+/// An iterator over a [`SeriesList`].
+#[derive(Clone, Debug)]
+pub struct SeriesIter<'a> {
+    current: std::slice::Iter<'a, SeriesLayout>,
+    leaves: std::slice::Iter<'a, Leaf>,
+    branches: std::slice::Iter<'a, Branch>,
+    /// The number of series after `current`.
+    later: usize,
+}
+
+impl<'a> Iterator for SeriesIter<'a> {
+    type Item = &'a SeriesLayout;
+
+    #[inline]
+    fn next(&mut self) -> Option<&'a SeriesLayout> {
+        self.current.next().or_else(|| {
+            if self.leaves.len() == 0 {
+                self.leaves = self.branches.next()?.items.iter();
+            }
+            self.current = self.leaves.next()?.items.iter();
+            self.later -= self.current.len();
+            self.current.next()
+        })
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        (self.current.len() + self.later, Some(self.current.len() + self.later))
+    }
+}
+
+impl ExactSizeIterator for SeriesIter<'_> {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::layout::{Labels, ValueSource};
+    use proptest::prelude::*;
+    use std::collections::BTreeSet;
+
+    fn series(value: usize) -> SeriesLayout {
+        let (labels, source) = (Labels::default(), ValueSource::One);
+        SeriesLayout { labels, source, life: 1, created_ns: 0, value }
+    }
+
+    #[test]
+    fn an_addition_copies_one_path_of_the_tree() {
+        let old = SeriesList::from(Vec::from_iter((0..CHUNK.pow(3)).map(series)));
+        let new = old.edited(&[], vec![(1, series(0))]);
+        let leaves = new.branches.iter().flat_map(|branch| branch.items.iter());
+        let new_branches = new.branches.iter().filter(|it| Arc::strong_count(&it.items) == 1);
+        let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|it| it.items.iter()));
+        let is_new =
+            |leaf: &&Leaf| old_leaves.iter().all(|it| !Arc::ptr_eq(&it.items, &leaf.items));
+        // Both were full, and are split.
+        assert_eq!((new_branches.count(), leaves.filter(is_new).count()), (2, 2));
+    }
+
+    proptest! {
+        #[test]
+        fn an_edited_list_behaves_like_a_sorted_slice(
+            states in prop::collection::vec(prop::collection::btree_set(0..150_usize, 0..100), 1..6),
+            toggles in prop::collection::vec(0..150_usize, 0..30),
+        ) {
+            let (mut list, mut model) = (SeriesList::default(), Vec::new());
+            for toggled in states.into_iter().chain(toggles.into_iter().map(|one| [one].into())) {
+                let places = toggled.iter().map(|&value| (model.binary_search(&value), value));
+                let removed = Vec::from_iter(places.clone().filter_map(|(at, _)| at.ok()));
+                let added = places.filter_map(|(at, value)| Some((at.err()?, series(value))));
+                list = list.edited(&removed, added.collect());
+                model = Vec::from_iter(&BTreeSet::from_iter(model) ^ &toggled);
+
+                let mut all = list.iter();
+                for (at, &value) in model.iter().enumerate() {
+                    prop_assert_eq!(all.len(), model.len() - at);
+                    prop_assert_eq!((all.next().unwrap().value, list[at].value), (value, value));
+                }
+                prop_assert_eq!((all.next().is_none(), list.len()), (true, model.len()));
+                for value in 0..150 {
+                    let found = list.binary_search_by(|one| one.value.cmp(&value));
+                    prop_assert_eq!(found, model.binary_search(&value));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! tachometer's data model: what a metric is, which series a snapshot has, and their values. It knows nothing of registries or handles.
+//!
+//! Applications use the crate `tachometer`, which re-exports the items at the root of this crate. The modules are the interface to
+//! tachometer's other crates, and can change in any release.
+
+#![deny(unsafe_code)]
+#![warn(missing_docs)]
+
+pub mod bounds;
+pub mod definition;
+pub mod durations;
+mod error;
+pub mod labels;
+pub mod layout;
+pub mod limits;
+mod moment;
+pub mod names;
+pub mod page;
+pub mod snapshot;
+pub mod tell;
+
+pub use definition::{Buckets, Definition, Kind, Precision, Unit};
+pub use error::Error;
+pub use moment::Moment;
+#[cfg(feature = "hdr-v2")]
+pub use snapshot::hdr_log::HdrInterval;
+pub use snapshot::{
+    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value,
+};
+pub use tachometer_kernel::cut::Exemplar;

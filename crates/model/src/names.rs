@@ -1,0 +1,60 @@
+//! Validates the names of metrics and labels, and label values.
+
+use crate::definition::is_histogram;
+use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
+use crate::{Error, Kind};
+
+/// Checks a metric's or a label's name.
+fn check_name(name: &str, what: &str, also: impl Fn(char) -> bool) -> Result<(), Error> {
+    let refuse = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
+    if name.is_empty() {
+        return refuse(format!("a {what} name must not be empty"));
+    }
+    if name.len() > MAX_NAME_BYTES {
+        return refuse(format!(
+            "the name has {} bytes, but the limit is {MAX_NAME_BYTES}",
+            name.len()
+        ));
+    }
+    let fits = |(i, c): (usize, char)| {
+        c == '_' || c.is_ascii_alphabetic() || also(c) || (i > 0 && c.is_ascii_digit())
+    };
+    match name.char_indices().find(|&at| !fits(at)) {
+        Some((at, c)) => refuse(format!(
+            "invalid character {c:?} at byte {at}; a {what} name may contain only ASCII letters, \
+             digits and '_', and must not start with a digit"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Checks a metric's name.
+pub fn check_metric_name(name: &str) -> Result<(), Error> {
+    check_name(name, "metric", |c| c == ':')
+}
+
+/// Checks a label's name for a metric of `kind`.
+pub fn check_label_name(name: &str, kind: Kind) -> Result<(), Error> {
+    check_name(name, "label", |_| false)?;
+    let refuse =
+        |reason: &str| Err(Error::InvalidName { name: name.to_owned(), reason: reason.to_owned() });
+    if name.starts_with("__") {
+        return refuse("label names that start with __ are reserved by Prometheus");
+    }
+    if is_histogram(kind) && name == "le" {
+        return refuse("le is reserved for histogram buckets");
+    }
+    Ok(())
+}
+
+/// Validates a label value at registration.
+pub fn check_label_value(name: &str, value: &str) -> Result<(), Error> {
+    if value.len() > MAX_LABEL_VALUE_BYTES {
+        return Err(Error::TooMany {
+            what: format!("bytes in the value of label {name:?} ({})", value.len()),
+            limit: MAX_LABEL_VALUE_BYTES,
+            advice: "shorten the label value",
+        });
+    }
+    Ok(())
+}

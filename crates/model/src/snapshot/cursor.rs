@@ -1,0 +1,293 @@
+//! Tells a reader what started, changed, reset or ended since the snapshot that it last committed.
+//!
+//! A reader that sends differences works in three steps. It compares a snapshot with the committed one ([`Cursor::diff`]), and
+//! [stages](Cursor::stage) that snapshot once it is encoded. When it learns whether the data arrived, it calls [`Cursor::commit`] or
+//! [`Cursor::rollback`]. After a rollback, the next difference covers the lost interval too.
+//!
+//! Series are followed by their identity, not by their labels, so one that is removed and registered again starts from zero. A
+//! series that resumes an interrupted one starts from the value that the interrupted one had reached.
+
+mod increase;
+mod matching;
+
+pub use increase::HistogramIncrease;
+pub use matching::Ended;
+pub(super) use matching::Matching;
+
+use super::{HistogramSnapshot, Snapshot};
+use crate::Kind;
+use crate::definition::is_histogram;
+use crate::labels::Labels;
+use crate::layout::Layout;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A reader's position in the snapshots of an engine. It does not allocate while the set of series stays the same.
+#[derive(Debug)]
+pub struct Cursor {
+    tracked: Tracked,
+    committed: State,
+    /// Valid if `has_staged`. Otherwise only its memory is reused.
+    staged: State,
+    has_staged: bool,
+    matching: Matching,
+}
+
+/// What a [`Cursor`] keeps of a snapshot. A value that it does not keep counts as [`Change::Started`] every time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tracked {
+    /// Only which series exist.
+    Series,
+    /// The series, and the values of all but histograms.
+    Scalars,
+    /// The series, and the contents of histograms.
+    Histograms,
+    /// The series and all values.
+    Values,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Its ID is zero before the first commit.
+    layout: Arc<Layout>,
+    generation: u64,
+    unix_time: Duration,
+    /// Which of the values are kept. A reader that has none needs whole values, also of series that resume others.
+    has_scalars: bool,
+    has_histograms: bool,
+    scalars: Vec<u64>,
+    /// `None` for a histogram of which the reader has nothing.
+    histograms: Vec<Option<Arc<HistogramSnapshot>>>,
+}
+
+/// What happened to a counter or histogram since the committed snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// The reader has no earlier value, so the increase is the whole value.
+    Started,
+    /// The value fell, so the increase is the whole value.
+    Reset,
+    /// Something was recorded.
+    Increased,
+    /// Nothing was recorded.
+    Unchanged,
+}
+
+impl Change {
+    /// Returns `true` if the increase counts from the committed snapshot, and `false` if from the start of the series.
+    pub fn is_continued(self) -> bool {
+        matches!(self, Change::Increased | Change::Unchanged)
+    }
+}
+
+/// The interval that a counter has covered since the committed snapshot.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct CounterIncrease<T> {
+    /// What happened.
+    pub change: Change,
+    /// The value to count from. It is zero unless the change [is continued](Change::is_continued).
+    pub from: T,
+    /// The current value.
+    pub to: T,
+}
+
+impl<T: Copy + Default + PartialOrd + std::ops::Sub<Output = T>> CounterIncrease<T> {
+    fn new(earlier: Option<T>, to: T, is_same: bool) -> Self {
+        let (change, from) = match earlier {
+            None => (Change::Started, T::default()),
+            Some(from) if is_same => (Change::Unchanged, from),
+            Some(from) if from <= to => (Change::Increased, from),
+            Some(_) => (Change::Reset, T::default()),
+        };
+        CounterIncrease { change, from, to }
+    }
+
+    /// Returns the increase. It is zero for a float counter that is NaN or stays infinite, unless that has just started.
+    pub fn amount(self) -> T {
+        if self.change == Change::Unchanged { T::default() } else { self.to - self.from }
+    }
+}
+
+impl Cursor {
+    /// Creates a cursor before the first snapshot.
+    pub fn new(tracked: Tracked) -> Cursor {
+        let (committed, staged, matching) = Default::default();
+        Cursor { tracked, committed, staged, has_staged: false, matching }
+    }
+
+    /// Compares `snapshot` with the committed one.
+    pub fn diff<'a>(&'a mut self, snapshot: &'a Snapshot) -> Diff<'a> {
+        self.matching.update(&self.committed.layout, &snapshot.columns.layout);
+        Diff { committed: &self.committed, matching: &self.matching, snapshot }
+    }
+
+    /// Makes `snapshot` the one that the next [`Cursor::commit`] moves to.
+    pub fn stage(&mut self, snapshot: &Snapshot) {
+        let (staged, columns) = (&mut self.staged, &snapshot.columns);
+        staged.layout.clone_from(&columns.layout);
+        staged.generation = snapshot.generation();
+        staged.unix_time = snapshot.unix_time();
+        staged.scalars.clear();
+        staged.histograms.clear();
+        staged.has_scalars = matches!(self.tracked, Tracked::Scalars | Tracked::Values);
+        staged.has_histograms = matches!(self.tracked, Tracked::Histograms | Tracked::Values);
+        if staged.has_scalars {
+            staged.scalars.extend_from_slice(&columns.scalars);
+        }
+        if staged.has_histograms {
+            staged.histograms.extend(columns.histograms.iter().cloned().map(Some));
+        }
+        self.has_staged = true;
+        if self.staged.has_scalars {
+            self.skip_unknown_counts(snapshot);
+        }
+    }
+
+    /// Keeps the committed value of each float counter that is NaN, so that its next number is not counted as a whole.
+    fn skip_unknown_counts(&mut self, snapshot: &Snapshot) {
+        let families = snapshot.columns.layout.families.iter();
+        let counters = families.filter(|family| family.definition.kind == Kind::FloatCounter);
+        for series in counters.flat_map(|family| &family.series) {
+            if f64::from_bits(snapshot.columns.scalars[series.value]).is_nan() {
+                self.rollback_series(Kind::FloatCounter, series.value);
+            }
+        }
+    }
+
+    /// Returns `true` if `snapshot` is staged.
+    pub fn is_staged(&self, snapshot: &Snapshot) -> bool {
+        self.has_staged
+            && self.staged.layout.id == snapshot.columns.layout.id
+            && self.staged.generation == snapshot.generation()
+    }
+
+    /// Rolls back one series of the staged snapshot, so that its next increase includes the one that was lost. `at` is its
+    /// index in the columns.
+    pub fn rollback_series(&mut self, kind: Kind, at: usize) {
+        let Cursor { committed, staged, matching, .. } = self;
+        matching.update(&committed.layout, &staged.layout);
+        if is_histogram(kind) {
+            if let Some(value) = staged.histograms.get_mut(at) {
+                *value = committed.histogram(matching, at).cloned();
+            }
+        } else if let Some(value) = staged.scalars.get_mut(at) {
+            *value = committed.scalar(matching, at).unwrap_or(0);
+        }
+    }
+
+    /// Moves to the staged snapshot, if there is one.
+    pub fn commit(&mut self) {
+        if self.has_staged {
+            std::mem::swap(&mut self.committed, &mut self.staged);
+            self.rollback();
+        }
+    }
+
+    /// Discards the staged snapshot, if there is one.
+    pub fn rollback(&mut self) {
+        self.has_staged = false;
+        self.staged.histograms.clear();
+    }
+
+    /// Stages and commits `snapshot`.
+    pub fn advance(&mut self, snapshot: &Snapshot) {
+        self.stage(snapshot);
+        self.commit();
+    }
+
+    /// The bits of the committed scalar with this name and these labels, whichever series had them.
+    pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
+        let (family, series) = matching::find(&self.committed.layout, name, labels)?;
+        let value = self.committed.scalars.get(series.value).copied();
+        value.filter(|_| !is_histogram(family.definition.kind))
+    }
+}
+
+impl State {
+    /// The value from which the scalar at index `at` of the later layout of `matching` counts.
+    #[inline]
+    fn scalar(&self, matching: &Matching, at: usize) -> Option<u64> {
+        match matching.earlier_scalar(at) {
+            Some(earlier) => self.scalars.get(earlier).copied(),
+            None => matching.baseline_count(at).filter(|_| self.has_scalars),
+        }
+    }
+
+    /// As [`State::scalar`], for a histogram.
+    fn histogram<'a>(
+        &'a self,
+        matching: &'a Matching,
+        at: usize,
+    ) -> Option<&'a Arc<HistogramSnapshot>> {
+        match matching.earlier_histogram(at) {
+            Some(earlier) => self.histograms.get(earlier)?.as_ref(),
+            None => matching.baseline_histogram(at).filter(|_| self.has_histograms),
+        }
+    }
+}
+
+/// The difference between a snapshot and the committed one. Series are selected by their index in the snapshot's columns.
+#[derive(Clone, Copy, Debug)]
+pub struct Diff<'a> {
+    committed: &'a State,
+    matching: &'a Matching,
+    snapshot: &'a Snapshot,
+}
+
+impl<'a> Diff<'a> {
+    /// Returns the layout of the committed snapshot.
+    pub fn earlier_layout(self) -> &'a Layout {
+        &self.committed.layout
+    }
+
+    /// Returns the time of the committed snapshot, since the Unix epoch.
+    pub fn earlier_time(self) -> Duration {
+        self.committed.unix_time
+    }
+
+    /// Returns `true` if the engine took no snapshot between the two.
+    pub fn is_consecutive(self) -> bool {
+        self.committed.generation + 1 == self.snapshot.generation()
+    }
+
+    /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in its order.
+    pub fn ended(self) -> &'a [Ended] {
+        self.matching.ended()
+    }
+
+    /// Returns the increase of a counter of integers.
+    #[inline]
+    pub fn counter(self, at: usize) -> CounterIncrease<u64> {
+        let (earlier, now) = self.scalars(at);
+        CounterIncrease::new(earlier, now, earlier == Some(now))
+    }
+
+    /// Returns the increase of a counter of floats. It is unchanged for as long as its value is NaN.
+    #[inline]
+    pub fn float_counter(self, at: usize) -> CounterIncrease<f64> {
+        let (earlier, now) = self.scalars(at);
+        let (earlier, now) = (earlier.map(f64::from_bits), f64::from_bits(now));
+        CounterIncrease::new(earlier, now, now.is_nan() || earlier == Some(now))
+    }
+
+    #[inline]
+    fn scalars(self, at: usize) -> (Option<u64>, u64) {
+        (self.committed.scalar(self.matching, at), self.snapshot.columns.scalars[at])
+    }
+
+    /// Sets `increase` to the values that a histogram has gained.
+    pub fn histogram(self, at: usize, increase: &mut HistogramIncrease) -> Change {
+        let earlier = self.committed.histogram(self.matching, at);
+        increase.set(&self.snapshot.columns.histograms[at], earlier.map(Arc::as_ref))
+    }
+
+    /// Returns the index that a histogram had in the committed snapshot, or `None` if it has started since.
+    pub fn earlier_histogram_index(self, at: usize) -> Option<usize> {
+        self.matching.earlier_histogram(at)
+    }
+
+    /// Returns the contents that a histogram had in the committed snapshot, or `None` if it has started since.
+    pub fn earlier_histogram(self, at: usize) -> Option<&'a HistogramSnapshot> {
+        self.committed.histograms.get(self.earlier_histogram_index(at)?)?.as_deref()
+    }
+}

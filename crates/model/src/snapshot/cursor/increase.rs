@@ -1,0 +1,229 @@
+//! Subtracts two states of a histogram without allocating.
+
+use super::Change;
+use crate::snapshot::histogram::HistogramExt as _;
+use crate::{ExplicitBuckets, HistogramSnapshot};
+use std::ops::Range;
+use tachometer_kernel::histogram::Cells;
+
+/// The values that a histogram has gained. Keep one, because its memory is reused.
+#[derive(Debug, Default)]
+pub struct HistogramIncrease {
+    count: u64,
+    sum: f64,
+    earlier_sum: f64,
+    cumulative: Vec<u64>,
+    /// The number of values in `cells`.
+    detail_count: u64,
+    octaves: Vec<(usize, Range<usize>)>,
+    cells: Vec<u64>,
+}
+
+impl HistogramIncrease {
+    /// Returns the number of values.
+    pub fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// Returns the sum of the values, in the exported unit.
+    pub fn sum(&self) -> f64 {
+        self.sum
+    }
+
+    /// Returns the sum that the histogram had before these values, in the exported unit.
+    pub fn earlier_sum(&self) -> f64 {
+        self.earlier_sum
+    }
+
+    /// Returns the number of values up to each bound of a float histogram. It is empty for other histograms.
+    pub fn cumulative(&self) -> &[u64] {
+        &self.cumulative
+    }
+
+    /// Returns `true` if the [HDR buckets](HistogramIncrease::octaves) hold all of the values.
+    pub fn has_detail(&self) -> bool {
+        self.detail_count == self.count
+    }
+
+    /// Returns the octaves in ascending order, each with the counts of all its buckets, which may all be zero.
+    pub fn octaves(&self) -> impl DoubleEndedIterator<Item = (usize, &[u64])> + Clone {
+        self.octaves.iter().map(|(octave, cells)| (*octave, &self.cells[cells.clone()]))
+    }
+
+    /// Sets this to all values of `now`.
+    pub fn set_whole(&mut self, now: &HistogramSnapshot) {
+        self.clear_detail();
+        for (octave, cells) in now.cells().octaves() {
+            self.push_octave(octave, cells);
+        }
+        self.detail_count = now.counts().count();
+        (self.count, self.sum, self.earlier_sum) = (now.count(), now.sum_exported(), 0.0);
+        self.cumulative.clear();
+        self.cumulative.extend_from_slice(now.explicit().map_or(&[], |it| it.cumulative()));
+    }
+
+    /// Sets this to the values of `now` that `earlier` does not have, or to all of them if it cannot have grown from that.
+    pub(super) fn set(
+        &mut self,
+        now: &HistogramSnapshot,
+        earlier: Option<&HistogramSnapshot>,
+    ) -> Change {
+        match earlier {
+            Some(earlier) if self.subtract(now, earlier) => {
+                if self.count == 0 {
+                    Change::Unchanged
+                } else {
+                    Change::Increased
+                }
+            }
+            _ => {
+                self.set_whole(now);
+                if earlier.is_some() { Change::Reset } else { Change::Started }
+            }
+        }
+    }
+
+    /// Returns `false` if the histogram was reset.
+    fn subtract(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
+        // Its first duration may have changed its unit in between.
+        let rescaled = earlier.to_billionths(now.unit());
+        let earlier = rescaled.as_ref().unwrap_or(earlier);
+        self.earlier_sum = earlier.sum_exported();
+        self.cumulative.clear();
+        let is_detail_valid = self.subtract_detail(now, earlier);
+        match (now.explicit(), earlier.explicit()) {
+            (None, None) if is_detail_valid => {
+                self.count = self.detail_count;
+                self.sum = (now.sum() - earlier.sum()) as f64 / now.unit().divisor() as f64;
+                true
+            }
+            (Some(now), Some(earlier)) => {
+                if !is_detail_valid {
+                    self.clear_detail();
+                }
+                self.subtract_explicit(now, earlier)
+            }
+            _ => false,
+        }
+    }
+
+    fn subtract_explicit(&mut self, now: &ExplicitBuckets, earlier: &ExplicitBuckets) -> bool {
+        if !now.continues(earlier) {
+            return false;
+        }
+        let pairs = now.cumulative().iter().zip(earlier.cumulative());
+        self.cumulative.extend(pairs.map(|(now, earlier)| now.saturating_sub(*earlier)));
+        self.count = now.count().saturating_sub(earlier.count());
+        // A sum that stays NaN or infinite has gained nothing in an empty interval. A finite one can lag behind its count.
+        let sum = now.sum() - earlier.sum();
+        self.sum = if self.count == 0 && !sum.is_finite() { 0.0 } else { sum };
+        true
+    }
+
+    /// Subtracts the HDR buckets. Returns `false` if a count fell.
+    fn subtract_detail(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
+        self.clear_detail();
+        if std::sync::Arc::ptr_eq(now.counts(), earlier.counts()) {
+            return true;
+        }
+        if now.counts().sum() < earlier.counts().sum() || now.precision() != earlier.precision() {
+            return false;
+        }
+        self.detail_count = now.counts().count().wrapping_sub(earlier.counts().count());
+        let mut was = earlier.cells().octaves().peekable();
+        for (octave, cells) in now.cells().octaves() {
+            let cells = self.push_octave(octave, cells);
+            let rose = match was.next_if(|was| was.0 == octave) {
+                Some((_, Cells::U8(was))) => subtract(cells, was),
+                Some((_, Cells::U16(was))) => subtract(cells, was),
+                Some((_, Cells::U32(was))) => subtract(cells, was),
+                Some((_, Cells::U64(was))) => subtract(cells, was),
+                None => true,
+            };
+            if !rose {
+                return false;
+            }
+        }
+        // An octave that only the earlier state has means a reset.
+        was.next().is_none()
+    }
+
+    fn clear_detail(&mut self) {
+        self.detail_count = 0;
+        self.octaves.clear();
+        self.cells.clear();
+    }
+
+    #[inline]
+    fn push_octave(&mut self, octave: usize, cells: Cells<'_>) -> &mut [u64] {
+        let from = self.cells.len();
+        cells.append_to(&mut self.cells);
+        self.octaves.push((octave, from..self.cells.len()));
+        &mut self.cells[from..]
+    }
+}
+
+/// Subtracts `was` from `cells`. Returns `false` if a cell would be negative.
+fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], was: &[C]) -> bool {
+    let was = was.iter().map(|&count| count.into());
+    // A cell that wrapped around has the highest bit set, or the subtracted one has: so one test at the end covers all cells,
+    // and the loop is vectorized.
+    let mut highest = 0;
+    for (cell, was) in cells.iter_mut().zip(was.clone()) {
+        *cell = cell.wrapping_sub(was);
+        highest |= *cell | was;
+    }
+    // A count can really be as large: adding `was` again tells.
+    highest >> 63 == 0 || cells.iter().zip(was).all(|(cell, was)| cell.checked_add(was).is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn differences_tell_whether_a_count_fell() {
+        let large = 1 << 63;
+        for (is, was, rose) in [
+            (&[5, 7, 0, 9][..], &[5, 6, 0, 0][..], true),
+            (&[5, 7, 0, 9], &[5, 8, 0, 0], false),
+            (&[5, 7, large + 3, 9], &[5, 0, 2, 9], true),
+            (&[u64::MAX, 7], &[1, 7], true),
+            (&[u64::MAX, 7], &[1, 8], false),
+            (&[0], &[u64::MAX], false),
+        ] {
+            let mut cells = is.to_vec();
+            assert_eq!(subtract(&mut cells, was), rose, "{is:?} after {was:?}");
+            let wanted = is.iter().zip(was).map(|(is, was)| is.wrapping_sub(*was));
+            assert!(!rose || cells.iter().copied().eq(wanted), "{cells:?}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::definition::explicit_definition;
+
+    #[test]
+    fn explicit_buckets_are_subtracted_until_one_of_them_falls() {
+        let state = |bounds: &[f64], cumulative: [u64; 2], count, sum| {
+            let definition = explicit_definition("size", "", bounds);
+            HistogramSnapshot::from_explicit(&definition, cumulative.into(), count, sum)
+        };
+        let earlier = state(&[-1.0, 1.0], [1, 3], 4, 2.5);
+        let mut increase = HistogramIncrease::default();
+        let mut since = |now: HistogramSnapshot| {
+            let change = increase.set(&now, Some(&earlier));
+            assert_eq!(increase.has_detail(), increase.count() == 0);
+            (change, increase.cumulative().to_vec(), increase.count(), increase.sum())
+        };
+        assert_eq!(since(earlier.clone()), (Change::Unchanged, vec![0, 0], 0, 0.0));
+        // The sum falls, because the new value is negative.
+        let later = state(&[-1.0, 1.0], [2, 4], 5, -0.5);
+        assert_eq!(since(later), (Change::Increased, vec![1, 1], 1, -3.0));
+        // No cumulative count falls, but the middle bucket has lost a value.
+        assert_eq!(since(state(&[-1.0, 1.0], [2, 3], 9, 7.0)), (Change::Reset, vec![2, 3], 9, 7.0));
+        assert_eq!(since(state(&[-1.0, 2.0], [1, 3], 4, 2.5)), (Change::Reset, vec![1, 3], 4, 2.5));
+    }
+}

@@ -1,0 +1,206 @@
+//! Matches the series of two layouts: which go on, at which index, and which have ended.
+//!
+//! If the later layout was derived from the earlier one, its list of changes is the answer. Otherwise both are walked in order.
+
+use crate::definition::is_counter;
+use crate::definition::is_histogram;
+use crate::labels::Labels;
+use crate::layout::FamilyLayout;
+use crate::layout::Identity;
+use crate::layout::Layout;
+use crate::layout::Position;
+use crate::layout::SeriesLayout;
+use crate::{Definition, HistogramSnapshot};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// A series of the earlier layout that the later one does not have under the same name and labels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ended {
+    /// Its position in the earlier layout.
+    pub position: Position,
+    /// Whether another series of the same type has taken its name and labels. To a receiver, that is the same series.
+    pub is_replaced: bool,
+    /// Whether it still exists, with other constant labels or another definition.
+    pub is_renamed: bool,
+}
+
+/// Where the values of one column were in the earlier layout.
+#[derive(Debug)]
+struct Column<T> {
+    /// By index in the later layout. It is not filled in if both layouts are the same.
+    earlier: Vec<Option<u32>>,
+    /// For new series that resume interrupted ones, the values that those had reached.
+    baselines: HashMap<usize, T>,
+}
+
+impl<T> Default for Column<T> {
+    fn default() -> Self {
+        Column { earlier: Vec::new(), baselines: HashMap::new() }
+    }
+}
+
+impl<T> Column<T> {
+    fn reset(&mut self, len: usize, earlier: impl Fn(usize) -> Option<u32>) {
+        self.earlier.clear();
+        self.earlier.extend((0..len).map(earlier));
+        self.baselines.clear();
+    }
+}
+
+/// The relation between the series of two layouts.
+#[derive(Debug, Default)]
+pub(crate) struct Matching {
+    /// The IDs of the earlier and the later layout.
+    layouts: (u64, u64),
+    scalars: Column<u64>,
+    histograms: Column<Arc<HistogramSnapshot>>,
+    ended: Vec<Ended>,
+}
+
+impl Matching {
+    /// Compares two layouts, unless they are those of the last call.
+    pub(crate) fn update(&mut self, earlier: &Layout, later: &Layout) {
+        if self.layouts == (earlier.id, later.id) {
+            return;
+        }
+        self.layouts = (earlier.id, later.id);
+        self.ended.clear();
+        if earlier.id == later.id {
+            return;
+        }
+        let Some(changes) = later.changes.as_ref().filter(|it| it.since == earlier.id) else {
+            return self.walk(earlier, later);
+        };
+        self.scalars.reset(later.scalars, |at| Some(at as u32));
+        self.histograms.reset(later.histograms, |at| Some(at as u32));
+        for &Position { family, at } in &changes.added {
+            let family = &later.families[family];
+            self.start(&family.definition, &family.series[at]);
+        }
+        for &position in &changes.removed {
+            self.end(earlier, later, position, false);
+        }
+    }
+
+    fn walk(&mut self, earlier: &Layout, later: &Layout) {
+        self.scalars.reset(later.scalars, |_| None);
+        self.histograms.reset(later.histograms, |_| None);
+        let (mut old, mut new) = (Vec::new(), Vec::new());
+        let mut rest = later.series().peekable();
+        for (family, FamilyLayout { definition, series, .. }) in earlier.families.iter().enumerate()
+        {
+            for (at, one) in series.iter().enumerate() {
+                let order = |(of, other): &(&Definition, &SeriesLayout)| {
+                    of.name.cmp(&definition.name).then_with(|| other.labels.cmp(&one.labels))
+                };
+                new.extend(std::iter::from_fn(|| rest.next_if(|it| order(it).is_lt())));
+                let same = rest.next_if(|it| {
+                    it.1.identity() == one.identity()
+                        && is_same_type(it.0, definition)
+                        && order(it).is_eq()
+                });
+                match same {
+                    Some((of, same)) => self.link(of, same, Some(one.value)),
+                    None => old.push((Position { family, at }, &**definition, one)),
+                }
+            }
+        }
+        new.extend(rest);
+
+        // What is left has started or ended, or has other labels now.
+        let mut by_identity: HashMap<Identity, (usize, bool)> =
+            old.iter().enumerate().map(|(at, it)| (it.2.identity(), (at, false))).collect();
+        for (definition, series) in new {
+            let known = by_identity.get_mut(&series.identity()).map(|(at, is_renamed)| {
+                *is_renamed = true;
+                old[*at]
+            });
+            match known.filter(|(_, of, _)| is_same_type(of, definition)) {
+                Some((_, _, one)) => self.link(definition, series, Some(one.value)),
+                None => self.start(definition, series),
+            }
+        }
+        for (position, _, one) in old {
+            self.end(earlier, later, position, by_identity[&one.identity()].1);
+        }
+    }
+
+    fn link(&mut self, definition: &Definition, series: &SeriesLayout, earlier: Option<usize>) {
+        let column = if is_histogram(definition.kind) {
+            &mut self.histograms.earlier
+        } else {
+            &mut self.scalars.earlier
+        };
+        column[series.value] = earlier.map(|at| at as u32);
+    }
+
+    fn start(&mut self, definition: &Definition, series: &SeriesLayout) {
+        self.link(definition, series, None);
+        if let Some(histogram) = series.baseline_histogram() {
+            self.histograms.baselines.insert(series.value, histogram.clone());
+        } else if is_counter(definition.kind)
+            && let Some(count) = series.baseline_count(definition)
+        {
+            self.scalars.baselines.insert(series.value, count);
+        }
+    }
+
+    fn end(&mut self, earlier: &Layout, later: &Layout, position: Position, is_renamed: bool) {
+        let FamilyLayout { definition, series, .. } = &earlier.families[position.family];
+        let successor = find(later, &definition.name, &series[position.at].labels);
+        let is_replaced = successor.is_some_and(|it| is_same_type(&it.0.definition, definition));
+        self.ended.push(Ended { position, is_replaced, is_renamed });
+    }
+
+    /// The series that have ended, in the order of the earlier layout.
+    pub(crate) fn ended(&self) -> &[Ended] {
+        &self.ended
+    }
+
+    /// The earlier index of the scalar at `at`, or `None` if its series has started.
+    #[inline]
+    pub(super) fn earlier_scalar(&self, at: usize) -> Option<usize> {
+        self.earlier(&self.scalars, at)
+    }
+
+    /// The earlier index of the histogram at `at`, or `None` if its series has started.
+    pub(super) fn earlier_histogram(&self, at: usize) -> Option<usize> {
+        self.earlier(&self.histograms, at)
+    }
+
+    #[inline]
+    fn earlier<T>(&self, column: &Column<T>, at: usize) -> Option<usize> {
+        if self.layouts.0 == self.layouts.1 {
+            return Some(at);
+        }
+        column.earlier[at].map(|earlier| earlier as usize)
+    }
+
+    /// The value from which a counter that has started counts, if it resumes another.
+    pub(super) fn baseline_count(&self, at: usize) -> Option<u64> {
+        self.scalars.baselines.get(&at).copied()
+    }
+
+    /// The contents from which a histogram that has started counts, if it resumes another.
+    pub(super) fn baseline_histogram(&self, at: usize) -> Option<&Arc<HistogramSnapshot>> {
+        self.histograms.baselines.get(&at)
+    }
+}
+
+/// Whether the values of one definition can continue those of the other. A histogram's first duration changes its unit.
+fn is_same_type(left: &Definition, right: &Definition) -> bool {
+    left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
+}
+
+/// The series with this name and exactly these labels.
+pub(super) fn find<'a>(
+    layout: &'a Layout,
+    name: &str,
+    labels: &Labels,
+) -> Option<(&'a FamilyLayout, &'a SeriesLayout)> {
+    let at = layout.families.binary_search_by(|it| it.definition.name.as_str().cmp(name)).ok()?;
+    let family = &layout.families[at];
+    let at = family.series.binary_search_by(|one| one.labels.cmp(labels)).ok()?;
+    Some((family, &family.series[at]))
+}

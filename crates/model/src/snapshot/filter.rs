@@ -1,0 +1,65 @@
+//! A snapshot of some of a snapshot's series.
+
+use super::{Columns, Snapshot};
+use crate::definition::is_histogram;
+use crate::layout::{FamilyLayout, Layout, SeriesLayout};
+use std::sync::Arc;
+
+impl Snapshot {
+    /// Returns a snapshot with only the series for whose name and labels `keep` returns `true`. The
+    /// generation, time and completeness are unchanged. For the updates of refused handles
+    /// ([`Snapshot::rejected_records`]), `keep` is called once with
+    /// `tachometer_rejected_records_total` and no labels.
+    ///
+    /// This calls `keep` for each series and copies those that it selects. Histograms are shared,
+    /// not copied. Use a separate encoder for the result, because encoding it invalidates the
+    /// encoder's cached names and labels.
+    ///
+    /// ```
+    /// use tachometer::{Engine, Registry};
+    /// let registry = Registry::new();
+    /// registry.counter("requests_total", "Requests.")?.add(3);
+    /// registry.counter("errors_total", "Errors.")?;
+    /// let engine = Engine::builder().registry(&registry).start()?;
+    /// let errors = engine.refresh().filtered(|name, _labels| name.starts_with("errors"));
+    /// assert_eq!(errors.counter("errors_total")?, 0);
+    /// assert!(errors.counter("requests_total").is_err());
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn filtered(&self, mut keep: impl FnMut(&str, &[(String, String)]) -> bool) -> Snapshot {
+        let all = &self.columns;
+        let mut layout = Layout::unique();
+        let (mut some, mut buffer) = (Columns::default(), Vec::new());
+        for FamilyLayout { definition, bounds, series } in &all.layout.families {
+            let wanted = series
+                .iter()
+                .filter(|one| keep(&definition.name, one.labels.in_buffer(&mut buffer)));
+            let series: Vec<SeriesLayout> = wanted
+                .map(|one| {
+                    let value = if is_histogram(definition.kind) {
+                        some.push(all.histogram(one.value));
+                        some.histograms.len() - 1
+                    } else {
+                        some.scalars.push(all.scalars[one.value]);
+                        some.scalars.len() - 1
+                    };
+                    SeriesLayout { value, ..one.clone() }
+                })
+                .collect();
+            if !series.is_empty() {
+                let (definition, bounds) = (definition.clone(), bounds.clone());
+                layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
+            }
+        }
+        (layout.scalars, layout.histograms) = (some.scalars.len(), some.histograms.len());
+        some.layout = Arc::new(layout);
+        let rejected = keep(super::REJECTED_RECORDS, &[]).then(|| self.rejected.clone());
+        Snapshot {
+            columns: some,
+            rejected: rejected.unwrap_or_default(),
+            reasons: self.reasons.clone(),
+            stragglers: self.stragglers.clone(),
+            ..*self
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! What histograms gained between two snapshots.
+
+use super::HistogramSnapshot;
+use crate::snapshot::histogram::HistogramExt as _;
+use std::sync::Arc;
+
+/// The observations that were added to a histogram's HDR buckets between two points in time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Gain {
+    /// The ordinal and the increase of each bucket whose count rose, in ascending order of ordinal.
+    pub buckets: Vec<(u32, u64)>,
+    /// The sum of the added values. It wraps modulo 2¹²⁸, because the sum can decrease after an
+    /// incomplete cut.
+    pub sum: u128,
+}
+
+impl Gain {
+    /// Returns `true` if nothing was gained.
+    pub fn is_empty(&self) -> bool {
+        self.buckets.is_empty() && self.sum == 0
+    }
+
+    /// Returns the heap memory in use, in bytes.
+    pub fn heap(&self) -> usize {
+        self.buckets.capacity() * size_of::<(u32, u64)>()
+    }
+
+    /// Empties it, and keeps its allocation.
+    pub fn clear(&mut self) {
+        self.buckets.clear();
+        self.sum = 0;
+    }
+
+    /// Returns all observations of a histogram as a gain.
+    pub fn whole(of: &HistogramSnapshot) -> Gain {
+        let buckets =
+            of.cells().ordinals().map(|(ordinal, count)| (ordinal as u32, count)).collect();
+        Gain { buckets, sum: of.counts().sum() }
+    }
+
+    /// Sets this to the difference between `later` and `earlier`. If any count decreased, sets it
+    /// to all of `later` instead and returns `false`.
+    pub fn set(&mut self, later: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
+        self.buckets.clear();
+        let sum = gained(later, earlier, &mut self.buckets);
+        match sum {
+            Some(sum) => self.sum = sum,
+            None => *self = Gain::whole(later),
+        }
+        sum.is_some()
+    }
+}
+
+/// Appends what `later` has and `earlier` had not to `buckets`, and returns the sum of that; `None` if counts fell in
+/// between: then what was appended means nothing.
+fn gained(
+    later: &HistogramSnapshot,
+    earlier: &HistogramSnapshot,
+    buckets: &mut Vec<(u32, u64)>,
+) -> Option<u128> {
+    if later.precision() != earlier.precision() || later.count() < earlier.count() {
+        return None;
+    }
+    let shape = later.counts().shape();
+    let mut before = earlier.counts().octaves().peekable();
+    let mut fell = false;
+    for now in later.counts().octaves() {
+        let first = shape.first_ordinal(now.index);
+        let mut push = |index: usize, count| buckets.push(((first + index) as u32, count));
+        match before.next_if(|then| then.index == now.index) {
+            // Counts only rise, so an octave with the same totals has not changed.
+            Some(then) if (then.count, then.sum) == (now.count, now.sum) => {}
+            Some(then) => now.cells.for_each_change(then.cells, |index, now, then| {
+                fell |= now < then;
+                push(index, now.wrapping_sub(then));
+            }),
+            None => now.cells.non_empty().for_each(|(index, count)| push(index, count)),
+        }
+    }
+    // An octave that only the earlier histogram has is left over.
+    let lost = fell || before.next().is_some();
+    (!lost).then(|| later.counts().sum().wrapping_sub(earlier.counts().sum()))
+}
+
+/// The gain of each histogram since the previous snapshot. It is computed while the snapshot is
+/// taken, when the buckets are in the CPU cache.
+#[derive(Debug, Default)]
+pub struct Gains {
+    buckets: Vec<(u32, u64)>,
+    each: Vec<Gained>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Gained {
+    /// The address of the earlier histogram, which tells it from others while a reader keeps it; 0 if nothing is known.
+    since: usize,
+    /// Where its buckets end.
+    end: usize,
+    sum: u128,
+}
+
+impl Gains {
+    /// Of so many histograms, of which about as many buckets will change as did before.
+    pub fn with_capacity(histograms: usize, before: &Gains) -> Gains {
+        let buckets = Vec::with_capacity(before.buckets.len() + before.buckets.len() / 8);
+        Gains { buckets, each: Vec::with_capacity(histograms) }
+    }
+
+    /// Notes what histogram `at` is and was. Calls are in ascending order.
+    pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
+        let begin = self.buckets.len();
+        self.each.resize(at, Gained { since: 0, end: begin, sum: 0 });
+        // Unchanged and new histograms are found without this.
+        let known = !std::ptr::eq(now, &**before) && !before.is_empty();
+        let sum = if known { gained(now, before, &mut self.buckets) } else { None };
+        if sum.is_none() {
+            self.buckets.truncate(begin);
+        }
+        let since = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
+        self.each.push(Gained { since, end: self.buckets.len(), sum: sum.unwrap_or_default() });
+    }
+
+    /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
+    /// if that gain was not computed.
+    pub fn tell(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
+        let told = self.each.get(at).filter(|told| told.since == Arc::as_ptr(before).addr());
+        let Some(told) = told else { return false };
+        let begin = if at == 0 { 0 } else { self.each[at - 1].end };
+        gain.buckets.clear();
+        gain.buckets.extend_from_slice(&self.buckets[begin..told.end]);
+        gain.sum = told.sum;
+        true
+    }
+
+    /// Returns `true` if no gains were computed.
+    pub fn is_empty(&self) -> bool {
+        self.each.is_empty()
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,400 @@
+//! A histogram as a snapshot has it: sparse HDR buckets with exact count, sum, minimum and maximum.
+
+mod combine;
+mod explicit;
+pub mod parts;
+mod scale;
+
+pub use explicit::ExplicitBuckets;
+
+use crate::Error;
+use crate::bounds::Received;
+use crate::definition::DefinitionExt as _;
+use crate::durations::DurationScale;
+use crate::{Definition, Kind, Precision, Unit};
+use parts::HistogramCells;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_kernel::histogram::{Counts, Shape};
+
+/// The distribution of all values that a series has recorded up to one moment.
+///
+/// Values are in the recorded unit (nanoseconds, bytes, items). The buckets match those of the
+/// `hdrhistogram` crate at the same precision, so [`HistogramSnapshot::to_hdr`] and
+/// [`HistogramSnapshot::from_hdr`] keep every count. Merging snapshots from other threads, times or
+/// machines is lossless.
+///
+/// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR buckets lack the values that are
+/// negative or NaN, that do not fit its [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If any value is
+/// missing there, the histogram has no known minimum or maximum, and its quantiles and buckets are those of the explicit bounds.
+#[derive(Clone, Debug)]
+pub struct HistogramSnapshot {
+    precision: Precision,
+    unit: Unit,
+    /// What [`Unit::Billionths`] are parts of, if the metric's name ends in a unit of time. Formats do not carry it.
+    scale: DurationScale,
+    /// The bounds that the process that sent it exports.
+    bounds: Option<Received>,
+    /// In a float histogram these are its *detail*, which can lack values.
+    counts: Arc<Counts>,
+    explicit: Option<Arc<ExplicitBuckets>>,
+}
+
+impl PartialEq for HistogramSnapshot {
+    fn eq(&self, other: &Self) -> bool {
+        (self.precision, self.unit) == (other.precision, other.unit)
+            && self.counts == other.counts
+            && self.explicit == other.explicit
+    }
+}
+
+impl Eq for HistogramSnapshot {}
+
+impl HistogramSnapshot {
+    /// Creates a histogram without values.
+    pub fn empty(precision: Precision, unit: Unit) -> Self {
+        Self::new(precision, unit, Counts::new(precision.shape()))
+    }
+
+    /// Returns the exact bucket counts and the sum of a float histogram, or `None` for a histogram of integers.
+    pub fn explicit(&self) -> Option<&ExplicitBuckets> {
+        self.explicit.as_deref()
+    }
+
+    /// The explicit buckets, if the HDR buckets do not hold all values.
+    fn coarse(&self) -> Option<&ExplicitBuckets> {
+        self.explicit().filter(|explicit| explicit.count() != self.counts.count())
+    }
+
+    /// HDR buckets with all values, at the upper bounds of their explicit buckets if nothing better is known.
+    fn all_counts(&self) -> Arc<Counts> {
+        match self.coarse() {
+            Some(explicit) => Arc::new(explicit.to_counts(self.precision, self.unit)),
+            None => self.counts.clone(),
+        }
+    }
+
+    /// Returns the precision of the histogram.
+    pub fn precision(&self) -> Precision {
+        self.precision
+    }
+
+    /// Returns the unit of the metric's definition, which does not depend on the recorded values.
+    /// Divide by its [`divisor`](Unit::divisor) to get exported values.
+    ///
+    /// There is one exception: a histogram that was declared in whole units of time changes to a finer unit with its first
+    /// duration.
+    pub fn unit(&self) -> Unit {
+        self.unit
+    }
+
+    /// Returns the number of recorded values.
+    pub fn count(&self) -> u64 {
+        self.explicit().map_or(self.counts.count(), ExplicitBuckets::count)
+    }
+
+    /// Returns `true` if nothing was recorded. An empty histogram has no minimum, maximum, mean or
+    /// quantile.
+    pub fn is_empty(&self) -> bool {
+        self.count() == 0
+    }
+
+    /// Returns the sum of all values, in the recorded unit.
+    ///
+    /// The sum is exact as long as fewer than 2⁶⁴⁻ᵇ values that need more than `b` bits at the
+    /// histogram's precision are recorded between two snapshots: for example, 500 million durations
+    /// of an hour in nanoseconds. Beyond that it is a lower bound.
+    ///
+    /// The sum of a float histogram is rounded, and is zero if it is negative; use [`HistogramSnapshot::sum_exported`].
+    pub fn sum(&self) -> u128 {
+        self.explicit().map_or(self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
+    }
+
+    /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
+    pub fn sum_exported(&self) -> f64 {
+        match self.explicit() {
+            Some(explicit) => explicit.sum(),
+            None => self.sum() as f64 / self.unit.divisor() as f64,
+        }
+    }
+
+    /// Returns the mean value, in the recorded unit.
+    pub fn mean(&self) -> Option<f64> {
+        let sum = match self.explicit() {
+            Some(explicit) => explicit.sum() * self.unit.divisor() as f64,
+            None => self.sum() as f64,
+        };
+        (!self.is_empty()).then(|| sum / self.count() as f64)
+    }
+
+    /// Returns the exact smallest value, if it is known.
+    pub fn min(&self) -> Option<u64> {
+        (!self.is_empty() && self.has_detail()).then_some(!self.counts.extremes().not_min)
+    }
+
+    /// Returns the exact largest value, if it is known.
+    pub fn max(&self) -> Option<u64> {
+        (!self.is_empty() && self.has_detail()).then_some(self.counts.extremes().max)
+    }
+
+    /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
+    /// if the histogram is empty.
+    ///
+    /// The result is the upper bound of a bucket, or the exact minimum or maximum if that is
+    /// closer. Its error is at most the precision (0.8 % at two figures).
+    pub fn quantile(&self, q: f64) -> Option<u64> {
+        if self.is_empty() || q.is_nan() {
+            return None;
+        }
+        let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
+        if let Some(explicit) = self.coarse() {
+            let mut below = 0_u64;
+            return explicit.upper_bounds(self.unit).find_map(|(value, count)| {
+                below = below.saturating_add(count);
+                (below >= rank).then_some(value)
+            });
+        }
+        if q <= 0.0 {
+            return self.min();
+        }
+        Some(self.counts.bound_at_rank(rank)?.max(self.min()?).min(self.max()?))
+    }
+
+    /// Returns a quantile as a duration, for a histogram of nanoseconds or of
+    /// durations.
+    pub fn quantile_duration(&self, q: f64) -> Option<Duration> {
+        self.quantile(q).map(|value| self.scale.duration(value))
+    }
+
+    /// Returns the non-empty buckets in ascending order, as smallest value, largest value and
+    /// count.
+    pub fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64)> + '_ {
+        let coarse = self.coarse().into_iter().flat_map(|explicit| explicit.ranges(self.unit));
+        coarse.chain(self.has_detail().then(|| self.counts.buckets()).into_iter().flatten())
+    }
+
+    /// Converts the counts to an `hdrhistogram::Histogram` that covers the whole 64-bit range. The
+    /// result has no exact sum, and its minimum and maximum are bucket bounds.
+    pub fn to_hdr(&self) -> hdrhistogram::Histogram<u64> {
+        let figures = self.precision.figures();
+        let mut hdr = hdrhistogram::Histogram::new_with_bounds(1, u64::MAX, figures)
+            .expect("1..=u64::MAX at 1 to 3 figures is what the crate allows");
+        for (low, _, count) in self.all_counts().buckets() {
+            hdr.record_n(low, count).expect("every 64-bit value is within its bounds");
+        }
+        hdr
+    }
+
+    /// Converts an `hdrhistogram::Histogram`. That type has no exact sum or extremes, so each value
+    /// counts as the midpoint of its bucket.
+    ///
+    /// # Errors
+    /// Returns an error if the precision is not 1 to 3 significant figures.
+    pub fn from_hdr(hdr: &hdrhistogram::Histogram<u64>, unit: Unit) -> Result<Self, Error> {
+        let precision = match hdr.sigfig() {
+            figures @ 1..=3 => Precision::of(figures),
+            figures => {
+                return Err(Error::InvalidSetting {
+                    setting: "hdrhistogram",
+                    reason: format!(
+                        "the histogram has {figures} significant figures; only 1, 2 and 3 are supported"
+                    ),
+                });
+            }
+        };
+        let mut counts = Counts::new(precision.shape());
+        for bucket in hdr.iter_recorded() {
+            let (value, count) = (bucket.value_iterated_to(), bucket.count_at_value());
+            let middle = hdr.median_equivalent(value);
+            counts.add_bucket(middle, count, u128::from(middle) * u128::from(count));
+        }
+        Ok(HistogramSnapshot::new(precision, unit, counts))
+    }
+}
+
+/// The methods of a [`HistogramSnapshot`] that are not part of the public API.
+pub trait HistogramExt {
+    /// Creates an HDR histogram that has `counts`.
+    fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self;
+
+    /// A histogram of the metric `definition` that shares `counts`.
+    fn from_counts(definition: &Definition, counts: Arc<Counts>) -> Self;
+
+    /// The buckets and totals.
+    fn counts(&self) -> &Arc<Counts>;
+
+    /// An empty histogram of the metric `definition`.
+    fn empty_of(definition: &Definition) -> Self;
+
+    /// For each bound (ascending, in the recorded unit) the number of values in the buckets up to the one that holds it.
+    fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]>;
+
+    /// Returns a histogram of the float histogram `definition` that has no detail. `cumulative` has one count for each bound.
+    fn from_explicit(definition: &Definition, cumulative: Arc<[u64]>, count: u64, sum: f64)
+    -> Self;
+
+    /// Makes this HDR histogram the detail of a float histogram with the given buckets.
+    fn with_explicit(
+        self,
+        definition: &Definition,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self;
+
+    /// As [`HistogramExt::with_explicit`], for `bounds` that were read from a document. Unlike those of a definition, they are
+    /// freed with the histogram.
+    fn with_received_explicit(
+        self,
+        bounds: Vec<f64>,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self;
+
+    /// Returns `true` if the HDR buckets hold all values, which they do unless this is a float histogram.
+    fn has_detail(&self) -> bool;
+
+    /// Returns the HDR buckets alone.
+    fn detail(&self) -> HistogramSnapshot;
+
+    /// Returns the HDR buckets. They lack values unless the histogram [has detail](HistogramExt::has_detail).
+    fn cells(&self) -> HistogramCells<'_>;
+
+    /// Attaches the bounds that the process that sent this histogram exports. Invalid bounds are ignored.
+    fn set_exported_bounds(&mut self, bounds: &[f64]);
+
+    /// Returns the bounds from [`HistogramExt::set_exported_bounds`], or the default ones.
+    fn exported_bounds(&self) -> crate::Buckets;
+
+    /// Takes the unit of time that [`Unit::Billionths`] are parts of from the metric's `name`.
+    fn set_time_unit(&mut self, name: &str);
+
+    /// This histogram in `unit`; `None` unless it has whole units and `unit` has billionths of them.
+    ///
+    /// Count, sum, minimum and maximum stay exact. A bucket always moves to the same bucket, so a converted snapshot can be subtracted
+    /// from a later one of the same series.
+    fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot>;
+}
+
+impl HistogramExt for HistogramSnapshot {
+    fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self {
+        let scale = DurationScale::NANOSECONDS;
+        HistogramSnapshot {
+            precision,
+            unit,
+            scale,
+            bounds: None,
+            counts: counts.into(),
+            explicit: None,
+        }
+    }
+
+    fn from_counts(definition: &Definition, counts: Arc<Counts>) -> Self {
+        let Definition { precision, unit, .. } = *definition;
+        debug_assert_eq!(counts.shape(), precision.shape());
+        let scale = match unit {
+            Unit::Billionths => DurationScale::named(&definition.name, unit),
+            _ => DurationScale::NANOSECONDS,
+        };
+        HistogramSnapshot { precision, unit, scale, bounds: None, counts, explicit: None }
+    }
+
+    fn counts(&self) -> &Arc<Counts> {
+        &self.counts
+    }
+
+    fn empty_of(definition: &Definition) -> Self {
+        if definition.kind == Kind::FloatHistogram {
+            return Self::from_explicit(
+                definition,
+                vec![0; definition.bounds().len()].into(),
+                0,
+                0.0,
+            );
+        }
+        Self::from_counts(definition, Arc::new(Counts::new(definition.precision.shape())))
+    }
+
+    fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
+        match self.explicit().filter(|explicit| explicit.bounds().len() == bounds.len()) {
+            Some(explicit) => explicit.cumulative.clone(),
+            None => self.all_counts().cumulative(bounds).collect(),
+        }
+    }
+
+    fn from_explicit(
+        definition: &Definition,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        let none = Arc::new(Counts::new(definition.precision.shape()));
+        Self::from_counts(definition, none).with_explicit(definition, cumulative, count, sum)
+    }
+
+    fn with_explicit(
+        self,
+        definition: &Definition,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        let explicit = ExplicitBuckets::new(definition.bounds().into(), cumulative, count, sum);
+        HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
+    }
+
+    fn with_received_explicit(
+        self,
+        bounds: Vec<f64>,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        let explicit = ExplicitBuckets::new(bounds.into(), cumulative, count, sum);
+        HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
+    }
+
+    #[inline]
+    fn has_detail(&self) -> bool {
+        self.coarse().is_none()
+    }
+
+    fn detail(&self) -> HistogramSnapshot {
+        HistogramSnapshot { counts: self.counts.clone(), explicit: None, ..*self }
+    }
+
+    #[inline]
+    fn cells(&self) -> HistogramCells<'_> {
+        HistogramCells(&self.counts)
+    }
+
+    fn set_exported_bounds(&mut self, bounds: &[f64]) {
+        self.bounds = Received::new(bounds);
+    }
+
+    fn exported_bounds(&self) -> crate::Buckets {
+        self.bounds.map_or(crate::Buckets::Auto, Received::buckets)
+    }
+
+    fn set_time_unit(&mut self, name: &str) {
+        if self.unit == Unit::Billionths {
+            self.scale = DurationScale::named(name, self.unit);
+        }
+    }
+
+    fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot> {
+        self.scaled_to(unit).filter(|_| self.explicit.is_none())
+    }
+}
+
+/// Returns the bucket bounds that a histogram exports, in the recorded unit.
+pub fn recorded_bounds(of: &Definition) -> Box<[u64]> {
+    of.recorded_bounds()
+}
+
+/// Smallest and largest value of bucket `index` of an octave's block.
+#[inline]
+pub fn bucket_bounds(shape: Shape, octave: usize, index: usize) -> (u64, u64) {
+    shape.bounds(octave, index)
+}

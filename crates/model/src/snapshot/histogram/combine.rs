@@ -1,0 +1,122 @@
+//! Adding and subtracting histograms, and when two of them can be combined.
+
+use super::{ExplicitBuckets, HistogramSnapshot};
+use crate::snapshot::histogram::HistogramExt as _;
+use crate::{Error, Unit};
+use std::sync::Arc;
+use tachometer_kernel::histogram::Counts;
+
+impl HistogramSnapshot {
+    /// Adds another histogram's values.
+    ///
+    /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them names
+    /// no quantity. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
+    /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
+    /// takes that of `other`, so it can serve as an accumulator.
+    ///
+    /// The result keeps [explicit buckets](HistogramSnapshot::explicit) only if all of its values were counted at the same bounds.
+    ///
+    /// # Errors
+    /// [`Error::ShapeMismatch`] if the precisions differ, [`Error::UnitMismatch`] if the units do. `self` is then unchanged.
+    pub fn merge(&mut self, other: &HistogramSnapshot) -> Result<(), Error> {
+        // A histogram of seconds that has no durations yet is in a coarser unit than one that has.
+        match (self.unit, other.unit) {
+            _ if self.precision != other.precision => {}
+            (Unit::Seconds, Unit::Nanoseconds) if self.is_empty() => self.unit = other.unit,
+            (Unit::Nanoseconds, Unit::Seconds) if other.is_empty() => return Ok(()),
+            _ => {}
+        }
+        self.check_compatible(other)?;
+        if self.is_blank() {
+            self.unit = other.unit;
+        }
+        if other.is_empty() && self.explicit.is_some() {
+            return Ok(());
+        }
+        if self.is_empty() {
+            (self.scale, self.counts) = (other.scale, other.counts.clone());
+            self.explicit.clone_from(&other.explicit);
+        } else if let Some((own, more)) = self.explicit_pair(other) {
+            self.explicit = Some(Arc::new(own.plus(more)));
+            Arc::make_mut(&mut self.counts).merge(&other.counts);
+        } else if !other.is_empty() {
+            self.counts = self.all_counts();
+            self.explicit = None;
+            Arc::make_mut(&mut self.counts).merge(&other.all_counts());
+        }
+        Ok(())
+    }
+
+    /// Returns the values recorded since `earlier`, an older snapshot of the same series. The
+    /// result's minimum and maximum are bucket bounds. If the series was reset in between, so that
+    /// its counts fell, the result has all of its current values.
+    ///
+    /// # Errors
+    /// Returns an error if the precisions or the units differ, as for [`HistogramSnapshot::merge`].
+    /// The change of unit that a histogram's first duration
+    /// causes is not an error.
+    pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
+        if let Some((now, then)) = self.explicit_pair(earlier) {
+            self.check_compatible(earlier)?;
+            let Some(added) = now.since(then) else { return Ok(self.clone()) };
+            let detail = self.counts.since(&earlier.counts);
+            let counts = Arc::new(detail.unwrap_or_else(|| Counts::new(self.precision.shape())));
+            return Ok(HistogramSnapshot { counts, explicit: Some(Arc::new(added)), ..*self });
+        }
+        if self.explicit.is_some() || earlier.explicit.is_some() {
+            // One with other bounds is another series.
+            return self.check_compatible(earlier).map(|()| self.clone());
+        }
+        // The series may have had its first duration in between.
+        let converted = earlier.to_billionths(self.unit);
+        let converted = converted.filter(|it| it.precision == self.precision);
+        let converted = converted.and_then(|it| Some((self.counts.since(&it.counts)?, it)));
+        let (added, earlier) = match converted {
+            Some((added, ref converted)) => {
+                self.check_compatible(converted)?;
+                (Some(added), converted)
+            }
+            None => {
+                self.check_compatible(earlier)?;
+                (self.counts.since(&earlier.counts), earlier)
+            }
+        };
+        let Some(added) = added else { return Ok(self.clone()) };
+        let scale = if self.is_empty() { earlier.scale } else { self.scale };
+        Ok(HistogramSnapshot { scale, counts: Arc::new(added), explicit: None, ..*self })
+    }
+
+    /// The explicit buckets of both, if they have the same bounds.
+    fn explicit_pair<'a>(
+        &'a self,
+        other: &'a Self,
+    ) -> Option<(&'a ExplicitBuckets, &'a ExplicitBuckets)> {
+        self.explicit().zip(other.explicit()).filter(|(own, other)| own.bounds() == other.bounds())
+    }
+
+    /// Whether it has neither values nor a unit.
+    fn is_blank(&self) -> bool {
+        self.is_empty() && self.unit == Unit::None
+    }
+
+    fn check_compatible(&self, other: &HistogramSnapshot) -> Result<(), Error> {
+        let (left, right) = (self.precision.figures(), other.precision.figures());
+        if left != right {
+            return Err(Error::ShapeMismatch { left, right });
+        }
+        // Billionths of a millisecond are not billionths of a microsecond.
+        let same_time_unit =
+            self.is_empty() || other.is_empty() || self.scale.has_time_unit_of(other.scale);
+        let agree = units_agree(self.unit, other.unit) && same_time_unit;
+        if !(self.is_blank() || other.is_blank() || agree) {
+            return Err(Error::UnitMismatch { left: self.unit, right: other.unit });
+        }
+        Ok(())
+    }
+}
+
+/// Whether a recorded value means the same in both units: they are equal, or have the same scale and one names no quantity.
+fn units_agree(left: Unit, right: Unit) -> bool {
+    let is_unnamed = left.suffix().is_none() || right.suffix().is_none();
+    left == right || is_unnamed && left.divisor() == right.divisor()
+}

@@ -1,0 +1,167 @@
+//! Exact counts at explicit bounds, which a float histogram has in addition to its HDR buckets.
+
+use crate::definition::recorded;
+use crate::{Precision, Unit};
+use std::borrow::Cow;
+use std::sync::Arc;
+use tachometer_kernel::histogram::Counts;
+
+/// The exact bucket counts and the sum of a [`Kind::FloatHistogram`](crate::Kind::FloatHistogram), in the exported unit.
+///
+/// Returned by [`HistogramSnapshot::explicit`](crate::HistogramSnapshot::explicit).
+#[derive(Clone, Debug)]
+pub struct ExplicitBuckets {
+    /// Owned only if they were read from a document.
+    bounds: Cow<'static, [f64]>,
+    pub(super) cumulative: Arc<[u64]>,
+    count: u64,
+    sum: f64,
+}
+
+impl PartialEq for ExplicitBuckets {
+    fn eq(&self, other: &Self) -> bool {
+        // By its bits, so that a histogram whose sum is NaN equals itself.
+        (self.count, self.sum.to_bits()) == (other.count, other.sum.to_bits())
+            && self.cumulative == other.cumulative
+            && self.bounds == other.bounds
+    }
+}
+
+impl ExplicitBuckets {
+    /// `cumulative` has one count for each bound. They do not fall, and none is above `count`.
+    pub(super) fn new(
+        bounds: Cow<'static, [f64]>,
+        cumulative: Arc<[u64]>,
+        count: u64,
+        sum: f64,
+    ) -> Self {
+        assert_eq!(bounds.len(), cumulative.len(), "each bound has one count");
+        ExplicitBuckets { bounds, cumulative, count, sum }
+    }
+
+    /// Returns the inclusive upper bounds in ascending order, without `+Inf`.
+    pub fn bounds(&self) -> &[f64] {
+        &self.bounds
+    }
+
+    /// Returns the number of values up to each of the [bounds](ExplicitBuckets::bounds).
+    pub fn cumulative(&self) -> &[u64] {
+        &self.cumulative
+    }
+
+    /// Returns the number of all values, including those above the last bound.
+    pub fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// Returns the sum of all values. It is NaN if one of them was.
+    pub fn sum(&self) -> f64 {
+        self.sum
+    }
+
+    /// Estimates a quantile (0 to 1) by linear interpolation within its bucket, as PromQL's `histogram_quantile` does.
+    ///
+    /// A quantile above the last bound is reported as that bound. Returns `None` if there are no values or no bounds.
+    pub fn quantile(&self, q: f64) -> Option<f64> {
+        let last = *self.bounds.last().filter(|_| self.count > 0 && !q.is_nan())?;
+        let rank = q.clamp(0.0, 1.0) * self.count as f64;
+        let at = self.cumulative.partition_point(|&n| n == 0 || (n as f64) < rank);
+        let Some(&high) = self.bounds.get(at) else { return Some(last) };
+        let (low, below) = match at.checked_sub(1) {
+            Some(before) => (self.bounds[before], self.cumulative[before]),
+            None => (high.min(0.0), 0),
+        };
+        let share = (rank - below as f64) / (self.cumulative[at] - below) as f64;
+        Some(low + (high - low) * share)
+    }
+
+    /// The number of values in each bucket. The last is that of `+Inf`.
+    fn per_bucket(&self) -> impl Iterator<Item = u64> {
+        let mut below = 0;
+        let all = self.cumulative.iter().copied().chain([self.count]);
+        all.map(move |upto| upto.saturating_sub(std::mem::replace(&mut below, upto)))
+    }
+
+    /// The smallest value, the largest value and the count of each bucket that is not empty, in `unit`. Negative bounds become 0.
+    pub(super) fn ranges(&self, unit: Unit) -> impl Iterator<Item = (u64, u64, u64)> {
+        let highs = self.bounds.iter().map(move |&bound| recorded(bound, unit)).chain([u64::MAX]);
+        let mut next = 0;
+        let all = highs.zip(self.per_bucket()).map(move |(high, count)| {
+            (std::mem::replace(&mut next, high.saturating_add(1)).min(high), high, count)
+        });
+        all.filter(|(_, _, count)| *count > 0)
+    }
+
+    /// The sum in `unit`, rounded. It is zero if the sum is negative or NaN.
+    pub(super) fn recorded_sum(&self, unit: Unit) -> u128 {
+        (self.sum * unit.divisor() as f64).round() as u128
+    }
+
+    /// The buckets in which each value counts as the upper bound of its bucket, or as just above the last bound.
+    pub(super) fn upper_bounds(&self, unit: Unit) -> impl Iterator<Item = (u64, u64)> {
+        self.ranges(unit)
+            .map(|(low, high, count)| (if high == u64::MAX { low } else { high }, count))
+    }
+
+    /// Converts to HDR buckets, for a caller that cannot use anything else. Only the count and the sum stay exact.
+    pub(super) fn to_counts(&self, precision: Precision, unit: Unit) -> Counts {
+        let mut counts = Counts::new(precision.shape());
+        let mut rest = self.recorded_sum(unit);
+        for (value, count) in self.upper_bounds(unit) {
+            let is_last = counts.count().saturating_add(count) >= self.count;
+            let share =
+                if is_last { rest } else { rest.min(u128::from(value) * u128::from(count)) };
+            counts.add_bucket(value, count, share);
+            rest -= share;
+        }
+        counts
+    }
+
+    /// The values of both, which have the same bounds.
+    pub(super) fn plus(&self, other: &Self) -> Self {
+        let pairs = self.cumulative.iter().zip(other.cumulative.iter());
+        ExplicitBuckets {
+            bounds: self.bounds.clone(),
+            cumulative: pairs.map(|(own, more)| own.saturating_add(*more)).collect(),
+            count: self.count.saturating_add(other.count),
+            sum: self.sum + other.sum,
+        }
+    }
+
+    /// Whether this can have grown from `earlier`: it has the same bounds, and no bucket has fewer values.
+    pub(crate) fn continues(&self, earlier: &Self) -> bool {
+        self.bounds == earlier.bounds
+            && self.per_bucket().zip(earlier.per_bucket()).all(|(now, then)| now >= then)
+    }
+
+    /// The values that were added since `earlier`. `None` unless this [continues](ExplicitBuckets::continues) it.
+    pub(super) fn since(&self, earlier: &Self) -> Option<Self> {
+        if !self.continues(earlier) {
+            return None;
+        }
+        let pairs = self.cumulative.iter().zip(earlier.cumulative.iter());
+        let count = self.count.saturating_sub(earlier.count);
+        Some(ExplicitBuckets {
+            bounds: self.bounds.clone(),
+            cumulative: pairs.map(|(now, then)| now.saturating_sub(*then)).collect(),
+            count,
+            // A sum that is NaN or infinite would otherwise make every later empty interval NaN.
+            sum: if count == 0 { 0.0 } else { self.sum - earlier.sum },
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantiles_are_interpolated_as_in_promql() {
+        let buckets = ExplicitBuckets::new(vec![1.0, 2.0, 4.0].into(), [2, 2, 6].into(), 8, 0.0);
+        let quantiles = [0.0, 0.125, 0.25, 0.5, 1.0].map(|q| buckets.quantile(q).unwrap());
+        assert_eq!(quantiles, [0.0, 0.5, 1.0, 3.0, 4.0]);
+        let negative = ExplicitBuckets::new(vec![-4.0, 0.0].into(), [1, 3].into(), 3, 0.0);
+        assert_eq!([0.1, 2.0 / 3.0].map(|q| negative.quantile(q).unwrap()), [-4.0, -2.0]);
+        assert_eq!(ExplicitBuckets::new(vec![].into(), [].into(), 3, 0.0).quantile(0.5), None);
+    }
+}

@@ -1,0 +1,158 @@
+//! A histogram taken apart and put together again, for formats that carry it whole.
+
+use super::HistogramSnapshot;
+use crate::snapshot::histogram::HistogramExt as _;
+use crate::{Precision, Unit};
+use tachometer_kernel::histogram::{Cells, Counts, Extremes};
+
+/// The parts from which a histogram is assembled. They must be consistent: an empty histogram has
+/// no extremes, and the minimum does not exceed the maximum.
+#[derive(Debug)]
+pub struct Parts<'a> {
+    /// The precision, which determines the buckets.
+    pub precision: Precision,
+    /// The unit of the values.
+    pub unit: Unit,
+    /// The ordinal (see [`HistogramCells::ordinals`]) and count of each non-empty bucket, in
+    /// ascending order of ordinal.
+    pub buckets: &'a [(usize, u64)],
+    /// The sum of the values: for each octave if that is known, and otherwise in total.
+    pub sums: Sums<'a>,
+    /// The smallest and the largest value, if they are known.
+    pub extremes: Option<(u64, u64)>,
+}
+
+/// The sum of a histogram that is being assembled.
+#[derive(Clone, Copy, Debug)]
+pub enum Sums<'a> {
+    /// The sum of each non-empty octave, in ascending order of octave.
+    Octaves(&'a [u128]),
+    /// The sum of all values.
+    Total(u128),
+    /// The sum is unknown, and is estimated from the bucket midpoints.
+    Middles,
+}
+
+/// A view of a histogram's bucket counts, for encoders and the history.
+#[derive(Clone, Copy, Debug)]
+pub struct HistogramCells<'a>(pub(super) &'a Counts);
+
+/// The size of the allocation behind an `Arc<Counts>`.
+const SHARED_COUNTS: usize = 2 * size_of::<usize>() + size_of::<Counts>();
+
+impl<'a> HistogramCells<'a> {
+    /// Returns the index and the bucket counts of each non-empty octave, in ascending order.
+    #[inline]
+    pub fn octaves(self) -> impl Iterator<Item = (usize, Cells<'a>)> {
+        self.0.octaves().map(|octave| (octave.index, octave.cells))
+    }
+
+    /// Returns the number of buckets in the non-empty octaves, including empty buckets.
+    pub fn stored_buckets(self) -> usize {
+        self.0.octaves().map(|octave| octave.cells.len()).sum()
+    }
+
+    /// The exact sum of each octave that has values, ascending.
+    pub fn octave_sums(self) -> impl Iterator<Item = u128> + 'a {
+        self.0.octaves().map(|octave| octave.sum)
+    }
+
+    /// Returns the ordinal and count of each non-empty bucket. Ordinals number the buckets
+    /// consecutively across octaves, starting with 0 for the value zero.
+    #[inline]
+    pub fn ordinals(self) -> impl Iterator<Item = (usize, u64)> + 'a {
+        self.0.octaves().flat_map(move |octave| {
+            let first = self.0.shape().first_ordinal(octave.index);
+            octave.cells.non_empty().map(move |(index, count)| (first + index, count))
+        })
+    }
+
+    /// Loads the totals of the octaves into the CPU cache. The return value is meaningless.
+    pub fn touch(self) -> u64 {
+        self.0.octaves().fold(0, |bits, octave| bits ^ octave.count)
+    }
+
+    /// The bytes in the histogram's three allocations, which its clones share.
+    pub fn heap(self) -> usize {
+        SHARED_COUNTS + self.0.heap()
+    }
+
+    /// What [`HistogramCells::heap`] would be with 64 bits for every bucket.
+    pub fn widest_heap(self) -> usize {
+        SHARED_COUNTS + self.0.widest_heap()
+    }
+}
+
+impl Parts<'_> {
+    /// Returns the histogram that has these parts.
+    pub fn assemble(self) -> HistogramSnapshot {
+        let Parts { precision, unit, buckets, sums, extremes } = self;
+        let mut counts = Counts::new(precision.shape());
+        for &(ordinal, count) in buckets {
+            let (low, high) = ends(precision, ordinal);
+            let middle = low + (high - low).div_ceil(2);
+            counts.add_bucket(low, count, u128::from(middle) * u128::from(count));
+        }
+        match sums {
+            Sums::Octaves(sums) => counts.set_sums(sums),
+            Sums::Total(total) => counts.set_sums(&spread(&counts, total)),
+            Sums::Middles => {}
+        }
+        if let Some((min, max)) = extremes {
+            counts.set_extremes(Extremes::new(min, max));
+        }
+        HistogramSnapshot::new(precision, unit, counts)
+    }
+}
+
+/// Returns the total number of buckets at `precision`.
+pub fn most_ordinals(precision: Precision) -> usize {
+    let shape = precision.shape();
+    shape.first_ordinal(shape.octaves())
+}
+
+/// Returns the number of octaves that contain at least one of `buckets`.
+#[cfg(feature = "hdr-v2")]
+pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
+    let octave = |ordinal| place(precision, ordinal).0;
+    buckets.chunk_by(|a, b| octave(a.0) == octave(b.0)).count()
+}
+
+/// Splits `total` into a sum for each octave, as near as possible to what its count allows.
+fn spread(counts: &Counts, total: u128) -> Vec<u128> {
+    let shape = counts.shape();
+    let mut rest = total;
+    let mut take = |wanted: u128| {
+        let taken = wanted.min(rest);
+        rest -= taken;
+        taken
+    };
+    let least = counts.octaves().map(|it| u128::from(shape.low(it.index)) * u128::from(it.count));
+    let mut sums: Vec<_> = least.map(&mut take).collect();
+    for (sum, octave) in sums.iter_mut().zip(counts.octaves()) {
+        let (_, highest) = shape.bounds(octave.index, octave.cells.len() - 1);
+        *sum += take(u128::from(highest) * u128::from(octave.count) - *sum);
+    }
+    if let Some(last) = sums.last_mut() {
+        *last += rest;
+    }
+    sums
+}
+
+/// Smallest and largest value of a bucket.
+#[inline]
+pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
+    let (octave, index) = place(precision, ordinal);
+    precision.shape().bounds(octave, index)
+}
+
+/// The octave of a bucket, and its place in it.
+#[inline]
+fn place(precision: Precision, ordinal: usize) -> (usize, usize) {
+    let half_bits = precision.shape().half_bits();
+    // Octave 0 has two halves of as many buckets as each other octave.
+    match ordinal >> half_bits {
+        0 | 1 => (0, ordinal),
+        half => (half - 1, ordinal & ((1 << half_bits) - 1)),
+    }
+}

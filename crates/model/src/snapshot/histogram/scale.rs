@@ -1,0 +1,42 @@
+//! Converts a histogram of whole units to billionths of them.
+
+use super::HistogramSnapshot;
+use crate::Unit;
+use crate::durations::saturate;
+use crate::snapshot::histogram::HistogramExt as _;
+use tachometer_kernel::histogram::{Counts, Extremes};
+
+impl HistogramSnapshot {
+    /// See [`HistogramExt::to_billionths`](super::HistogramExt::to_billionths).
+    pub(super) fn scaled_to(&self, unit: Unit) -> Option<HistogramSnapshot> {
+        if !matches!(
+            (self.unit, unit),
+            (Unit::None | Unit::Seconds, Unit::Nanoseconds) | (Unit::None, Unit::Billionths)
+        ) {
+            return None;
+        }
+        let factor = u128::from(unit.divisor());
+        let scale = |value: u64| saturate(u128::from(value) * factor);
+        let total = |value: u64, count: u64| u128::from(value) * u128::from(count);
+        let shape = self.counts.shape();
+        let mut counts = Counts::new(shape);
+        for octave in self.counts.octaves() {
+            let buckets = || {
+                octave.cells.non_empty().map(|(index, n)| (shape.bounds(octave.index, index), n))
+            };
+            let least: u128 = buckets().map(|((low, _), count)| total(low, count)).sum();
+            // The part of the octave's sum that is above the lower ends of its buckets.
+            let mut rest = octave.sum.saturating_sub(least);
+            for ((low, high), count) in buckets() {
+                let above = rest.min(total(high - low, count));
+                rest -= above;
+                let sum = (total(low, count) + above).saturating_mul(factor);
+                counts.add_bucket(scale(low + (high - low) / 2), count, sum);
+            }
+        }
+        if let Some((min, max)) = self.min().zip(self.max()) {
+            counts.set_extremes(Extremes::new(scale(min), scale(max)));
+        }
+        Some(HistogramSnapshot::new(self.precision, unit, counts))
+    }
+}

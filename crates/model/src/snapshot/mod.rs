@@ -1,0 +1,420 @@
+//! What all threads recorded up to one moment: immutable, cheap to share and, if complete, a consistent cut.
+//!
+//! See the chapter on consistency in the crate's documentation for what a snapshot may and may not show.
+
+pub mod columns;
+pub mod cursor;
+pub mod delta;
+mod filter;
+pub mod gain;
+#[cfg(feature = "hdr-v2")]
+pub mod hdr_log;
+#[cfg(feature = "hdr-v2")]
+pub mod hdr_v2;
+pub mod histogram;
+pub mod outgoing;
+pub mod series;
+pub mod straggler;
+
+pub use columns::Columns;
+pub use delta::Delta;
+pub use histogram::{ExplicitBuckets, HistogramSnapshot};
+pub use series::{SeriesView, Value};
+pub use straggler::Straggler;
+
+use crate::Kind;
+use crate::definition::is_histogram;
+use crate::layout::SeriesLayout;
+use crate::moment::Moment;
+use crate::{Definition, Error};
+use std::ops::Add as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The name of the counter that shows the updates of `static` handles that could not be registered.
+pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
+
+/// The values of all metrics at one moment.
+///
+/// It contains every update that happened before the call that made it
+/// (`Engine::refresh`). If it [is complete](Snapshot::is_complete), it is
+/// also causally consistent: if one update happened before another, it never has the later one
+/// without the earlier one. That includes gauges, except those that are read from a callback.
+#[derive(Debug)]
+pub struct Snapshot {
+    pub(crate) generation: u64,
+    pub(crate) moment: Moment,
+    /// Shards that were read while a thread was inside a record.
+    pub(crate) moving: usize,
+    pub(crate) deferred: usize,
+    pub(crate) stragglers: Vec<Straggler>,
+    pub(crate) columns: Columns,
+    pub(crate) rejected: Vec<(String, u64)>,
+    /// Why each of them was refused.
+    pub(crate) reasons: Vec<Error>,
+}
+
+impl Snapshot {
+    /// Returns the sequence number of this snapshot. An engine's first snapshot is 1, and the empty
+    /// snapshot before it is 0.
+    pub fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// Returns the wall-clock time of the snapshot, since the Unix epoch.
+    pub fn unix_time(&self) -> Duration {
+        self.moment.unix
+    }
+
+    /// Returns the time of the snapshot on the engine's monotonic clock.
+    pub fn elapsed(&self) -> Duration {
+        self.moment.elapsed
+    }
+
+    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads were stuck inside an update or a group for longer
+    /// than the cut timeout ([`Snapshot::stragglers`] names them). The snapshot still has every finished update, but it may have part
+    /// of an unfinished one, so values may disagree.
+    pub fn is_complete(&self) -> bool {
+        self.moving == 0
+    }
+
+    /// The number of threads whose open `Group` was left to the next snapshot. It is nearly always zero.
+    ///
+    /// If it is zero, a complete snapshot that contains an update also contains every group that sent a message which led to that
+    /// update. The aggregator looks for such a moment at most until the cut timeout. It may find none if some thread is nearly always
+    /// inside a group. To be independent of that, send a message after closing the group.
+    pub fn deferred_groups(&self) -> usize {
+        self.deferred
+    }
+
+    /// Returns the number of shards that were read while a thread was in the middle of an update.
+    pub fn moving_shards(&self) -> usize {
+        self.moving
+    }
+
+    /// Returns all series, ordered by name and labels.
+    pub fn series(&self) -> impl Iterator<Item = SeriesView<'_>> {
+        self.columns.layout.series().map(|(definition, series)| self.view(definition, series))
+    }
+
+    /// Returns the number of series.
+    pub fn len(&self) -> usize {
+        self.columns.layout.len()
+    }
+
+    /// Returns `true` if the snapshot has no series.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn view<'a>(&'a self, definition: &'a Definition, series: &'a SeriesLayout) -> SeriesView<'a> {
+        let extremes = is_histogram(definition.kind).then(|| self.columns.extremes[series.value]);
+        let exemplars = match definition.kind {
+            Kind::Histogram => self.columns.exemplars[series.value].as_deref().unwrap_or_default(),
+            _ => &[],
+        };
+        let identity = series.identity();
+        SeriesView {
+            definition,
+            labels: &series.labels,
+            value: self.value(definition, series),
+            created: series.created(),
+            extremes,
+            exemplars,
+            identity,
+        }
+    }
+
+    /// Returns the series of `name` that have all of `labels`.
+    ///
+    /// Here and in the other lookups, an empty value selects the series that lack the label, as in
+    /// PromQL.
+    pub fn select<'a>(
+        &'a self,
+        name: &'a str,
+        labels: &'a [(&'a str, &'a str)],
+    ) -> impl Iterator<Item = SeriesView<'a>> {
+        self.matching(name, labels).map(|(definition, series)| self.view(definition, series))
+    }
+
+    fn matching<'a>(
+        &'a self,
+        name: &'a str,
+        labels: &'a [(&'a str, &'a str)],
+    ) -> impl Iterator<Item = (&'a Definition, &'a SeriesLayout)> {
+        let families = &self.columns.layout.families;
+        let found = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok();
+        found.into_iter().flat_map(move |at| {
+            let family = &families[at];
+            family
+                .series
+                .iter()
+                .filter(move |series| series::has_labels(&series.labels, labels))
+                .map(move |series| (&*family.definition, series))
+        })
+    }
+
+    /// Returns the value of a counter, summed over its series. Of a float counter, this is the whole part; see
+    /// [`Snapshot::float_counter`].
+    ///
+    /// # Errors
+    /// Returns an error if there is no counter with that name.
+    pub fn counter(&self, name: &str) -> Result<u64, Error> {
+        self.counter_with(name, &[])
+    }
+
+    /// Returns the value of a counter, summed over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if there is no such series.
+    pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
+        self.total(name, labels, Kind::Counter, u64::wrapping_add, |value| match value {
+            Value::Counter(count) => Some(count),
+            _ => None,
+        })
+        .or_else(|_| self.float_counter_with(name, labels).map(|total| total as u64))
+    }
+
+    /// Returns the value of a counter of floats or of integers, summed over its series.
+    ///
+    /// # Errors
+    /// Returns an error if there is no counter with that name.
+    pub fn float_counter(&self, name: &str) -> Result<f64, Error> {
+        self.float_counter_with(name, &[])
+    }
+
+    /// Returns the value of a counter of floats or of integers, summed over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if there is no such series.
+    pub fn float_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
+        self.total(name, labels, Kind::Counter, f64::add, |value| match value {
+            Value::Counter(count) => Some(count as f64),
+            Value::FloatCounter(total) => Some(total),
+            _ => None,
+        })
+    }
+
+    /// Returns the value of an up-down counter, summed over its series.
+    ///
+    /// # Errors
+    /// Returns an error if there is no up-down counter with that name.
+    pub fn up_down_counter(&self, name: &str) -> Result<i64, Error> {
+        self.up_down_counter_with(name, &[])
+    }
+
+    /// Returns the value of an up-down counter, summed over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if there is no such series.
+    pub fn up_down_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<i64, Error> {
+        self.total(name, labels, Kind::UpDownCounter, i64::wrapping_add, |value| match value {
+            Value::UpDownCounter(count) => Some(count),
+            _ => None,
+        })
+    }
+
+    /// Returns the value of a gauge, summed over its series.
+    ///
+    /// # Errors
+    /// Returns an error if there is no gauge with that name.
+    pub fn gauge(&self, name: &str) -> Result<f64, Error> {
+        self.gauge_with(name, &[])
+    }
+
+    /// Returns the value of a gauge, summed over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if there is no such series.
+    pub fn gauge_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
+        self.total(name, labels, Kind::Gauge, f64::add, |value| match value {
+            Value::Gauge(value) => Some(value),
+            _ => None,
+        })
+    }
+
+    fn total<T>(
+        &self,
+        name: &str,
+        labels: &[(&str, &str)],
+        kind: Kind,
+        add: impl Fn(T, T) -> T,
+        value: impl Fn(Value<'_>) -> Option<T>,
+    ) -> Result<T, Error> {
+        let found = self.matching(name, labels).filter_map(|(of, one)| value(self.value(of, one)));
+        found.reduce(add).ok_or_else(|| self.missing(name, labels, kind))
+    }
+
+    /// Returns a histogram, merged over its series, in the [unit](HistogramSnapshot::unit) that it
+    /// was registered with.
+    ///
+    /// # Errors
+    /// Returns an error if there is no histogram with that name.
+    pub fn histogram(&self, name: &str) -> Result<Arc<HistogramSnapshot>, Error> {
+        self.histogram_with(name, &[])
+    }
+
+    /// Returns a histogram, merged over the series that have all of `labels`.
+    ///
+    /// # Errors
+    /// Returns an error if there is no such series.
+    pub fn histogram_with(
+        &self,
+        name: &str,
+        labels: &[(&str, &str)],
+    ) -> Result<Arc<HistogramSnapshot>, Error> {
+        let mut found =
+            self.matching(name, labels).filter_map(|(of, one)| match self.value(of, one) {
+                Value::Histogram(histogram) => Some(histogram),
+                _ => None,
+            });
+        let first = found.next().ok_or_else(|| self.missing(name, labels, Kind::Histogram))?;
+        let mut all = first.clone();
+        for histogram in found {
+            Arc::make_mut(&mut all).merge(histogram)?;
+        }
+        Ok(all)
+    }
+
+    fn missing(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
+        let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
+        let asked = format!("{name}{{{}}} of type {}", shown.join(","), kind.name());
+        let refused = self.rejected.iter().zip(&self.reasons).find(|((known, _), _)| known == name);
+        let advice = match self.select(name, &[]).next() {
+            _ if refused.is_some() => {
+                refused.map(|(_, why)| format!("the metric is refused: {why}")).unwrap_or_default()
+            }
+            Some(series) if !is_read_as(series.definition.kind, kind) => {
+                format!("{name} is a {}", series.definition.kind.name())
+            }
+            Some(_) => "the metric exists, but none of its series has these labels".to_owned(),
+            None => {
+                "check the name; a static handle appears only after its first use or a call to register()"
+                    .to_owned()
+            }
+        };
+        Error::NoSuchSeries { asked, advice }
+    }
+
+    /// Returns the name and the recorded count of each `static` handle that could not be
+    /// registered. Gauges and up-down counters have no count.
+    pub fn rejected_records(&self) -> &[(String, u64)] {
+        &self.rejected
+    }
+
+    /// Returns the change between `earlier` and this snapshot.
+    pub fn since<'a>(&'a self, earlier: &'a Snapshot) -> Delta<'a> {
+        Delta::new(earlier, self)
+    }
+}
+
+/// Whether the accessors for the kind `asked` also read series of `kind`.
+fn is_read_as(kind: Kind, asked: Kind) -> bool {
+    match kind {
+        Kind::FloatCounter => asked == Kind::Counter,
+        Kind::FloatHistogram => asked == Kind::Histogram,
+        Kind::Summary => asked == Kind::Gauge,
+        _ => kind == asked,
+    }
+}
+
+/// What a snapshot says about itself, apart from its series.
+#[derive(Clone, Debug, Default)]
+pub struct Header {
+    /// See [`Snapshot::generation`].
+    pub generation: u64,
+    /// When it was taken.
+    pub moment: Moment,
+    /// See [`Snapshot::moving_shards`].
+    pub moving: usize,
+    /// See [`Snapshot::deferred_groups`].
+    pub deferred: usize,
+    /// See [`Snapshot::stragglers`].
+    pub stragglers: Vec<Straggler>,
+    /// See [`Snapshot::rejected_records`].
+    pub rejected: Vec<(String, u64)>,
+    /// Why each of them was refused.
+    pub reasons: Vec<Error>,
+}
+
+/// The methods of a [`Snapshot`] that are not part of the public API.
+pub trait SnapshotExt {
+    /// Assembles a snapshot.
+    fn new(header: Header, columns: Columns) -> Snapshot;
+
+    /// Returns a snapshot of the same cut that has other series.
+    fn with_columns(&self, columns: Columns) -> Snapshot;
+
+    /// Returns the values of all series, so that a snapshot without readers can be reused.
+    fn columns_mut(&mut self) -> &mut Columns;
+
+    /// Returns the value of one of its series.
+    fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_>;
+
+    /// Returns a snapshot before the first, which has no series.
+    fn none(moment: Moment) -> Snapshot;
+
+    /// Returns the values of all series.
+    fn columns(&self) -> &Columns;
+
+    /// Returns the time of the snapshot on both clocks.
+    fn moment(&self) -> Moment;
+
+    /// Returns the value here of a series from another snapshot of the engine. A successor with the same labels does not count.
+    fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
+}
+
+impl SnapshotExt for Snapshot {
+    fn new(header: Header, columns: Columns) -> Snapshot {
+        let Header { generation, moment, moving, deferred, stragglers, rejected, reasons } = header;
+        Snapshot { generation, moment, moving, deferred, stragglers, columns, rejected, reasons }
+    }
+
+    fn with_columns(&self, columns: Columns) -> Snapshot {
+        let (rejected, reasons) = (self.rejected.clone(), self.reasons.clone());
+        Snapshot { columns, rejected, reasons, stragglers: self.stragglers.clone(), ..*self }
+    }
+
+    fn columns_mut(&mut self) -> &mut Columns {
+        &mut self.columns
+    }
+
+    fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_> {
+        match definition.kind {
+            Kind::Counter => Value::Counter(self.columns.scalars[series.value]),
+            Kind::UpDownCounter => Value::UpDownCounter(self.columns.scalars[series.value] as i64),
+            Kind::FloatCounter => {
+                Value::FloatCounter(f64::from_bits(self.columns.scalars[series.value]))
+            }
+            Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary => {
+                Value::Gauge(f64::from_bits(self.columns.scalars[series.value]))
+            }
+            Kind::Histogram | Kind::FloatHistogram => {
+                Value::Histogram(&self.columns.histograms[series.value])
+            }
+        }
+    }
+
+    fn none(moment: Moment) -> Snapshot {
+        Snapshot::new(Header { moment, ..Header::default() }, Columns::default())
+    }
+
+    #[inline]
+    fn columns(&self) -> &Columns {
+        &self.columns
+    }
+
+    fn moment(&self) -> Moment {
+        self.moment
+    }
+
+    fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>> {
+        let families = &self.columns.layout.families;
+        let name = series.definition.name.as_str();
+        let at = families.binary_search_by(|f| f.definition.name.as_str().cmp(name)).ok()?;
+        let family = &families[at];
+        let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
+        let same = &family.series[found];
+        (same.identity() == series.identity).then(|| self.value(&family.definition, same))
+    }
+}

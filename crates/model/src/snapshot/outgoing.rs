@@ -1,0 +1,342 @@
+//! Snapshots for a reader that sees only some of them, or has series of several processes.
+//!
+//! A counter or histogram that went since the reader's last snapshot is in the next one, with what it had in the end: otherwise
+//! the reader would never know of what was recorded in between. If another series of the same labels has begun since, that one
+//! is in the snapshot after. A gauge that went is in the next snapshot too, unless the reader has its final value or a successor is live.
+//! A summary that went is in the next snapshot whole, so that encoders can still give it its type.
+
+use super::columns::HistogramRow;
+use super::cursor::{Cursor, Matching};
+use super::gain::Gains;
+use super::{Columns, Snapshot};
+use crate::definition::DefinitionExt as _;
+use crate::definition::{is_cumulative, is_summary};
+use crate::layout::{
+    FamilyLayout, Labels, Layout, Position, SeriesLayout, ValueSource, with_constants,
+};
+use crate::snapshot::histogram::HistogramExt as _;
+use crate::{Definition, Kind, Precision, Unit};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The final values of removed series, by name and labels. Successive counters and histograms
+/// with the same labels are summed, and of gauges the last is kept.
+#[derive(Clone, Debug, Default)]
+pub struct Gone {
+    series: BTreeMap<(String, Labels), Last>,
+    gauges: BTreeMap<(String, Labels), Last>,
+    /// The number of series that were omitted, for example because the limit was reached.
+    pub left_out: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Last {
+    definition: Arc<Definition>,
+    bounds: Box<[u64]>,
+    /// The first series of these labels.
+    series: SeriesLayout,
+    value: Recorded,
+    /// Whether it is a counter, a histogram or the sum of a summary.
+    accumulates: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Recorded {
+    Scalar(u64),
+    Histogram(HistogramRow),
+}
+
+impl Recorded {
+    fn of(columns: &Columns, kind: Kind, at: usize) -> Recorded {
+        match kind {
+            Kind::Histogram | Kind::FloatHistogram => Recorded::Histogram(columns.histogram(at)),
+            _ => Recorded::Scalar(columns.scalars[at]),
+        }
+    }
+
+    /// Adds the value of a later `series` with the same labels, except for what it took over from an interrupted one.
+    fn add(
+        &mut self,
+        other: &Recorded,
+        (definition, series): (&Definition, &SeriesLayout),
+        bounds: &[u64],
+    ) {
+        match (self, other) {
+            (Recorded::Scalar(count), Recorded::Scalar(more)) => {
+                let baseline = series.baseline_count(definition).unwrap_or(0);
+                let float = f64::from_bits;
+                *count = match definition.kind {
+                    Kind::Counter => count.wrapping_add(more.saturating_sub(baseline)),
+                    _ => (float(*count) + (float(*more) - float(baseline))).to_bits(),
+                };
+            }
+            (Recorded::Histogram(row), Recorded::Histogram(more)) => {
+                let own = series.baseline_histogram().and_then(|it| more.histogram.since(it).ok());
+                // Cannot fail: callers compare the shapes.
+                let _ = Arc::make_mut(&mut row.histogram)
+                    .merge(own.as_ref().unwrap_or(&more.histogram));
+                row.cumulative = row.histogram.cumulative(bounds);
+                row.exemplars.clone_from(&more.exemplars);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Last {
+    /// This series in the unit of `definition`, if its histogram has had its first duration since the series went.
+    fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<Last> {
+        let Recorded::Histogram(row) = &self.value else { return None };
+        let is_same =
+            Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
+        let histogram = Arc::new(row.histogram.to_billionths(definition.unit).filter(|_| is_same)?);
+        let value = Recorded::Histogram(HistogramRow {
+            cumulative: histogram.cumulative(bounds),
+            histogram,
+            version: row.version,
+            extremes: Default::default(),
+            exemplars: None,
+        });
+        let (definition, series) = (definition.clone(), self.series.clone());
+        Some(Last { definition, bounds: bounds.into(), series, value, accumulates: true })
+    }
+}
+
+impl Gone {
+    /// Adds the series that are in `before` but not in `now`, keeping at most `limit` counters and
+    /// histograms, and as many gauges. Info metrics and gauges read from elsewhere have no final value, unless they are part of a summary.
+    pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
+        let (then, now) = (&before.columns, &now.columns.layout);
+        let (mut matching, mut later) = (Matching::default(), Gone::default());
+        matching.update(&then.layout, now);
+        for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
+            let Position { family, at } = ended.position;
+            let FamilyLayout { definition, bounds, series } = &then.layout.families[family];
+            let series = series[at].clone();
+            let accumulates = is_cumulative(definition.kind) || series.is_summary_sum();
+            let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::Outside(_));
+            if accumulates || is_recorded || is_summary(definition) {
+                let value = Recorded::of(then, definition.kind, series.value);
+                let (definition, bounds) = (definition.clone(), bounds.clone());
+                let key = (definition.name.clone(), series.labels.clone());
+                let all = if accumulates { &mut later.series } else { &mut later.gauges };
+                all.insert(key, Last { definition, bounds, series, value, accumulates });
+            }
+        }
+        self.join(later, limit);
+    }
+
+    /// Returns the lowest `limit` at which all of these series are kept.
+    pub fn required_limit(&self) -> usize {
+        self.series.len().max(self.gauges.len())
+    }
+
+    /// Removes the gauges whose final value is that of the snapshot which the reader was last `sent`.
+    pub fn omit_sent(&mut self, sent: &Cursor) {
+        self.gauges.retain(|(name, labels), last| match last.value {
+            Recorded::Scalar(bits) if !is_summary(&last.definition) => {
+                sent.committed_scalar(name, labels) != Some(bits)
+            }
+            _ => true,
+        });
+    }
+
+    fn is_empty(&self) -> bool {
+        self.series.is_empty() && self.gauges.is_empty()
+    }
+
+    /// Merges in the series that were removed `later`, within the `limit` of [`Gone::add`].
+    pub fn join(&mut self, later: Gone, limit: usize) {
+        self.left_out += later.left_out;
+        for (key, last) in later.gauges {
+            if self.gauges.len() < limit || self.gauges.contains_key(&key) {
+                self.gauges.insert(key, last);
+            } else {
+                self.left_out += 1;
+            }
+        }
+        for (key, last) in later.series {
+            let is_full = self.series.len() >= limit;
+            if let Some(first) = self.series.get_mut(&key)
+                && let Some(rescaled) = first.rescaled(&last.definition, &last.bounds)
+            {
+                *first = rescaled;
+            }
+            match self.series.get_mut(&key) {
+                Some(first) if shape(&first.definition) != shape(&last.definition) => {
+                    self.left_out += 1;
+                    *first = last;
+                }
+                Some(first) => {
+                    first.value.add(&last.value, (&last.definition, &last.series), &last.bounds)
+                }
+                None if is_full => self.left_out += 1,
+                None => drop(self.series.insert(key, last)),
+            }
+        }
+    }
+}
+
+/// Prepares snapshots for one reader. Keep one for each reader, because it caches the last layout.
+///
+/// It omits those of tachometer's own counters by reason, status or path that are still zero,
+/// because they would make up most of what a small program sends.
+#[derive(Debug, Default)]
+pub struct Outgoing {
+    constant: Labels,
+    /// The last layout without anything gone, the id of the one that it was made of, and how many own counters were zero then.
+    last: (u64, usize, Arc<Layout>),
+}
+
+/// A [`FamilyLayout`] that is being edited.
+struct Draft {
+    definition: Arc<Definition>,
+    bounds: Box<[u64]>,
+    series: Vec<SeriesLayout>,
+    /// Removed series that have no live successor.
+    ended: Vec<SeriesLayout>,
+}
+
+/// What two definitions must share for their values to be added.
+fn shape(of: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
+    let explicit = if of.kind == Kind::FloatHistogram { of.bounds() } else { &[] };
+    (of.kind, of.unit, of.precision, explicit)
+}
+
+/// Whether a family counts something of tachometer's own.
+fn is_own(definition: &Definition) -> bool {
+    definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
+}
+
+/// Takes what never occurred out of a family of own counters. Series that were registered together are told by their life.
+fn leave_out_unused(family: &mut Draft, scalars: &[u64]) {
+    let life = |one: &SeriesLayout| one.life;
+    let mut together: BTreeMap<u64, usize> = BTreeMap::new();
+    family.series.iter().for_each(|one| *together.entry(life(one)).or_default() += 1);
+    family.series.retain(|one| scalars[one.value] > 0 || together[&life(one)] == 1);
+}
+
+impl Outgoing {
+    /// Creates an instance that adds the `constant` labels to each series that has no label with
+    /// any of their names.
+    pub fn new(constant: Labels) -> Outgoing {
+        Outgoing { constant, ..Outgoing::default() }
+    }
+
+    /// Returns `now` with the final values in `gone` added, and whether any live series was
+    /// deferred to the next snapshot. If `end` is set, no series is deferred: its value is added to
+    /// that of the removed series with the same labels.
+    pub fn of(&mut self, now: &Arc<Snapshot>, gone: &Gone, end: bool) -> (Arc<Snapshot>, bool) {
+        let all = &now.columns;
+        let own = all
+            .layout
+            .families
+            .iter()
+            .filter(|it| is_own(&it.definition))
+            .flat_map(|family| &family.series);
+        let unused = own.filter(|series| all.scalars[series.value] == 0).count();
+        if gone.is_empty() && self.constant.is_empty() && unused == 0 {
+            return (now.clone(), false);
+        }
+        let mut columns = Columns {
+            layout: self.last.2.clone(),
+            scalars: all.scalars.clone(),
+            turn: all.turn,
+            histograms: all.histograms.clone(),
+            cumulative: all.cumulative.clone(),
+            versions: all.versions.clone(),
+            extremes: all.extremes.clone(),
+            exemplars: all.exemplars.clone(),
+            leftovers: Default::default(),
+            gains: Gains::default(),
+        };
+        let mut waits = false;
+        if !gone.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
+            let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| Draft {
+                definition: definition.clone(),
+                bounds: bounds.clone(),
+                series: series.iter().cloned().collect(),
+                ended: Vec::new(),
+            };
+            let mut families: Vec<_> = all.layout.families.iter().map(draft).collect();
+            let own = families.iter_mut().filter(|family| is_own(&family.definition));
+            own.for_each(|family| leave_out_unused(family, &all.scalars));
+            families.retain(|family| !family.series.is_empty());
+            for last in gone.series.values().chain(gone.gauges.values()) {
+                waits |= last.place(&mut families, &mut columns, end);
+            }
+            for family in &mut families {
+                family.series.append(&mut family.ended);
+                let labels = family.series.iter().map(|series| &series.labels);
+                let labels = with_constants(labels, &self.constant);
+                family.series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
+                family.series.sort_by(|a, b| a.labels.cmp(&b.labels));
+            }
+            let finish = |Draft { definition, bounds, series, .. }| FamilyLayout {
+                definition,
+                bounds,
+                series: series.into(),
+            };
+            let families = families.into_iter().map(finish).collect();
+            let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
+            columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
+            let source = if gone.is_empty() { all.layout.id } else { 0 };
+            self.last = (source, unused, columns.layout.clone());
+        }
+        let (rejected, reasons) = (now.rejected.clone(), now.reasons.clone());
+        let stragglers = now.stragglers.clone();
+        (Arc::new(Snapshot { columns, rejected, reasons, stragglers, ..**now }), waits)
+    }
+}
+
+impl Last {
+    /// Puts the series into a snapshot, in the place of a live one of its labels. Returns whether that one has to wait.
+    fn place(&self, families: &mut Vec<Draft>, columns: &mut Columns, end: bool) -> bool {
+        let name = &self.definition.name;
+        let found = families.binary_search_by(|family| family.definition.name.cmp(name));
+        let at = found.unwrap_or_else(|at| {
+            let (definition, bounds) = (self.definition.clone(), self.bounds.clone());
+            families
+                .insert(at, Draft { definition, bounds, series: Vec::new(), ended: Vec::new() });
+            at
+        });
+        let Draft { definition, series, bounds, ended } = &mut families[at];
+        if let Some(rescaled) = self.rescaled(definition, bounds) {
+            return rescaled.place(families, columns, end);
+        }
+        // The name was registered again as something else: the old values would be exported in the wrong unit.
+        if shape(definition) != shape(&self.definition) {
+            return false;
+        }
+        let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
+        // The quantiles of a successor wait with its sum and count.
+        let displaces = self.accumulates || is_summary(definition) && !end;
+        if live.is_ok() && !displaces {
+            return false;
+        }
+        let mut value = self.value.clone();
+        if let (Ok(live), true) = (live, end) {
+            let more = Recorded::of(columns, definition.kind, series[live].value);
+            value.add(&more, (definition, &series[live]), bounds);
+        }
+        let place = match value {
+            Recorded::Scalar(count) => {
+                columns.scalars.push(count);
+                columns.scalars.len() - 1
+            }
+            Recorded::Histogram(mut row) => {
+                if **bounds != *self.bounds {
+                    row.cumulative = row.histogram.cumulative(bounds);
+                }
+                columns.push(row);
+                columns.histograms.len() - 1
+            }
+        };
+        let one = SeriesLayout { value: place, ..self.series.clone() };
+        match live {
+            Ok(live) => series[live] = one,
+            Err(_) => ended.push(one),
+        }
+        live.is_ok() && !end
+    }
+}

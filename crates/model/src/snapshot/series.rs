@@ -1,0 +1,71 @@
+//! One series of a snapshot.
+
+use crate::layout::Identity;
+use crate::snapshot::HistogramSnapshot;
+use crate::{Definition, Exemplar};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_kernel::histogram::Extremes;
+
+/// One series of a snapshot: its definition, labels and value.
+#[derive(Clone, Copy, Debug)]
+pub struct SeriesView<'a> {
+    /// Name, help, type and unit.
+    pub definition: &'a Definition,
+    /// Labels, sorted by name. Those that were given an empty value are left out.
+    pub labels: &'a [(String, String)],
+    /// The value.
+    pub value: Value<'a>,
+    /// Returns the creation time of the series, since the Unix epoch: the time of the last snapshot
+    /// that did not have it, or of the engine's start.
+    pub created: Duration,
+    pub(crate) extremes: Option<Extremes>,
+    pub(crate) exemplars: &'a [Exemplar],
+    pub(crate) identity: Identity,
+}
+
+impl<'a> SeriesView<'a> {
+    /// Returns the exact smallest and largest value that a histogram recorded since the previous
+    /// snapshot.
+    ///
+    /// A snapshot that follows an incomplete one may repeat that snapshot's extremes.
+    pub fn generation_extremes(&self) -> Option<(u64, u64)> {
+        self.extremes.filter(|e| !e.is_empty()).map(|e| (!e.not_min, e.max))
+    }
+
+    /// Returns the latest exemplars of a histogram in ascending order of value, at most one per
+    /// power of two. An exemplar remains until another replaces it or the series is removed.
+    pub fn exemplars(&self) -> &'a [Exemplar] {
+        self.exemplars
+    }
+
+    /// Returns the value of a label, or `None` if the series lacks the label or its value is empty.
+    pub fn label(&self, name: &str) -> Option<&str> {
+        self.labels.iter().find(|label| label.0 == name).map(|label| label.1.as_str())
+    }
+}
+
+/// Whether a series with `labels` has all of `wanted`. An empty value matches a missing label, as in PromQL.
+pub fn has_labels<'a>(
+    labels: impl IntoIterator<Item = &'a (String, String)> + Copy,
+    wanted: &[(&str, &str)],
+) -> bool {
+    let value_of = |name| labels.into_iter().find(|it| it.0 == name).map_or("", |it| &it.1);
+    wanted.iter().all(|&(name, value)| value_of(name) == value)
+}
+
+/// The value of a series.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Value<'a> {
+    /// A count that only increases.
+    Counter(u64),
+    /// A count that can increase and decrease.
+    UpDownCounter(i64),
+    /// A value that was set. It is 1 for an info metric, and 0 or 1 for a state. A summary's quantiles are such values too.
+    Gauge(f64),
+    /// A distribution of integers or of floats.
+    Histogram(&'a Arc<HistogramSnapshot>),
+    /// A total of `f64` values that only increases.
+    FloatCounter(f64),
+}

@@ -1,0 +1,70 @@
+//! Threads that a cut did not wait for any longer. Their names are asked for only then, so that recording costs nothing for it.
+
+use super::Snapshot;
+use std::fmt;
+use std::time::Duration;
+use tachometer_kernel::cut::Cut;
+
+/// A thread that delays snapshots because it is stopped in the middle of an update or has a
+/// [group](crate::group()) open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Straggler {
+    /// The thread's name when a snapshot first timed out waiting for it. The system truncates names
+    /// to 15 bytes.
+    pub name: String,
+    /// The system's thread ID, as shown by debuggers and `top -H`, or 0 for a thread without its
+    /// own shard.
+    pub thread: u32,
+    /// The time of that snapshot, on the engine's monotonic clock.
+    pub since: Duration,
+}
+
+/// Those of a cut that was made at `now`, the oldest first; `before` are those of the one before.
+pub fn stragglers_of(cut: &Cut, now: Duration, before: &[Straggler]) -> Vec<Straggler> {
+    let threads = cut.threads.iter().take(cut.moving);
+    let mut all: Vec<_> = threads
+        .map(|&thread| {
+            // One that has ended since, or has another name, is still the same.
+            let known = before.iter().find(|one| one.thread == thread).cloned();
+            known.unwrap_or_else(|| Straggler { name: name_of(thread), thread, since: now })
+        })
+        .collect();
+    all.sort_by_key(|one| one.since);
+    all
+}
+
+impl fmt::Display for Straggler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} ({})", self.name, self.thread)
+    }
+}
+
+fn name_of(thread: u32) -> String {
+    if thread == 0 {
+        return "without a shard".to_owned();
+    }
+    let name = std::fs::read(format!("/proc/self/task/{thread}/comm"));
+    name.map_or_else(
+        |_| "unknown".to_owned(),
+        |name| String::from_utf8_lossy(name.strip_suffix(b"\n").unwrap_or(&name)).into_owned(),
+    )
+}
+
+impl Snapshot {
+    /// Returns the threads for which this snapshot timed out, longest delay first. The list has at
+    /// most `limits::MAX_STRAGGLERS` of the [`Snapshot::moving_shards`]
+    /// threads.
+    pub fn stragglers(&self) -> &[Straggler] {
+        &self.stragglers
+    }
+}
+
+/// Names the threads that have delayed snapshots for at least `longer`, which a busy machine does not explain.
+pub fn held_up(snapshot: &Snapshot, longer: Duration) -> Option<String> {
+    let held = |one: &Straggler| snapshot.moment.elapsed.saturating_sub(one.since);
+    let all: Vec<_> = snapshot.stragglers.iter().filter(|one| held(one) >= longer).collect();
+    let names: Vec<_> = all.iter().map(|one| one.to_string()).collect();
+    let why = "snapshots are incomplete because these threads have not finished an update or closed a group";
+    (!names.is_empty()).then(|| format!("{why}: {}", names.join(", ")))
+}
