@@ -48,12 +48,13 @@ fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
     let (mut row, mut is_unusual) = (None::<Row>, false);
     for second in first + 1..=first + 520 {
         is_unusual ^= random.below(if is_unusual { 5 } else { 80 }) == 0;
-        if random.below(150) == 0 && row.take().is_some() {
+        let is_removed = random.below(150) == 0 && row.is_some();
+        if is_removed {
             assert!(sizes.remove(&["x"]) && work.remove(&["x"]));
         }
         row.iter_mut().for_each(|row| row.added = 0);
         // A window's first row is only its start, so it gets no values.
-        for _ in 0..random.below(4) * u64::from(second > first + 2) {
+        for _ in 0..random.below(4) * u64::from(second > first + 2 && !is_removed) {
             let (value, row) = (random_value(&mut random, is_unusual), row.get_or_insert_default());
             let amount = if value.is_nan() { 0.0 } else { value.abs() };
             sizes.at(&["x"]).record(value);
@@ -69,6 +70,8 @@ fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
             row.counter = snapshot.float_counter("work_total").unwrap();
             model.insert(second, row.clone());
         }
+        // That snapshot was the last to show a removed series.
+        row.take_if(|_| is_removed);
     }
     history
 }
