@@ -3,9 +3,10 @@
 
 use super::SourceError;
 use std::sync::Arc;
-use tachometer_engine::HistogramSnapshot;
+use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::naming::has_labels;
+use tachometer_engine::{Buckets, HistogramSnapshot};
 
 /// The metric families and series that one poll of a source returned.
 ///
@@ -308,6 +309,18 @@ impl Sample {
 }
 
 impl SampleValue {
+    /// The value of a histogram from another engine. A metric's bounds are never freed, so a float histogram stays whole only if
+    /// its bounds fit in the limited store of received lists, which takes no negative ones.
+    fn received(mut histogram: HistogramSnapshot) -> SampleValue {
+        if let Some(explicit) = histogram.explicit().cloned() {
+            histogram.set_exported_bounds(explicit.bounds());
+            if histogram.exported_bounds() == Buckets::Auto {
+                return SampleValue::Classic(ClassicHistogram::of(&explicit));
+            }
+        }
+        SampleValue::Hdr(Arc::new(histogram))
+    }
+
     /// About the size of its buckets or quantiles.
     pub(super) fn heap_bytes(&self) -> usize {
         self.weight() * size_of::<(f64, f64)>()
@@ -349,10 +362,7 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
                     JsonValue::UpDownCounter(count) => SampleValue::Number(count as f64 / divisor),
                     JsonValue::Gauge(value) => SampleValue::Number(value / divisor),
                     JsonValue::FloatCounter(value) => SampleValue::Number(value),
-                    JsonValue::Histogram(histogram) => match histogram.explicit() {
-                        Some(explicit) => SampleValue::Classic(ClassicHistogram::of(explicit)),
-                        None => SampleValue::Hdr(Arc::new(histogram)),
-                    },
+                    JsonValue::Histogram(histogram) => SampleValue::received(histogram),
                     _ => return None,
                 };
                 let created = Some(series.created.as_secs_f64());

@@ -359,5 +359,6 @@ fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
         |source, le| now.counter_with("slo_seconds_bucket", &[("source", source), ("le", le)]).ok();
     assert_eq!([below("a", "0.3"), below("a", "0.7"), below("c", "0.7")], [Some(0), None, Some(1)]);
     assert_eq!(now.counter("slo_seconds_count"), Ok(3));
+    assert_eq!(relay("d", -1.0).counter("slo_seconds_count"), Ok(4));
     assert!(stand.sources.status().iter().all(|source| source.left_out.is_empty()));
 }
