@@ -37,6 +37,11 @@ fn handles(c: &mut Criterion) {
 
 fn timers(c: &mut Criterion) {
     c.bench_function("timer", |b| b.iter(|| black_box(&LATENCY).start().stop()));
+    let writes = tachometer::Operations::with_capacity(64);
+    c.bench_function("operation in progress", |b| b.iter(|| drop(black_box(&writes).start())));
+    c.bench_function("operation in progress, timed", |b| {
+        b.iter(|| black_box(&LATENCY).record_duration(black_box(&writes).start().stop()));
+    });
     let one_in = NonZeroU32::new(64).expect("not zero");
     c.bench_function("timer sampled 1 in 64", |b| {
         b.iter(|| black_box(&LATENCY).start_sampled(one_in).stop());

@@ -178,6 +178,8 @@ pub use tachometer_engine::{
     FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer, OwnedTimer,
 };
 #[doc(inline)]
+pub use tachometer_engine::{Operation, Operations};
+#[doc(inline)]
 pub use tachometer_export::{
     CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder, OpenMetricsEncoder,
     OtlpEncoder, ProtobufEncoder, Sink, StatsdEncoder, Temporality, TextEncoder,

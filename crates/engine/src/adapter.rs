@@ -14,6 +14,7 @@ pub use crate::record::float::bounds::Bounds;
 pub use crate::record::float::map::LabelMap;
 pub use crate::record::float::sums::{BucketSums, FloatSum, IntSum};
 pub use crate::record::lease::Lease;
+pub use crate::record::manual_time::wall_time;
 pub use crate::registry::attached::attached;
 pub use crate::registry::collectors::add_collector_of;
 pub use crate::registry::expiry::{Generation, Idle, Step, Sweep, add_sweeper, unbind};

@@ -70,6 +70,7 @@ pub mod limits;
 pub mod locks;
 #[cfg(tachometer_loom)]
 pub mod model;
+pub mod operations;
 mod platform;
 pub mod prefetch;
 pub mod publish;

@@ -9,6 +9,7 @@ mod histograms;
 mod incomplete;
 mod lease;
 mod messages;
+mod operations;
 mod publish;
 mod shards;
 mod totals;

@@ -145,9 +145,7 @@ pub(crate) fn refine() {
     }
     // Relaxed, all: as above. The kernel may find out later, too. What was being timed then counts as no time.
     if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !kernel_trusts_counter() {
-        IS_GOOD.store(1, Ordering::Relaxed);
-        RATE.store(SYSTEM, Ordering::Relaxed);
-        return;
+        return use_system_clock();
     }
     // Another engine's thread is at it, or was when this process was forked.
     let Ok(mut track) = TRACK.try_lock() else { return };
@@ -155,9 +153,17 @@ pub(crate) fn refine() {
     // Relaxed, both: as above.
     let known = RATE.load(Ordering::Relaxed);
     let rate = track.get_or_insert(Track::from(now)).settle(now, known);
-    if rate != known {
-        RATE.store(rate, Ordering::Relaxed);
+    if rate != known && known != SYSTEM {
+        // Fails if another thread has just given up the counter.
+        let _ = RATE.compare_exchange(known, rate, Ordering::Relaxed, Ordering::Relaxed);
     }
+}
+
+/// Stops using the processor's counter, for the rest of the process.
+pub(super) fn use_system_clock() {
+    // Relaxed, both: each publishes nothing but itself.
+    IS_GOOD.store(1, Ordering::Relaxed);
+    RATE.store(SYSTEM, Ordering::Relaxed);
 }
 
 /// Both clocks at one moment.
@@ -221,8 +227,11 @@ fn reading() -> Reading {
     (0..8).map(one).min_by_key(|(width, _)| *width).expect("eight readings").1
 }
 
+/// The system's monotonic clock, or the manual clock that replaces it on this thread. Never zero, which callers use for "no time".
+#[inline(never)]
 fn system_ns() -> u64 {
-    tachometer_kernel::monotonic().as_nanos() as u64
+    let manual = super::manual_time::now();
+    manual.map_or_else(tachometer_kernel::monotonic, |now| now.elapsed).as_nanos() as u64 + 1
 }
 
 #[cfg(target_arch = "x86_64")]

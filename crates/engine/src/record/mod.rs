@@ -23,6 +23,8 @@ pub(crate) mod handle;
 pub(crate) mod histogram;
 pub(crate) mod ignored;
 pub(crate) mod lease;
+pub(crate) mod manual_time;
+pub(crate) mod operations;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;
 mod read;

@@ -27,6 +27,7 @@ mod long_run;
 mod manual;
 mod many;
 mod membership;
+mod operations;
 mod outside;
 mod refused;
 mod registry_settings;

@@ -62,6 +62,8 @@ pub enum Site {
     BindingPublish,
     /// The acquire load by which an update learns its slot.
     BindingLoad,
+    /// The compare-and-swap by which an operation claims its slot.
+    OperationClaim,
 }
 
 #[cfg(tachometer_loom)]

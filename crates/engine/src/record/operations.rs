@@ -1,0 +1,177 @@
+//! Tracks operations while they are in progress. The protocol is in the kernel's `operations` module.
+
+use super::clock;
+use crate::adapter::{add_collector_of, attached};
+use crate::tell::{Level, tell};
+use crate::{Error, Gauge, Registry, Unit};
+use std::borrow::Cow;
+use std::fmt;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+use tachometer_kernel::operations::{Table, Ticket};
+
+/// Tracks how many operations of one kind are in progress, and the age of the oldest.
+///
+/// A [`Timer`](crate::Timer) records nothing until it stops, so it cannot show an operation that hangs. This type can.
+///
+/// ```
+/// use std::time::Duration;
+/// use tachometer::{Engine, ManualClock, Operations, Registry};
+/// let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+/// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
+/// let writes = Operations::register(&registry, "disk_writes", "Writes to the disk.", 64)?;
+/// clock.drive_timers(|| {
+///     let write = writes.start();
+///     clock.advance(Duration::from_secs(7)); // the disk hangs
+///     let snapshot = engine.refresh();
+///     assert_eq!(snapshot.gauge("disk_writes_in_progress"), Ok(1.0));
+///     assert_eq!(snapshot.gauge("disk_writes_oldest_age_seconds"), Ok(7.0));
+///     drop(write);
+/// });
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// Starting an operation reads the clock and makes one compare-and-swap, and ending it is one store. Neither locks or allocates.
+/// Clones track the same operations.
+///
+/// # Capacity
+///
+/// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a power of two, and each takes
+/// 8 bytes. Further operations are counted but have no age, so the age of the oldest can be too low. The first snapshot that finds
+/// a registered tracker over its capacity logs a warning.
+#[derive(Clone)]
+pub struct Operations(Arc<Table>);
+
+/// Operations with the gauges that show them.
+struct Exported {
+    name: String,
+    operations: Operations,
+    count: Gauge,
+    oldest_age: Gauge,
+    warning: Once,
+}
+
+impl Exported {
+    fn show(&self) {
+        let (count, capacity) = (self.operations.count(), self.operations.0.capacity());
+        self.count.set(count as f64);
+        self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
+        if count > capacity {
+            self.warning.call_once(|| {
+                let message = format!(
+                    "{count} operations of {} are in progress, but only the ages of {capacity} are tracked; \
+                     raise the capacity in `Operations::register`",
+                    self.name
+                );
+                tell(Level::Warn, message);
+            });
+        }
+    }
+}
+
+impl Operations {
+    /// Creates a tracker without series. Read it with [`count`](Self::count) and [`oldest_age`](Self::oldest_age), for example to
+    /// set the gauges of a bundle [before snapshots](Registry::before_snapshots).
+    pub fn with_capacity(capacity: u16) -> Operations {
+        Operations(Arc::new(Table::new(capacity.into())))
+    }
+
+    /// Creates a tracker that each snapshot shows in the gauges `{name}_in_progress` and `{name}_oldest_age_seconds`, until the
+    /// scope is [unregistered](Registry::unregister). If the scope already has a tracker with this name, returns that one.
+    ///
+    /// # Errors
+    /// See [`MetricBuilder::gauge`](crate::MetricBuilder::gauge).
+    pub fn register(
+        registry: &Registry,
+        name: &str,
+        help: &str,
+        capacity: u16,
+    ) -> Result<Operations, Error> {
+        let gauge =
+            |suffix, about| registry.metric(format!("{name}_{suffix}"), format!("{help} {about}"));
+        let count = gauge("in_progress", "Number in progress.").gauge()?;
+        let oldest_age =
+            gauge("oldest_age_seconds", "Age of the oldest in progress; 0 if there is none.");
+        let oldest_age = oldest_age.unit(Unit::Seconds).gauge()?;
+        let exported = attached(registry, name, || {
+            let operations = Operations::with_capacity(capacity);
+            let (name, warning) = (name.to_owned(), Once::new());
+            let exported = Arc::new(Exported { name, operations, count, oldest_age, warning });
+            add_collector_of(registry, &exported, Exported::show);
+            exported
+        });
+        Ok(exported.operations.clone())
+    }
+
+    /// Starts an operation, which lasts until the result is stopped or dropped.
+    #[inline]
+    pub fn start(&self) -> Operation<'_> {
+        let start = clock::ticks();
+        let ticket = Some(self.0.begin(start, preferred_slot()));
+        Operation { operations: Cow::Borrowed(self), ticket, start }
+    }
+
+    /// Returns the number of operations in progress.
+    pub fn count(&self) -> usize {
+        let reading = self.0.read();
+        reading.timed + reading.untimed
+    }
+
+    /// Returns the age of the oldest operation in progress, or zero if there is none.
+    pub fn oldest_age(&self) -> Duration {
+        // The clock is read first, so that an operation cannot seem older than it ever was.
+        let now = clock::ticks();
+        Duration::from_nanos(self.0.read().oldest.map_or(0, |start| clock::ns_between(start, now)))
+    }
+}
+
+impl fmt::Debug for Operations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Operations").finish_non_exhaustive()
+    }
+}
+
+/// A hash of the calling thread.
+#[inline]
+fn preferred_slot() -> usize {
+    thread_local!(static ANCHOR: u8 = const { 0 });
+    let address = ANCHOR.with(|anchor| std::ptr::from_ref(anchor).addr()) as u64;
+    (address.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as usize
+}
+
+/// An operation in progress. Created by [`Operations::start`].
+///
+/// It ends when it is stopped or dropped, on any thread. A future that holds it across an `await` therefore also ends it when the
+/// future is cancelled.
+#[derive(Debug)]
+#[must_use = "an operation that is dropped immediately is never seen in progress"]
+pub struct Operation<'a> {
+    operations: Cow<'a, Operations>,
+    /// `None` once another value has taken over.
+    ticket: Option<Ticket>,
+    start: u64,
+}
+
+impl Operation<'_> {
+    /// Ends the operation and returns its duration, which can be [recorded](crate::Histogram::record_duration) without a second timer.
+    #[inline]
+    pub fn stop(self) -> Duration {
+        Duration::from_nanos(clock::elapsed_ns(self.start))
+    }
+
+    /// Returns the same operation without the borrow, so that it can be stored or spawned. This clones an `Arc`.
+    #[inline]
+    pub fn into_owned(mut self) -> Operation<'static> {
+        let operations = Cow::Owned(Operations::clone(&self.operations));
+        Operation { operations, ticket: self.ticket.take(), start: self.start }
+    }
+}
+
+impl Drop for Operation<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(ticket) = self.ticket.take() {
+            self.operations.0.end(ticket);
+        }
+    }
+}

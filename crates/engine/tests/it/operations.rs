@@ -1,0 +1,126 @@
+//! Operations in progress, and timers on a manual clock.
+
+use std::sync::Barrier;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Waker};
+use std::thread;
+use std::time::Duration;
+use tachometer::{ManualClock, Operations, Registry, Stamp};
+use test_support::counting::allocations;
+use test_support::process::stderr_of;
+use test_support::{by_hand_with, own_process};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_snapshot_shows_the_number_and_the_oldest() {
+    own_process(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = by_hand_with(&registry, &clock);
+        let shown = || {
+            let now = engine.refresh();
+            ["in_progress", "oldest_age_seconds"]
+                .map(|it| now.gauge(&format!("writes_{it}")).unwrap())
+        };
+        let register = || Operations::register(&registry, "writes", "Writes.", 4).unwrap();
+        let (writes, same) = (register(), register());
+        clock.drive_timers(|| {
+            assert_eq!(shown(), [0.0, 0.0]);
+            let first = writes.start();
+            clock.advance(2 * SECOND);
+            let second = same.start().into_owned();
+            clock.advance(3 * SECOND);
+            assert_eq!(shown(), [2.0, 5.0]);
+            assert_eq!(first.stop(), 5 * SECOND);
+            assert_eq!(shown(), [1.0, 3.0]);
+            thread::spawn(move || drop(second)).join().unwrap();
+            assert_eq!(shown(), [0.0, 0.0]);
+        });
+    });
+}
+
+#[test]
+fn operations_beyond_the_capacity_are_counted_and_logged_once() {
+    let errors = stderr_of(|| {
+        let registry = Registry::new();
+        let engine = test_support::by_hand(&registry);
+        let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
+        let open: Vec<_> = (0..5).map(|_| writes.start()).collect();
+        (0..2).for_each(|_| assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(5.0)));
+        drop(open);
+        assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(0.0));
+    });
+    if let Some(errors) = errors {
+        assert_eq!(errors.matches("5 operations of writes are in progress").count(), 1, "{errors}");
+    }
+}
+
+#[test]
+fn a_cancelled_future_ends_its_operation() {
+    let writes = Operations::with_capacity(0);
+    let mut future = Box::pin(async {
+        let _write = writes.start();
+        std::future::pending::<()>().await;
+    });
+    assert!(future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    assert_eq!(writes.count(), 1);
+    thread::scope(|scope| drop(scope.spawn(move || drop(future))));
+    assert_eq!(writes.count(), 0);
+}
+
+#[test]
+fn an_operation_does_not_allocate() {
+    let writes = Operations::with_capacity(2);
+    drop(writes.start());
+    assert_eq!(allocations(|| drop([(); 3].map(|()| writes.start().into_owned()))), 0);
+}
+
+/// Threads compete for fewer slots than they need, while one operation hangs.
+#[test]
+fn a_hung_operation_is_in_every_reading_under_contention() {
+    let (writes, is_done, begin) =
+        (Operations::with_capacity(4), AtomicBool::new(false), Barrier::new(4));
+    let (hung, after) = (writes.start(), Stamp::now());
+    let is_always_seen = thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                begin.wait();
+                while !is_done.load(Ordering::Relaxed) {
+                    drop([writes.start(), writes.start()]);
+                }
+            });
+        }
+        begin.wait();
+        let is_always_seen = (0..200_000).all(|_| {
+            // The clock's rate is refined meanwhile, by far less than a tenth.
+            let least = Duration::from_nanos(after.elapsed_ns() * 9 / 10);
+            writes.oldest_age() >= least && writes.count() >= 1
+        });
+        is_done.store(true, Ordering::Relaxed);
+        is_always_seen
+    });
+    assert!(is_always_seen);
+    assert_eq!(writes.count(), 1);
+    drop(hung);
+    assert_eq!((writes.count(), writes.oldest_age()), (0, Duration::ZERO));
+}
+
+#[test]
+fn a_manual_clock_drives_only_its_thread_and_only_meanwhile() {
+    own_process(|| {
+        let (outer, inner) = (ManualClock::at(Duration::ZERO), ManualClock::at(Duration::ZERO));
+        let moves = || {
+            let start = Stamp::now();
+            thread::sleep(Duration::from_millis(1));
+            start.elapsed_ns() > 0
+        };
+        outer.drive_timers(|| {
+            let start = Stamp::now();
+            inner.drive_timers(|| inner.advance(9 * SECOND));
+            outer.advance(SECOND);
+            assert_eq!(start.elapsed_ns(), 1_000_000_000);
+            assert!(!moves() && thread::spawn(moves).join().unwrap());
+        });
+        assert!(moves());
+    });
+}

@@ -1,0 +1,122 @@
+//! The start times of operations in progress, in a table that any thread can write and read without a lock.
+//!
+//! ```text
+//!         begin
+//! free  ───────▶  start time
+//!       ◀───────
+//!          end
+//! ```
+//!
+//! Each slot is one word. [`Table::begin`] claims a free slot by swapping its start time in, and the [`Ticket`] that it returns is
+//! the only right to free that slot again. An operation that finds no free slot is only counted.
+//!
+//! # Correctness
+//!
+//! - **No two operations share a slot.** A claim is a compare-and-swap, which reads the newest value of the word, so at most one
+//!   claim succeeds between two ends. An end follows its own claim in the word's modification order, because whatever passed the
+//!   ticket to the ending thread also ordered the two.
+//! - **An operation that is open throughout a reading is in it, once.** It never moves, no other operation writes its slot, and the
+//!   reader loads each slot once.
+//! - **An operation that ended before a reading is not in it**, by the coherence of that word.
+//! - An operation that begins or ends during a reading may be in it or not. Each start time that is read belongs to an operation that
+//!   was open at some moment of the reading.
+//!
+//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes at most one attempt per slot and one more,
+//! so it is wait-free. The models are in `loom-tests/tests/models/operations.rs`.
+
+use crate::sync::weaken::{Site, is_weak};
+use crate::sync::{AtomicU64, AtomicUsize, Ordering};
+
+const FREE: u64 = 0;
+
+/// The operations of one kind that are in progress.
+#[derive(Debug)]
+pub struct Table {
+    slots: Box<[AtomicU64]>,
+    /// The number of open operations that found no slot.
+    untimed: AtomicUsize,
+}
+
+/// The right to end one operation: its slot, or an index beyond the table if it has none.
+#[derive(Debug)]
+pub struct Ticket(usize);
+
+/// The result of [`Table::read`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Reading {
+    /// The number of open operations that have a slot.
+    pub timed: usize,
+    /// The number of those that have none.
+    pub untimed: usize,
+    /// The earliest start time in a slot.
+    pub oldest: Option<u64>,
+}
+
+impl Table {
+    /// Creates a table with at least `capacity` slots.
+    pub fn new(capacity: usize) -> Table {
+        let slots = (0..capacity.next_power_of_two()).map(|_| AtomicU64::new(FREE)).collect();
+        Table { slots, untimed: AtomicUsize::new(0) }
+    }
+
+    /// Returns the number of slots.
+    pub fn capacity(&self) -> usize {
+        self.slots.len()
+    }
+
+    /// Opens an operation. It tries the slot `preferred` first, which lets a thread stay in one cache line.
+    #[inline]
+    pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
+        let (start, slot) = (start.max(FREE + 1), preferred & (self.slots.len() - 1));
+        if self.claim(slot, start) { Ticket(slot) } else { self.search(start) }
+    }
+
+    /// Starts at a position derived from the time, so that the operations of one thread do not form a run that each has to pass.
+    #[inline(never)]
+    fn search(&self, start: u64) -> Ticket {
+        let (first, slots) = (start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40, self.slots.len());
+        let mut order = (0..slots).map(|step| (first as usize + step) & (slots - 1));
+        Ticket(order.find(|slot| self.claim(*slot, start)).unwrap_or_else(|| {
+            // Relaxed: a count that publishes nothing. `end` subtracts it again.
+            self.untimed.fetch_add(1, Ordering::Relaxed);
+            slots
+        }))
+    }
+
+    #[inline]
+    fn claim(&self, slot: usize, start: u64) -> bool {
+        let slot = &self.slots[slot];
+        // Relaxed, all: see the module's documentation. The load keeps a search from taking the cache lines of other operations.
+        if slot.load(Ordering::Relaxed) != FREE {
+            return false;
+        }
+        if is_weak(Site::OperationClaim) {
+            slot.store(start, Ordering::Relaxed);
+            return true;
+        }
+        slot.compare_exchange(FREE, start, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+    }
+
+    /// Ends the operation for which this table returned `ticket`.
+    #[inline]
+    pub fn end(&self, ticket: Ticket) {
+        // Relaxed, both: see the module's documentation.
+        match self.slots.get(ticket.0) {
+            Some(slot) => slot.store(FREE, Ordering::Relaxed),
+            None => _ = self.untimed.fetch_sub(1, Ordering::Relaxed),
+        }
+    }
+
+    /// Counts the open operations and finds the oldest.
+    pub fn read(&self) -> Reading {
+        // Relaxed, both: see the module's documentation.
+        let untimed = self.untimed.load(Ordering::Relaxed);
+        let starts = self.slots.iter().map(|slot| slot.load(Ordering::Relaxed));
+        let mut reading = Reading { untimed, ..Reading::default() };
+        for start in starts.filter(|start| *start != FREE) {
+            reading.timed += 1;
+            reading.oldest = Some(reading.oldest.map_or(start, |oldest| oldest.min(start)));
+        }
+        reading
+    }
+}
