@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics};
 use tachometer::config::RulesConfig;
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 
@@ -18,7 +18,8 @@ const NOTICES_KEPT: usize = 1_000;
 
 /// The rules for Raft that come with tachometer.
 pub fn shipped() -> anyhow::Result<Vec<RuleFile>> {
-    Ok(vec![RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?])
+    let bundles = [RaftMetrics::declaration(), RaftOperationMetrics::declaration()];
+    Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
 }
 
 /// The rules of these files; none, if one of them is `off`; `None`, if nothing is said.

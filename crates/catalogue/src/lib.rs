@@ -30,7 +30,7 @@ use tachometer_engine::declare::Bundle;
 /// ```
 #[inline]
 pub fn declarations() -> Vec<Bundle> {
-    let mut all = vec![raft::RaftMetrics::declaration()];
+    let mut all = vec![raft::RaftMetrics::declaration(), raft::RaftOperationMetrics::declaration()];
     all.extend(hotstuff2::HotStuffMetrics::declarations());
     all.extend([
         event_store::EventStoreMetrics::declaration(),

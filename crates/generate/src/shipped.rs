@@ -12,6 +12,7 @@ const DASHBOARDS: &[(&str, &[Part])] = &[
         "Consensus",
         &[
             ("RaftMetrics", &["Node and cluster", "Elections", "Commits", "Quorum"]),
+            ("RaftOperationMetrics", &[]),
             ("ConsensusMetrics", &[]),
             ("PerformanceMetrics", &[]),
             ("StateMetrics", &[]),

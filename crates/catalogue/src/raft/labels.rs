@@ -69,9 +69,9 @@ labels! {
 
     /// A membership change.
     pub enum ConfigChange("change") {
-        /// A node was added.
+        /// A node was added, or a learner was promoted to voter.
         AddNode = "add_node",
-        /// A node was removed.
+        /// A node was removed, or a voter was demoted to learner.
         RemoveNode = "remove_node",
     }
 }

@@ -24,6 +24,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
+//! [`RaftOperationMetrics`] adds the operations that are in progress, and an alert for a node that hangs.
+//!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
 //! Histograms account for most of a group's memory. At the default precision, each keeps 128 buckets
@@ -32,12 +34,14 @@
 //! which has an eighth as many buckets.
 
 mod labels;
+mod operations;
 mod peer;
 
 pub use labels::{
     ConfigChange, Direction, ElectionResult, NodeState, Outcome, Rejection, Rpc, RpcError,
     SnapshotTrigger,
 };
+pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
 
 use labels::NODE_STATES;
@@ -61,7 +65,8 @@ bundle! {
         /// Groups that the node follows.
         pub follower_partitions: Family<Gauge, 1> = "follower_partitions", keys(["node"])
             => asks("How many groups does each node follow?"), titled("Groups followed");
-        /// Replicas that are in sync with the leader, including the leader.
+        /// Voters that are in sync with the leader, including the leader: they respond to it, and
+        /// are missing at most 1,000 entries. 0 on a node that is not the leader.
         pub isr_size: Gauge = "isr_size"
             => asks("How many replicas are in sync?"), titled("In-sync replicas"), low_is_worse();
         /// Index of the last entry known to be committed. It drops when a node restarts, until the
@@ -155,8 +160,10 @@ bundle! {
                    .summary("Raft follower {{ $labels.follower }} is lagging")
                    .description("Follower {{ $labels.follower }} has lagged for 10 s, by {{ $value | humanizeDuration }}.")
                    .action("Check the follower's disk and load, and the network path to it."));
-        /// Time of a follower's last response to its leader, in seconds since the Unix epoch; 0
-        /// before the first response, and on a node that is not the leader.
+        /// Time of a follower's last response to its leader, in seconds since the Unix epoch.
+        /// Before the first response, it is the time at which the leader began to wait for one. It
+        /// advances with the clock while the leader sends no requests, as in an idle group. 0 on a
+        /// node that is not the leader.
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
@@ -213,7 +220,8 @@ bundle! {
         /// Votes that this node received in its last election, its own included.
         pub votes_received: Gauge = "votes_received"
             => asks("How many votes did this node get in its last election?"), titled("Votes received");
-        /// Leader changes that this node observed.
+        /// Leader changes that this node observed. Finding the same leader in the same term after a
+        /// restart is not a change.
         pub leader_changes: Counter = "leader_changes_total"
             => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
                plots("raft:leader_changes:increase5m", ""), shown_in(PanelUnit::Number),
@@ -272,9 +280,10 @@ bundle! {
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
                // A minute remembers calls to a peer that is back: where samples are a second or two apart, they tell when none fails any more.
+               // It also remembers a peer that was removed, whose series have ended.
                alert(Alert::when(
                        "RaftRpcErrors",
-                       "raft:rpc_errors:ratio1m > 0.05 unless \
+                       "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \
                         sum without (rpc, result) (increase(raft_rpc_requests_total{result=\"error\"}[4s])) == 0",
                    )
                    .hold(Duration::from_secs(15))
@@ -323,7 +332,8 @@ bundle! {
         /// Voting members of the group.
         pub cluster_size: Gauge = "cluster_size"
             => asks("How many members vote?"), titled("Voting members"), low_is_worse();
-        /// Membership changes.
+        /// Membership changes. A promotion to voter counts as `add_node`, and a demotion to learner as
+        /// `remove_node`.
         pub config_changes: EnumFamily<Counter, ConfigChange> = "config_changes_total"
             => asks("Did the membership change?"), titled("Membership changes"),
                plots("increase(raft_config_changes_total[$window])", ""), shown_in(PanelUnit::Number);

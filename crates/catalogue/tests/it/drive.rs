@@ -10,7 +10,7 @@ use tachometer::catalogue::hotstuff2::{
 use tachometer::catalogue::mixnet::MixnetMetrics;
 use tachometer::catalogue::node::NodeMetrics;
 use tachometer::catalogue::process::ProcessMetrics;
-use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics};
 use tachometer::catalogue::system::SystemMetrics;
 use tachometer::declare::{Bundle, Series};
 use tachometer::{
@@ -219,6 +219,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
             config_changes
         }
     );
+    drive!(driven, registry, RaftOperationMetrics { in_progress, oldest_age });
     drive!(
         driven,
         registry,

@@ -188,6 +188,7 @@ fn handles(bundle: &str) -> Option<&'static [&'static str]> {
     };
     let all = [
         ("RaftMetrics", raft::RaftMetrics::NAMES),
+        ("RaftOperationMetrics", raft::RaftOperationMetrics::NAMES),
         ("ConsensusMetrics", hotstuff2::ConsensusMetrics::NAMES),
         ("PerformanceMetrics", hotstuff2::PerformanceMetrics::NAMES),
         ("NetworkMetrics", hotstuff2::NetworkMetrics::NAMES),
