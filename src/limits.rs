@@ -33,7 +33,9 @@
 //! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 10% slower would take days. | `tachometer_clock_off_seconds` |
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
-//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Each checkpoint covers twice the time, so the ages and sizes of entries are less exact. | – |
+//! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
+//! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
+//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Old checkpoints are joined, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
 //!

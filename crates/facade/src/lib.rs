@@ -11,7 +11,7 @@
 //! | `opentelemetry`, `opentelemetry-bound` | Instruments of the OpenTelemetry API, including bound instruments |
 //! | `tower`, `axum`, `tonic` | Requests to HTTP and gRPC services, through a `tower` layer |
 //! | `openraft`, `openraft-base` | The network, log, state machine and metrics of an `openraft` node |
-//! | `raft` | The `Ready` loop of a node of tikv's `raft` |
+//! | `raft`, `raft-base` | The `Ready` loop of a node of tikv's `raft` |
 //! | `tokio` | The workers and tasks of a tokio runtime |
 
 #![warn(missing_docs)]
@@ -19,7 +19,7 @@
 
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod cache;
-#[cfg(any(feature = "openraft-base", feature = "raft"))]
+#[cfg(any(feature = "openraft-base", feature = "raft-base"))]
 mod consensus;
 pub mod limits;
 #[cfg(feature = "metrics")]
@@ -33,7 +33,7 @@ pub mod opentelemetry;
 #[cfg(feature = "process")]
 #[cfg_attr(not(unix), path = "process_unsupported.rs")]
 pub mod process;
-#[cfg(feature = "raft")]
+#[cfg(feature = "raft-base")]
 pub mod raft;
 #[cfg(feature = "tokio")]
 pub mod tokio;

@@ -1,8 +1,9 @@
 //! Remembers when entries of the log were appended, and their bytes, in bounded memory.
 //!
 //! A Raft library reports how many entries a follower lacks. The marks add how old these are, the size of the log, and the time from append
-//! to commit. A mark stands for all entries that were appended within an interval, the grain. At
-//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS) the grain is doubled, and neighbouring marks are joined.
+//! to commit. A mark stands for consecutive entries, at first those of one millisecond. At
+//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS), neighbours are joined as long as the time that a mark spans stays a small
+//! fraction of its age. The age of an entry therefore has a small relative error, however old the log is.
 //!
 //! Entries that were in the log when the process started are not read for this: they are as old as the start, and weigh as much as
 //! the mean of those that were appended since.
@@ -13,13 +14,18 @@ use tachometer_engine::Stamp;
 
 use crate::limits::MAX_OPENRAFT_MARKS;
 
-/// The grain of a log that is young.
-const FIRST_GRAIN_NS: u64 = 1_000_000;
+/// Appends within this time of each other always share a mark.
+const GRAIN_NS: u64 = 1_000_000;
 
-#[derive(Debug)]
+/// A mark spans at most its age divided by the first of these that frees enough marks. The second suffices for a log that spans a year.
+const AGE_DIVISORS: [u64; 2] = [16, 8];
+
+/// How many marks may remain after they were joined.
+const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
+
+#[derive(Debug, Default)]
 pub(crate) struct Marks {
     list: VecDeque<Mark>,
-    grain_ns: u64,
     /// The entries that the process found, and when.
     found: Option<(Range<u64>, Stamp)>,
     /// How many were appended since, and their bytes; before the first, what one is taken to be.
@@ -34,7 +40,9 @@ struct Mark {
     first: u64,
     entries: u64,
     bytes: u64,
-    appended_at: Stamp,
+    /// When the first and the last entry were appended.
+    first_at: Stamp,
+    last_at: Stamp,
 }
 
 impl Mark {
@@ -46,20 +54,33 @@ impl Mark {
     fn share(&self, entries: u64) -> u64 {
         (u128::from(self.bytes) * u128::from(entries) / u128::from(self.entries.max(1))) as u64
     }
-}
 
-impl Default for Marks {
-    fn default() -> Self {
-        let (list, found, grain_ns) = (VecDeque::new(), None, FIRST_GRAIN_NS);
-        Self { list, grain_ns, found, appended: (0, 0), told: 0, untimed: 0 }
+    /// Takes in `next` if that continues this mark, and both together span at most `span_ns`.
+    #[inline(always)]
+    fn join(&mut self, next: &Mark, span_ns: u64) -> bool {
+        let fits = self.end() == next.first && next.last_at.ns_since(self.first_at) <= span_ns;
+        if fits {
+            self.entries += next.entries;
+            self.bytes += next.bytes;
+            self.last_at = next.last_at;
+        }
+        fits
     }
 }
 
 impl Marks {
-    /// Of a log that has these entries, of which one is taken to have `bytes`.
-    pub fn of_log(entries: Range<u64>, bytes: u64, now: Stamp) -> Self {
-        let found = Some((entries, now)).filter(|(entries, _)| !entries.is_empty());
-        Self { found, appended: (0, bytes), ..Self::default() }
+    /// Called when a node starts with `entries` in its log. What is known from before a restart is kept if it covers them. Otherwise,
+    /// they are taken to have `bytes` each until an entry is appended.
+    pub fn open(&mut self, entries: Range<u64>, bytes: u64, now: Stamp) {
+        self.truncate(entries.end);
+        if let Some(purged) = entries.start.checked_sub(1) {
+            self.purge(purged);
+        }
+        if self.weight().0 != entries.end.saturating_sub(entries.start) {
+            let appended = if self.appended.0 == 0 { (0, bytes) } else { self.appended };
+            let found = (!entries.is_empty()).then_some((entries, now));
+            *self = Self { found, appended, ..Self::default() };
+        }
     }
 
     /// Adds `entries` from index `first` on, with `bytes` in all, that were appended at `now`.
@@ -67,8 +88,8 @@ impl Marks {
     pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
         let before = if self.appended.0 == 0 { 0 } else { self.appended.1 };
         self.appended = (self.appended.0 + entries, before + bytes);
-        let mark = Mark { first, entries, bytes, appended_at: now };
-        if !join(&mut self.list, mark, self.grain_ns) {
+        let mark = Mark { first, entries, bytes, first_at: now, last_at: now };
+        if !self.list.back_mut().is_some_and(|last| last.join(&mark, GRAIN_NS - 1)) {
             self.begin(mark);
         }
     }
@@ -79,21 +100,27 @@ impl Marks {
     fn begin(&mut self, mark: Mark) {
         self.list.push_back(mark);
         if self.list.len() == MAX_OPENRAFT_MARKS {
-            self.coarsen();
+            self.coarsen(mark.last_at);
         }
     }
 
-    fn coarsen(&mut self) {
-        while self.list.len() >= MAX_OPENRAFT_MARKS / 2 && self.grain_ns < u64::MAX / 2 {
-            self.grain_ns *= 2;
-            let mut joined: VecDeque<Mark> = VecDeque::with_capacity(MAX_OPENRAFT_MARKS / 2);
-            for mark in self.list.drain(..) {
-                if !join(&mut joined, mark, self.grain_ns) {
-                    joined.push_back(mark);
+    fn coarsen(&mut self, now: Stamp) {
+        for divisor in AGE_DIVISORS {
+            let mut last = 0;
+            for at in 1..self.list.len() {
+                let mark = self.list[at];
+                if !self.list[last].join(&mark, now.ns_since(mark.last_at) / divisor) {
+                    last += 1;
+                    self.list[last] = mark;
                 }
             }
-            self.list = joined;
+            self.list.truncate(last + 1);
+            if self.list.len() <= MARKS_AFTER_JOINING {
+                return;
+            }
         }
+        // Only a log with hundreds of gaps gets here, and a pause of the probe has already made its size incomplete.
+        self.list.drain(..self.list.len() - MARKS_AFTER_JOINING);
     }
 
     /// Removes the entries from index `from` on.
@@ -123,13 +150,11 @@ impl Marks {
             if first.end() > upto + 1 {
                 let gone = upto + 1 - first.first;
                 let bytes = first.bytes - first.share(gone);
-                *first = Mark { first: upto + 1, entries: first.entries - gone, bytes, ..*first };
+                let (entries, first_at) = (first.entries - gone, first.last_at);
+                *first = Mark { first: upto + 1, entries, bytes, first_at, ..*first };
                 break;
             }
             self.list.pop_front();
-        }
-        if self.list.len() < MAX_OPENRAFT_MARKS / 8 {
-            self.grain_ns = (self.grain_ns / 2).max(FIRST_GRAIN_NS);
         }
     }
 
@@ -150,13 +175,14 @@ impl Marks {
         (found + sum(|mark| mark.entries), found_bytes as u64 + sum(|mark| mark.bytes))
     }
 
-    /// The time of the append of the entry at `index`, or of the oldest after it; `None` if there is none.
+    /// The time of the append of the entry at `index`, or of the oldest after it; `None` if there is none. Within a mark,
+    /// it is the latest possible time.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
         if let Some((_, at)) = self.found.as_ref().filter(|(found, _)| index < found.end) {
             return Some(*at);
         }
         let at = self.list.partition_point(|mark| mark.end() <= index);
-        Some(self.list.get(at)?.appended_at)
+        self.list.get(at).map(|mark| if index <= mark.first { mark.first_at } else { mark.last_at })
     }
 
     /// Called when entries up to and including `upto` are committed at `now`. Calls `tell` with times since their append, and the
@@ -178,30 +204,14 @@ impl Marks {
             self.untimed -= weight;
             left -= 1;
             if weight > 0 {
-                tell(now.ns_since(mark.appended_at), weight);
+                tell(now.ns_since(mark.first_at), weight);
             }
         }
     }
 
     /// As [`Marks::committed`], without times: another node leads.
     pub fn skip(&mut self, upto: u64) {
-        (self.told, self.untimed) = (upto, 0);
-    }
-}
-
-/// Joins a mark to the last one if that is less than a grain older; `false` if it has to stand for itself.
-#[inline(always)]
-fn join(list: &mut VecDeque<Mark>, mark: Mark, grain_ns: u64) -> bool {
-    match list.back_mut() {
-        Some(last)
-            if last.end() == mark.first
-                && mark.appended_at.ns_since(last.appended_at) < grain_ns =>
-        {
-            last.entries += mark.entries;
-            last.bytes += mark.bytes;
-            true
-        }
-        _ => false,
+        (self.told, self.untimed) = (self.told.max(upto), 0);
     }
 }
 

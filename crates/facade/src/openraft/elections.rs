@@ -6,6 +6,7 @@
 use super::contents::Contents;
 use super::shared::{ProbeState, number};
 use crate::consensus::locked;
+use crate::consensus::member::Peer;
 use openraft::{LeaderId, RaftTypeConfig, Vote};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -54,8 +55,10 @@ impl<C: RaftTypeConfig> Elections<C> {
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     /// Called with the vote that was saved before a start: a former leader may lead again without a new vote.
     pub fn vote_restored(&self, vote: &Vote<C::NodeId>) {
+        let mut seen = locked(&self.elections.seen);
+        seen.campaign = None;
         if vote.is_committed() {
-            self.leader_known(&mut locked(&self.elections.seen), vote.leader_id());
+            self.leader_known(&mut seen, vote.leader_id());
         }
     }
 
@@ -72,6 +75,9 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             group.record(&self.metrics.election_duration, took);
         }
         if vote.is_committed() {
+            if seen.leader.as_ref() != Some(vote.leader_id()) {
+                self.metrics.leader_changes.inc();
+            }
             return self.leader_known(&mut seen, vote.leader_id());
         }
         // Relaxed: see `Elections::is_leader`.
@@ -98,9 +104,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     fn leader_known(&self, seen: &mut Seen<C>, leader: &LeaderId<C::NodeId>) {
         // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(self.is_mine(leader), Ordering::Relaxed);
+        if self.is_mine(leader) {
+            self.members.all().iter().filter_map(|(_, it)| it.peer.get()).for_each(Peer::lead);
+        }
         if seen.leader.as_ref() != Some(leader) {
             seen.leader = Some(leader.clone());
-            self.metrics.leader_changes.inc();
             self.metrics.current_term.set(leader.term as f64);
             if let Some(id) = leader.voted_for() {
                 self.metrics.current_leader.set(number(&id));

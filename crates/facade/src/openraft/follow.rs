@@ -1,24 +1,24 @@
 //! Reads a node's metrics channel before each snapshot and sets the gauges. Waiting for changes would cost more: there is one for every entry.
 
 use super::contents::Contents;
-use super::shared::{ProbeState, number};
-use crate::consensus::member::{Follower, Peer};
+use super::shared::{ProbeState, number, roles};
+use crate::consensus::leader::{Follower, Leader, show_no_followers};
+use crate::consensus::member::Peer;
+use crate::consensus::members::Roles;
 use crate::consensus::{NO_LEADER, locked};
 use openraft::metrics::RaftMetrics as Seen;
-use openraft::{LogId, Membership, NodeId, Raft, RaftTypeConfig, ServerState};
-use std::collections::{BTreeMap, BTreeSet};
+use openraft::{LogId, NodeId, Raft, RaftTypeConfig, ServerState};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
-use tachometer_engine::runtime::unix_now;
 
 /// A peer that has not answered its leader for this time, and for so many heartbeats, counts as down.
 const SILENCE: Duration = Duration::from_secs(1);
 const SILENT_HEARTBEATS: u32 = 5;
 
 type SeenOf<C> = Seen<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
-type MembershipOf<C> = Membership<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     /// Follows `raft` until it stops, or another is followed.
@@ -59,7 +59,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         for (_, member) in self.members.all() {
             member.show(NodeState::None);
         }
-        self.show_leading(None, &BTreeMap::new());
+        show_no_followers(
+            &self.metrics,
+            self.members.all().iter().filter_map(|(_, it)| it.peer.get()),
+        );
+        self.members.show_last_responses();
     }
 
     fn show(&self, seen: &SeenOf<C>, silence: Duration, counted: &AtomicU64) {
@@ -80,76 +84,73 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         metrics.log_entries.set(log_entries as f64);
         metrics.log_bytes.set(log_bytes as f64);
         metrics.cluster_size.set(membership.voter_ids().count() as f64);
-        self.show_members(seen, membership, silence);
-        let followers = self.followers(seen, silence);
-        self.show_leading(followers.is_some().then_some(seen), &followers.unwrap_or_default());
+        let roles = roles::<C>(membership);
+        self.show_members(seen, &roles, silence);
+        self.show_followers(seen, &roles, silence);
+        self.members.show_last_responses();
     }
 
     /// Sets the state of each member: this node's from its own report, the leader's from the current leader, others' from the
     /// membership, as long as they answer.
-    fn show_members(&self, seen: &SeenOf<C>, membership: &MembershipOf<C>, silence: Duration) {
-        let voters: BTreeSet<C::NodeId> = membership.voter_ids().collect();
-        for (id, _) in membership.nodes() {
+    fn show_members(&self, seen: &SeenOf<C>, roles: &Roles<C::NodeId>, silence: Duration) {
+        for id in roles.keys() {
             self.members.with(&self.metrics, id, |_| ());
         }
         // A node that knows of no membership yet hears from its leader all the same.
-        let is_empty = membership.nodes().next().is_none();
-        let is_member = |id: &C::NodeId| membership.get_node(id).is_some();
-        self.members.retain(|id| is_empty || *id == self.node || is_member(id));
+        self.members.retain(|id| roles.is_empty() || *id == self.node || roles.contains_key(id));
         let leads = seen.state == ServerState::Leader;
         for (id, member) in self.members.all() {
             let is_silent = leads
                 && id != self.node
-                && member.peer.get().and_then(Peer::silent_for).is_none_or(|time| time > silence);
-            member.show(match id {
-                _ if !is_member(&id) || is_silent => NodeState::None,
+                && !member.peer.get().is_some_and(|peer| responds(peer, silence));
+            member.show(match roles.get(&id).filter(|_| !is_silent) {
+                None => NodeState::None,
                 _ if id == self.node => state(seen.state),
                 _ if Some(&id) == seen.current_leader.as_ref() => NodeState::Leader,
-                _ if voters.contains(&id) => NodeState::Follower,
-                _ => NodeState::Learner,
+                Some(true) => NodeState::Follower,
+                Some(false) => NodeState::Learner,
             });
         }
     }
 
-    /// What the leader knows of the others; `None` on a node that does not lead.
-    fn followers(
-        &self,
-        seen: &SeenOf<C>,
-        silence: Duration,
-    ) -> Option<BTreeMap<C::NodeId, Follower>> {
-        let replication = seen.replication.as_ref()?;
-        let last = seen.last_log_index.unwrap_or(0);
-        let (marks, reign) = (locked(&self.marks), self.reign(seen.current_term, last));
-        let follower = |matched: Option<&LogId<C::NodeId>>| {
-            let matched = matched.map(|id| id.index);
-            Follower::new(matched, reign.has(matched, silence), last, &marks)
+    fn show_followers(&self, seen: &SeenOf<C>, roles: &Roles<C::NodeId>, silence: Duration) {
+        let members = self.members.all();
+        let peers = members.iter().filter_map(|(id, member)| Some((id, member.peer.get()?)));
+        let Some(replication) = &seen.replication else {
+            return show_no_followers(&self.metrics, peers.map(|(_, peer)| peer));
         };
-        let others = replication.iter().filter(|(id, _)| **id != self.node);
-        Some(others.map(|(id, matched)| (id.clone(), follower(matched.as_ref()))).collect())
-    }
-
-    /// Shows what only a leader knows; zeros on a node that does not lead.
-    fn show_leading(&self, leading: Option<&SeenOf<C>>, followers: &BTreeMap<C::NodeId, Follower>) {
-        let largest_lag = followers.values().map(|follower| follower.lag_entries).max();
-        self.metrics.max_follower_lag_entries.set(largest_lag.unwrap_or(0) as f64);
-        let (acked, in_step) = leading.map_or((0, 0), |seen| {
-            let last = seen.last_log_index.unwrap_or(0);
-            let matched = |id: &C::NodeId| match followers.get(id) {
-                Some(follower) => follower.matched.unwrap_or(0),
-                None if *id == self.node => last,
-                None => 0,
-            };
-            let membership = seen.membership_config.membership();
-            let in_step = 1 + followers.values().filter(|f| f.is_in_step()).count();
-            (quorum_index(membership.get_joint_config(), matched), in_step)
+        let last_index = seen.last_log_index.unwrap_or(0);
+        let matched = |id: &C::NodeId| Some(replication.get(id)?.as_ref()?.index);
+        let held =
+            |id: &C::NodeId| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
+        let votes = |id: &C::NodeId| roles.get(id) == Some(&true);
+        let (led, former): (Vec<_>, Vec<_>) =
+            peers.partition(|(id, _)| **id != self.node && replication.contains_key(id));
+        former.into_iter().for_each(|(_, peer)| peer.show_no_progress());
+        let reign = self.reign(seen.current_term, last_index);
+        let leader = Leader {
+            marks: &locked(&self.marks),
+            last_index,
+            inherited: reign.from,
+            is_new: Duration::from_nanos(reign.began.elapsed_ns()) < silence,
+            votes: votes(&self.node),
+            quorum_acked_index: quorum_index(
+                seen.membership_config.membership().get_joint_config(),
+                held,
+            ),
+        };
+        let followers = led.into_iter().map(|(id, peer)| Follower {
+            peer,
+            matched: matched(id),
+            votes: votes(id),
+            responds: responds(peer, silence),
         });
-        self.metrics.isr_size.set(in_step as f64);
-        self.metrics.last_quorum_acked_index.set(acked as f64);
-        let unix = unix_now().as_secs_f64();
-        for (id, member) in self.members.all() {
-            member.peer.get().into_iter().for_each(|peer| peer.show(followers.get(&id), unix));
-        }
+        leader.show(&self.metrics, followers);
     }
+}
+
+fn responds(peer: &Peer, silence: Duration) -> bool {
+    peer.silence.has_answered() && peer.silence.duration() <= silence
 }
 
 /// The highest index that a majority of each of `configs` holds.

@@ -4,7 +4,6 @@ use super::SAMPLE_EVERY;
 use super::contents::{Commit, Contents};
 use super::shared::{ProbeState, recording};
 use crate::consensus::locked;
-use crate::consensus::marks::Marks;
 use openraft::entry::RaftPayload;
 use openraft::storage::LogState;
 use openraft::{
@@ -14,7 +13,7 @@ use openraft::{
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
-use tachometer_engine::{Histogram, Sampler, Stamp};
+use tachometer_engine::{Histogram, Operation, Operations, Sampler, Stamp};
 
 /// The last applied entry and the membership of a state machine.
 pub(super) type Applied<C> = (
@@ -44,7 +43,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
         let end = state.last_log_id.as_ref().map_or(0, |id| id.index + 1);
         shared.found(end.saturating_sub(1));
         let bytes = size_of::<C::Entry>() as u64;
-        *locked(&shared.marks) = Marks::of_log(purged..end, bytes, Stamp::now());
+        locked(&shared.marks).open(purged..end, bytes, Stamp::now());
     }
 
     pub fn vote_saved(&self, vote: &Vote<C::NodeId>) {
@@ -55,8 +54,31 @@ impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
         self.shared.iter().for_each(|shared| shared.vote_restored(vote));
     }
 
+    pub fn committed_read(&self, id: &LogId<C::NodeId>) {
+        self.shared.iter().for_each(|shared| shared.committed(id.index));
+    }
+
+    /// Called when the commit index advances.
     pub fn committed(&self, id: Option<&LogId<C::NodeId>>) {
-        self.shared.iter().for_each(|shared| shared.committed(id.map_or(0, |id| id.index)));
+        let (Some(shared), index) = (&self.shared, id.map_or(0, |id| id.index)) else { return };
+        shared.committed(index);
+        if K::STAMPED || shared.is_paused() {
+            return;
+        }
+        // The time since the append stands in for entries that do not say when they were proposed.
+        let mut marks = locked(&shared.marks);
+        if shared.elections.is_leader() {
+            let latency = &shared.metrics.commit_latency;
+            marks.committed(index, Stamp::now(), |took, weight| latency.record_n(took, weight));
+        } else {
+            marks.skip(index);
+        }
+    }
+
+    /// Tracks a write to the log other than an append.
+    #[inline]
+    pub fn write(&self) -> Option<Operation<'_>> {
+        Some(recording(&self.shared)?.log_writes.start())
     }
 
     /// Returns `None` if nothing is being recorded.
@@ -64,7 +86,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
     pub fn append(&mut self) -> Option<Append<'_, C, K>> {
         let shared = recording(&self.shared)?;
         let timed = self.sampler.as_mut().and_then(Sampler::draw);
-        Some(Append { shared, timed, started: Stamp::now(), first: None, count: 0, bytes: 0 })
+        let (write, started) = (shared.log_writes.start(), Stamp::now());
+        Some(Append { shared, timed, write, started, first: None, count: 0, bytes: 0 })
     }
 
     pub fn truncated(&self, from: u64) {
@@ -83,6 +106,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
 pub(super) struct Append<'a, C: RaftTypeConfig, K> {
     shared: &'a ProbeState<C, K>,
     timed: Option<NonZeroU32>,
+    write: Operation<'a>,
     started: Stamp,
     first: Option<u64>,
     count: u64,
@@ -99,11 +123,14 @@ impl<C: RaftTypeConfig, K: Contents<C>> Append<'_, C, K> {
 
     #[inline]
     pub fn done(self) {
-        let Append { shared, timed, started, first, count, bytes } = self;
+        let Append { shared, timed, write, started, first, count, bytes } = self;
+        drop(write);
         if let Some(weight) = timed {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
-        locked(&shared.marks).append(first.unwrap_or(0), count, bytes, started);
+        if let Some(first) = first {
+            locked(&shared.marks).append(first, count, bytes, started);
+        }
     }
 }
 
@@ -111,31 +138,32 @@ impl<C: RaftTypeConfig, K: Contents<C>> Append<'_, C, K> {
 /// [`Probe::append_timer`](super::Probe::append_timer).
 #[derive(Debug)]
 pub struct AppendTimer {
-    pub(super) histogram: Option<Histogram>,
+    pub(super) metrics: Option<(Histogram, Operations)>,
     pub(super) sampler: Sampler,
 }
 
 impl AppendTimer {
-    /// Marks the start of an append. One in [`SAMPLE_EVERY`] appends is timed.
+    /// Marks the start of an append, which is then shown as in progress. One in [`SAMPLE_EVERY`] appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {
-        let Some(histogram) = &self.histogram else { return Appending(None) };
-        let weight = self.sampler.draw();
-        Appending(weight.map(|weight| (histogram.clone(), Stamp::now(), weight)))
+        Appending(self.metrics.as_ref().map(|(histogram, writes)| {
+            let timed = self.sampler.draw().map(|weight| (histogram.clone(), weight));
+            (writes.start().into_owned(), timed)
+        }))
     }
 }
 
-/// An append in progress. Dropping it records nothing.
+/// An append in progress. Dropping it ends the append without recording its duration.
 #[derive(Debug)]
-pub struct Appending(Option<(Histogram, Stamp, NonZeroU32)>);
+pub struct Appending(Option<(Operation<'static>, Option<(Histogram, NonZeroU32)>)>);
 
 impl Appending {
     /// Marks the entries as durable, to the extent that the log guarantees, and records the
     /// duration if this append was sampled.
     #[inline]
     pub fn durable(self) {
-        if let Some((histogram, started, weight)) = self.0 {
-            histogram.record_n(started.elapsed_ns(), weight.get().into());
+        if let Some((write, Some((histogram, weight)))) = self.0 {
+            histogram.record_n(write.stop().as_nanos() as u64, weight.get().into());
         }
     }
 }
@@ -163,10 +191,14 @@ impl<C: RaftTypeConfig, K: Contents<C>> MachineHooks<C, K> {
     #[inline]
     pub fn apply(&mut self) -> Option<Apply<'_, C, K>> {
         let shared = recording(&self.shared)?;
-        let timed = self.sampler.draw().map(|weight| (weight, Stamp::now()));
-        // Only the leader records commits, so that each is counted once.
-        let at = shared.elections.is_leader().then(Stamp::now);
-        Some(Apply { shared, timed, at, commands: 0, last: 0 })
+        let (timed, leads) = (self.sampler.draw(), shared.elections.is_leader());
+        let at = (leads && K::STAMPED).then(Stamp::now);
+        Some(Apply { shared, timed, apply: shared.applies.start(), leads, at, commands: 0 })
+    }
+
+    /// Tracks the installation of a snapshot.
+    pub fn install(&self) -> Option<Operation<'_>> {
+        Some(self.shared.as_ref()?.snapshot_installs.start())
     }
 
     /// Wraps the builder that `get` returns.
@@ -176,16 +208,22 @@ impl<C: RaftTypeConfig, K: Contents<C>> MachineHooks<C, K> {
         ProbedSnapshotBuilder { builder: get.await, shared, started, trigger }
     }
 
-    /// Records the installation of a snapshot that began at `started`.
-    pub fn installed(&self, meta: &SnapshotMeta<C::NodeId, C::Node>, started: Stamp, is_ok: bool) {
-        let Some(shared) = &self.shared else { return };
+    /// Records the installation of a snapshot.
+    pub fn installed(
+        &self,
+        meta: &SnapshotMeta<C::NodeId, C::Node>,
+        install: Option<Operation<'_>>,
+        is_ok: bool,
+    ) {
+        let (Some(shared), Some(install)) = (&self.shared, install) else { return };
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
         let group = tachometer_engine::group();
         group.add(shared.metrics.snapshot_transfers.at((Direction::Receive, outcome)), 1);
         if is_ok {
-            group.record(&shared.metrics.snapshot_apply_duration, started.elapsed_ns());
+            group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
-            shared.membership_applied(meta.last_membership.membership());
+            let index = meta.last_membership.log_id().as_ref().map(|id| id.index);
+            shared.membership_applied(index, meta.last_membership.membership());
             locked(&shared.marks).skip(meta.last_log_id.as_ref().map_or(0, |id| id.index));
         }
     }
@@ -194,48 +232,41 @@ impl<C: RaftTypeConfig, K: Contents<C>> MachineHooks<C, K> {
 /// A batch of entries that is being applied.
 pub(super) struct Apply<'a, C: RaftTypeConfig, K> {
     shared: &'a ProbeState<C, K>,
-    timed: Option<(NonZeroU32, Stamp)>,
-    /// The time of the commit, on the leader.
+    timed: Option<NonZeroU32>,
+    apply: Operation<'a>,
+    /// Only the leader records commits, so that each is counted once.
+    leads: bool,
+    /// The time of the commit, on a leader whose entries say when they were proposed.
     at: Option<Stamp>,
     commands: u64,
-    last: u64,
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> Apply<'_, C, K> {
     #[inline]
     pub fn entry(&mut self, entry: &C::Entry) {
         let shared = self.shared;
-        self.last = entry.get_log_id().index;
-        if let Some(at) = self.at {
+        if self.leads {
             self.commands += shared.contents.commands(entry);
-            if K::STAMPED {
-                let commit = Commit::new(&shared.metrics.commit_latency, at);
-                shared.contents.proposed_at(entry, &commit);
-            }
+        }
+        if let Some(at) = self.at {
+            shared.contents.proposed_at(entry, &Commit::new(&shared.metrics.commit_latency, at));
         }
         if let Some(membership) = entry.get_membership() {
-            shared.membership_applied(membership);
+            shared.membership_applied(Some(entry.get_log_id().index), membership);
         }
     }
 
     #[inline]
     pub fn done(self) {
-        let Apply { shared, timed, at, commands, last } = self;
-        if !K::STAMPED && last > 0 {
-            // What lies between append and commit stands for entries that do not say when they were proposed.
-            let mut marks = locked(&shared.marks);
-            match at {
-                Some(at) => marks.committed(last, at, |took, weight| {
-                    shared.metrics.commit_latency.record_n(took, weight);
-                }),
-                None => marks.skip(last),
-            }
-        }
+        let Apply { shared, timed, apply, commands, .. } = self;
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);
         }
-        if let Some((weight, started)) = timed {
-            shared.metrics.apply_duration.record_n(started.elapsed_ns(), weight.get().into());
+        if let Some(weight) = timed {
+            shared
+                .metrics
+                .apply_duration
+                .record_n(apply.stop().as_nanos() as u64, weight.get().into());
         }
     }
 }

@@ -60,6 +60,7 @@ where
     }
 
     async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
+        let _write = self.hooks.write();
         self.log.save_vote(vote).await.inspect(|()| self.hooks.vote_saved(vote))
     }
 
@@ -72,13 +73,14 @@ where
         committed: Option<LogId<C::NodeId>>,
     ) -> Result<(), StorageError<C::NodeId>> {
         self.hooks.committed(committed.as_ref());
+        let _write = self.hooks.write();
         self.log.save_committed(committed).await
     }
 
     async fn read_committed(
         &mut self,
     ) -> Result<Option<LogId<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed(Some(id))))
+        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed_read(id)))
     }
 
     async fn append<I>(
@@ -100,11 +102,13 @@ where
 
     async fn truncate(&mut self, from: LogId<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
         self.hooks.truncated(from.index);
+        let _write = self.hooks.write();
         self.log.truncate(from).await
     }
 
     async fn purge(&mut self, upto: LogId<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
         let index = upto.index;
+        let _write = self.hooks.write();
         self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))
     }
 }

@@ -12,8 +12,8 @@
 //!
 //! | Hook | Records |
 //! |---|---|
-//! | [`ProbedLog`], which wraps `RaftLogStorage` | Elections, leader changes, appends, purges, the commit index and the log size. Elections are counted from saved votes, so the count is exact even when openraft's metrics channel coalesces updates |
-//! | [`ProbedStateMachine`], which wraps `RaftStateMachine` | Commit latency, batch sizes, applied entries, membership changes, and Raft snapshots taken, received and installed |
+//! | [`ProbedLog`], which wraps `RaftLogStorage` | Elections, leader changes, appends, purges, the commit index, commit latency and the log size. Elections are counted from saved votes, so the count is exact even when openraft's metrics channel coalesces updates |
+//! | [`ProbedStateMachine`], which wraps `RaftStateMachine` | Batch sizes, applied entries, membership changes, and Raft snapshots taken, received and installed |
 //! | [`ProbedStorage`], which wraps `RaftStorage` | The same as the two above, for a node without openraft's `storage-v2` feature. Enable `openraft-base` instead of `openraft` |
 //! | [`ProbedNetwork`], which wraps `RaftNetworkFactory` | RPCs by peer, with their results, errors and durations; entries and bytes sent; votes granted; Raft snapshots sent |
 //! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
@@ -29,11 +29,15 @@
 //! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
 //! from zero.
 //!
+//! Log writes, applies and snapshot installations are shown as in progress in
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if one hangs. A log that makes entries
+//! durable after `append` has returned needs an [`AppendTimer`] for that.
+//!
 //! # Cost
 //!
 //! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. Handles are cached, so the
 //! only lookup is for the sender of an append-entries request. An append takes a per-node lock and
-//! reads the clock once. A probe that is [`off`](Probe::off) costs one branch per hook.
+//! reads the clock twice. A probe that is [`off`](Probe::off) costs one branch per hook.
 
 /// Implements `Debug` for a wrapper by what it wraps.
 macro_rules! debug_as {
@@ -55,7 +59,6 @@ mod follow;
 mod hooks;
 #[cfg(feature = "openraft")]
 mod log;
-mod members;
 mod network;
 mod node;
 mod shared;
@@ -119,7 +122,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// See [`RaftMetrics::register`].
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
-        let shared = Arc::new(ProbeState::new(registry, metrics, node, contents));
+        let shared = Arc::new(ProbeState::new(registry, metrics, node, contents)?);
         Ok(Self { shared: Some(shared) })
     }
 
@@ -156,6 +159,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
             shared.followed.update();
             shared.followed.stop(|| shared.metrics.unregister());
             shared.collector.unregister();
+            shared.operations.unregister();
         }
     }
 
@@ -187,7 +191,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// [`ProbedLog::times_itself`].
     pub fn append_timer(&self) -> AppendTimer {
         let histogram = self.metrics().map(|metrics| metrics.log_append_duration.clone());
-        AppendTimer { histogram, sampler: Sampler::one_in(SAMPLE_EVERY) }
+        let log_writes = self.shared.as_ref().map(|shared| shared.log_writes.clone());
+        AppendTimer { metrics: histogram.zip(log_writes), sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
 
     /// Wraps a state machine to record applied entries and Raft snapshots.

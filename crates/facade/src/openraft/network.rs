@@ -232,14 +232,17 @@ impl<C: RaftTypeConfig, K: Contents<C>> Call<'_, C, K> {
         match result {
             Ok(()) => {
                 requests.ok.inc();
-                self.peer.answered(self.started);
+                self.peer.silence.answered_call(self.started);
                 if self.weight > 0 {
                     let took = self.started.elapsed_ns();
                     let durations = self.shared.metrics.rpc_duration.at(self.rpc);
                     durations.record_n(took, self.weight.into());
                 }
             }
-            Err(error) => requests.failed(error),
+            Err(error) => {
+                requests.failed(error);
+                self.peer.silence.call_failed();
+            }
         }
     }
 }

@@ -2,29 +2,32 @@
 
 use super::contents::Contents;
 use super::elections::Elections;
-use super::members::Members;
 use super::watch::Followed;
 use crate::consensus::marks::Marks;
-use crate::consensus::member::Peer;
+use crate::consensus::members::{Members, Roles, count_changes};
+use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
 use crate::consensus::{NO_LEADER, locked};
 use openraft::{Membership, RaftTypeConfig};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
-use std::time::Duration;
-use tachometer_catalogue::raft::{ConfigChange, RaftMetrics, SnapshotTrigger};
+use tachometer_catalogue::raft::{RaftMetrics, SnapshotTrigger};
 use tachometer_engine::adapter::{add_collector_of, attached};
-use tachometer_engine::{Collector, LabelEnum as _, Registry, Stamp};
+use tachometer_engine::{Collector, Error, LabelEnum as _, Operations, Registry, Stamp};
 
 pub(super) struct ProbeState<C: RaftTypeConfig, K> {
     pub metrics: RaftMetrics,
     pub node: C::NodeId,
     pub contents: K,
     pub elections: Elections<C>,
-    pub members: Members<C>,
+    pub members: Members<C::NodeId>,
+    pub operations: NodeOperations<3>,
+    pub log_writes: Operations,
+    pub applies: Operations,
+    pub snapshot_installs: Operations,
     pub marks: Mutex<Marks>,
-    /// The members as of the last applied membership.
-    applied_members: Mutex<BTreeSet<C::NodeId>>,
+    /// The members as of the last applied membership, and the highest index of one whose changes were counted.
+    applied_members: Mutex<(Roles<C::NodeId>, Option<u64>)>,
     commit_index: AtomicU64,
     /// The last entry that was counted as committed, or was in the log when the process started.
     counted_upto: AtomicU64,
@@ -39,13 +42,24 @@ pub(super) struct ProbeState<C: RaftTypeConfig, K> {
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
-    pub fn new(registry: &Registry, metrics: RaftMetrics, node: C::NodeId, contents: K) -> Self {
+    pub fn new(
+        registry: &Registry,
+        metrics: RaftMetrics,
+        node: C::NodeId,
+        contents: K,
+    ) -> Result<Self, Error> {
+        let (operations, [log_writes, applies, snapshot_installs]) =
+            NodeOperations::register(registry, [LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         members.with(&metrics, &node, |_| ());
         let followed = Arc::<Followed>::default();
-        Self {
+        Ok(Self {
             metrics,
+            operations,
+            log_writes,
+            applies,
+            snapshot_installs,
             node,
             contents,
             elections: Elections::default(),
@@ -60,7 +74,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             reign: Mutex::default(),
             collector: add_collector_of(registry, &followed, Followed::update),
             followed,
-        }
+        })
     }
 
     /// See [`Probe::pause`](super::Probe::pause).
@@ -73,7 +87,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     pub fn pause(&self, is_paused: bool) {
         // Nobody was silent, and no commit waits for its time, because nobody listened.
         for (_, member) in self.members.all() {
-            member.peer.get().into_iter().for_each(Peer::answered_now);
+            member.peer.get().into_iter().for_each(|peer| peer.silence.answered());
         }
         locked(&self.marks).skip(self.commit_index());
         // Relaxed: see `is_paused`.
@@ -138,15 +152,21 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
 
     /// Sets the membership with which the state machine started.
     pub fn membership_found(&self, membership: &Membership<C::NodeId, C::Node>) {
-        *locked(&self.applied_members) = ids::<C>(membership);
+        locked(&self.applied_members).0 = roles::<C>(membership);
     }
 
-    /// Counts added and removed members when the state machine applies `membership`.
-    pub fn membership_applied(&self, membership: &Membership<C::NodeId, C::Node>) {
-        let (now, mut before) = (ids::<C>(membership), locked(&self.applied_members));
-        let changes = &self.metrics.config_changes;
-        changes.at(ConfigChange::AddNode).add(now.difference(&before).count() as u64);
-        changes.at(ConfigChange::RemoveNode).add(before.difference(&now).count() as u64);
+    /// Counts the changes when the state machine applies the membership at `index`, unless it has done so before a restart.
+    pub fn membership_applied(
+        &self,
+        index: Option<u64>,
+        membership: &Membership<C::NodeId, C::Node>,
+    ) {
+        let (now, (before, counted)) =
+            (roles::<C>(membership), &mut *locked(&self.applied_members));
+        if index > *counted {
+            count_changes(&self.metrics, before, &now);
+            *counted = index;
+        }
         *before = now;
     }
 }
@@ -168,38 +188,18 @@ pub(super) fn recording<C: RaftTypeConfig, K: Contents<C>>(
 pub(super) struct Reign {
     term: u64,
     /// The last entry of its log when it was first seen to lead.
-    from: u64,
-    began: Stamp,
+    pub from: u64,
+    pub began: Stamp,
 }
 
-impl Reign {
-    /// The last entry that a follower is assumed to have, if it confirmed `matched`. A follower that has not answered a new leader yet
-    /// usually is up to date; only after `patience` does it count as lacking everything.
-    pub fn has(&self, matched: Option<u64>, patience: Duration) -> Option<u64> {
-        let is_young = || Duration::from_nanos(self.began.elapsed_ns()) < patience;
-        matched.or_else(|| is_young().then_some(self.from))
-    }
-}
-
-fn ids<C: RaftTypeConfig>(membership: &Membership<C::NodeId, C::Node>) -> BTreeSet<C::NodeId> {
-    membership.nodes().map(|(id, _)| id.clone()).collect()
+pub(super) fn roles<C: RaftTypeConfig>(
+    membership: &Membership<C::NodeId, C::Node>,
+) -> Roles<C::NodeId> {
+    let learners = membership.learner_ids().map(|id| (id, false));
+    learners.chain(membership.voter_ids().map(|id| (id, true))).collect()
 }
 
 /// A node's id as a gauge's value; an id that is no number shows as 0.
 pub(super) fn number(id: &impl ToString) -> f64 {
     id.to_string().parse().unwrap_or(0.0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_follower_that_a_new_leader_has_not_heard_lacks_nothing_old() {
-        let reign = Reign { term: 3, from: 70, began: Stamp::now() };
-        let (long, none) = (Duration::from_secs(3_600), Duration::ZERO);
-        assert_eq!(reign.has(None, long), Some(70));
-        assert_eq!(reign.has(None, none), None, "the leader has waited for it");
-        assert_eq!([long, none].map(|patience| reign.has(Some(9), patience)), [Some(9); 2]);
-    }
 }

@@ -4,7 +4,6 @@ use super::contents::Contents;
 use super::hooks::{Applied, MachineHooks, ProbedSnapshotBuilder};
 use openraft::storage::RaftStateMachine;
 use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta, StorageError};
-use tachometer_engine::Stamp;
 
 /// A state machine wrapper that records applied entries and Raft snapshots. Created by
 /// [`Probe::state_machine`](super::Probe::state_machine).
@@ -56,9 +55,9 @@ where
         meta: &SnapshotMeta<C::NodeId, C::Node>,
         snapshot: Box<C::SnapshotData>,
     ) -> Result<(), StorageError<C::NodeId>> {
-        let started = Stamp::now();
+        let install = self.hooks.install();
         let installed = self.machine.install_snapshot(meta, snapshot).await;
-        self.hooks.installed(meta, started, installed.is_ok());
+        self.hooks.installed(meta, install, installed.is_ok());
         installed
     }
 

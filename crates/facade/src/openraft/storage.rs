@@ -10,7 +10,6 @@ use openraft::{
 };
 use std::fmt::Debug;
 use std::ops::RangeBounds;
-use tachometer_engine::Stamp;
 
 /// A `RaftStorage` wrapper that records appends, votes, purges, applied entries and Raft snapshots.
 /// Created by [`Probe::storage`](super::Probe::storage).
@@ -54,6 +53,7 @@ where
     }
 
     async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
+        let _write = self.log.write();
         self.storage.save_vote(vote).await.inspect(|()| self.log.vote_saved(vote))
     }
 
@@ -66,13 +66,14 @@ where
         committed: Option<LogId<C::NodeId>>,
     ) -> Result<(), StorageError<C::NodeId>> {
         self.log.committed(committed.as_ref());
+        let _write = self.log.write();
         self.storage.save_committed(committed).await
     }
 
     async fn read_committed(
         &mut self,
     ) -> Result<Option<LogId<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.storage.read_committed().await?.inspect(|id| self.log.committed(Some(id))))
+        Ok(self.storage.read_committed().await?.inspect(|id| self.log.committed_read(id)))
     }
 
     async fn append_to_log<I>(&mut self, entries: I) -> Result<(), StorageError<C::NodeId>>
@@ -94,6 +95,7 @@ where
         from: LogId<C::NodeId>,
     ) -> Result<(), StorageError<C::NodeId>> {
         self.log.truncated(from.index);
+        let _write = self.log.write();
         self.storage.delete_conflict_logs_since(from).await
     }
 
@@ -102,6 +104,7 @@ where
         upto: LogId<C::NodeId>,
     ) -> Result<(), StorageError<C::NodeId>> {
         let index = upto.index;
+        let _write = self.log.write();
         self.storage.purge_logs_upto(upto).await.inspect(|()| self.log.purged(index))
     }
 
@@ -137,9 +140,9 @@ where
         meta: &SnapshotMeta<C::NodeId, C::Node>,
         snapshot: Box<C::SnapshotData>,
     ) -> Result<(), StorageError<C::NodeId>> {
-        let started = Stamp::now();
+        let install = self.machine.install();
         let installed = self.storage.install_snapshot(meta, snapshot).await;
-        self.machine.installed(meta, started, installed.is_ok());
+        self.machine.installed(meta, install, installed.is_ok());
         installed
     }
 

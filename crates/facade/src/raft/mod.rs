@@ -23,7 +23,7 @@
 //! | `tick` | All gauges, and requests and proposals that have timed out |
 //! | `step`, `campaign` | Elections, leader changes, responses with their round-trip times, and requests received and rejected |
 //! | `propose`, `propose_conf_change` | Proposals |
-//! | `ready` | Requests and bytes sent, the size of the log, commits with their latency, and Raft snapshots received |
+//! | `ready` | Requests and bytes sent, the size of the log, commits with their latency, Raft snapshots received, and the last, committed and applied indexes |
 //! | `advance` and its parts | The time until entries are persisted, and the time until they are applied |
 //! | `apply_conf_change` | Membership changes |
 //! | `report_unreachable`, `report_snapshot` | Failed requests, and Raft snapshots sent |
@@ -46,6 +46,14 @@
 //!
 //! The log append and apply durations run from `ready` until the application reports the work as
 //! done. If the loop reports both with one call of `advance`, each includes the other.
+//!
+//! # Stalls and idle groups
+//!
+//! Until it is reported as done, that work is shown as in progress in
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if the loop hangs. Call
+//! `advance_apply` or `advance_apply_to` after applying the entries of a `LightReady`, or they count as a stalled apply.
+//!
+//! A group may stop ticking while it is idle. Time without ticks does not count towards a follower's silence, so this fires no alert.
 
 mod node;
 mod observer;
@@ -54,12 +62,15 @@ mod requests;
 
 pub use node::ProbedNode;
 
+use crate::consensus::members::Members;
+use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAPSHOT_INSTALL};
 use observer::{Kept, Observer};
 use raft::{RawNode, Storage};
 use std::sync::{Arc, Mutex};
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::Unregister as _;
-use tachometer_engine::{Error, Registry};
+use tachometer_engine::adapter::add_collector_of;
+use tachometer_engine::{Collector, Error, Operations, Registry};
 
 /// The metrics of one node. See the [module documentation](self).
 ///
@@ -69,7 +80,19 @@ use tachometer_engine::{Error, Registry};
 pub struct Probe {
     metrics: RaftMetrics,
     proposal_timeout: Option<u64>,
-    kept: Arc<Mutex<Kept>>,
+    shared: Arc<Shared>,
+}
+
+/// The state of a probe that outlives a restart of its node.
+struct Shared {
+    kept: Mutex<Kept>,
+    members: Arc<Members<u64>>,
+    collector: Collector,
+    operations: NodeOperations<4>,
+    readies: Operations,
+    log_writes: Operations,
+    applies: Operations,
+    snapshot_installs: Operations,
 }
 
 tachometer_engine::debug! { Probe { proposal_timeout } }
@@ -85,7 +108,21 @@ impl Probe {
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
         let metrics = RaftMetrics::register(registry)?;
         metrics.current_leader.set(crate::consensus::NO_LEADER);
-        Ok(Probe { metrics, proposal_timeout: None, kept: Arc::default() })
+        let (operations, [readies, log_writes, applies, snapshot_installs]) =
+            NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
+        let (kept, members) = (Mutex::default(), Arc::<Members<u64>>::default());
+        let collector = add_collector_of(registry, &members, Members::show_last_responses);
+        let shared = Shared {
+            kept,
+            members,
+            collector,
+            operations,
+            readies,
+            log_writes,
+            applies,
+            snapshot_installs,
+        };
+        Ok(Probe { metrics, proposal_timeout: None, shared: Arc::new(shared) })
     }
 
     tachometer_engine::setters! {
@@ -103,11 +140,14 @@ impl Probe {
     /// Unregisters the probe's series, for example when its group moves to another node. They end
     /// as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {
+        self.shared.collector.unregister();
+        self.shared.members.show_last_responses();
+        self.shared.operations.unregister();
         self.metrics.unregister();
     }
 
     /// Returns a wrapper to use in place of `node`. The node counts as running until the wrapper is
-    /// dropped.
+    /// dropped, or the probe follows another node.
     pub fn follow<T: Storage>(&self, mut node: RawNode<T>) -> ProbedNode<T> {
         let observer = Observer::new(self.clone(), &mut node.raft);
         ProbedNode { node, observer }

@@ -90,37 +90,46 @@ impl<T: Storage> ProbedNode<T> {
 
     /// Reports that `ready` is persisted and its committed entries are applied.
     pub fn advance(&mut self, ready: Ready) -> LightReady {
+        self.observer.advanced();
         self.observer.persisted(ready.number());
         let light = self.node.advance(ready);
-        self.observer.applied(self.node.raft.raft_log.applied);
+        self.observer.applied(&self.node.raft);
         self.observer.light_ready(&self.node.raft, &light);
         light
     }
 
     /// Reports that `ready` is persisted.
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
+        self.observer.advanced();
         self.observer.persisted(ready.number());
         let light = self.node.advance_append(ready);
         self.observer.light_ready(&self.node.raft, &light);
         light
     }
 
+    /// Reports that `ready` is readable from the storage, and is being persisted in the background.
+    pub fn advance_append_async(&mut self, ready: Ready) {
+        self.observer.advanced();
+        self.node.advance_append_async(ready);
+    }
+
     /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
     pub fn on_persist_ready(&mut self, number: u64) {
         self.observer.persisted(number);
         self.node.on_persist_ready(number);
+        self.observer.changed(&mut self.node.raft);
     }
 
     /// Reports that all committed entries that were handed out are applied.
     pub fn advance_apply(&mut self) {
         self.node.advance_apply();
-        self.observer.applied(self.node.raft.raft_log.applied);
+        self.observer.applied(&self.node.raft);
     }
 
     /// Reports that the entries up to the index `applied` are applied.
     pub fn advance_apply_to(&mut self, applied: u64) {
         self.node.advance_apply_to(applied);
-        self.observer.applied(self.node.raft.raft_log.applied);
+        self.observer.applied(&self.node.raft);
     }
 
     /// Reports that the last message to the peer `id` could not be sent.

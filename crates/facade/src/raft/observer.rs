@@ -8,15 +8,17 @@ use super::requests::Requests;
 use crate::consensus::locked;
 use crate::consensus::marks::Marks;
 use crate::consensus::member::{Member, Peer};
+use crate::consensus::members::{Roles, count_changes};
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::util::entry_approximate_size;
 use raft::{INVALID_ID, LightReady, Raft, Ready, SnapshotStatus, StateRole, Storage};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
+use std::sync::Arc;
 use tachometer_catalogue::raft::{
-    ConfigChange, Direction, ElectionResult, Outcome, RaftMetrics, Rejection, Rpc, RpcError,
+    Direction, ElectionResult, Outcome, RaftMetrics, Rejection, Rpc, RpcError,
 };
-use tachometer_engine::Stamp;
+use tachometer_engine::{Operation, Stamp};
 
 /// The default proposal timeout, in election timeouts.
 const PROPOSAL_TIMEOUTS: u64 = 5;
@@ -27,14 +29,18 @@ const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 /// What a probe keeps while its node restarts.
 #[derive(Default)]
 pub(super) struct Kept {
+    /// The number of nodes that the probe has followed. The newest may start before its predecessor is dropped.
+    starts: u64,
     /// The last entry that was counted as committed.
-    counted: Option<u64>,
-    contacts: BTreeMap<u64, Contact>,
+    counted: u64,
+    /// The last term whose leader was counted as a change.
+    led_term: u64,
+    marks: Marks,
 }
 
 /// This node or another one.
 struct Contact {
-    member: Member,
+    member: Arc<Member>,
     requests: Requests,
     /// The tick of its last message.
     heard: Option<u64>,
@@ -55,38 +61,41 @@ struct Campaign {
 /// A `Ready` that is not persisted yet.
 struct Unpersisted {
     number: u64,
-    since: Stamp,
-    has_snapshot: bool,
+    write: Operation<'static>,
+    /// Its last entry, or `None` if it has a snapshot.
+    last_entry: Option<u64>,
 }
 
 pub(super) struct Observer {
     probe: Probe,
+    /// The value of `Kept::starts` for this node.
+    start: u64,
     id: u64,
     tick: u64,
     contacts: BTreeMap<u64, Contact>,
-    members: BTreeSet<u64>,
+    members: Roles<u64>,
     /// The term, role and leader that were last seen.
     state: (u64, StateRole, u64),
-    /// The last leader that was known, with its term.
-    leader: Option<(u64, u64)>,
     campaign: Option<Campaign>,
     /// While this node leads: the tick at which it began to, and its last entry before that.
     reign: Option<(u64, u64)>,
-    marks: Marks,
     proposals: Proposals,
     /// The entries that this node appended as the leader and that are not committed yet, with the time of their proposal.
     uncommitted: VecDeque<(Range<u64>, Stamp)>,
     /// The time of the first proposal that is not in a `Ready` yet.
     proposed_at: Option<Stamp>,
-    counted: u64,
+    /// The commit index when commits were last counted.
+    committed: u64,
     purged: u64,
+    /// The `Ready` that the application has not advanced yet.
+    ready: Option<Operation<'static>>,
     unpersisted: VecDeque<Unpersisted>,
-    /// The last index of each batch of committed entries that is not applied yet, and when it was handed out.
-    unapplied: VecDeque<(u64, Stamp)>,
+    /// The last index of each batch of committed entries that is not applied yet.
+    unapplied: VecDeque<(u64, Operation<'static>)>,
 }
 
-fn members_of<T: Storage>(raft: &Raft<T>) -> BTreeSet<u64> {
-    raft.prs().iter().map(|(id, _)| *id).collect()
+fn members_of<T: Storage>(raft: &Raft<T>) -> Roles<u64> {
+    raft.prs().iter().map(|(id, _)| (*id, raft.prs().conf().voters().contains(*id))).collect()
 }
 
 fn bytes_of(entries: &[Entry]) -> u64 {
@@ -96,11 +105,11 @@ fn bytes_of(entries: &[Entry]) -> u64 {
 /// The contact `id`, whose series are registered if it is new.
 fn contact<'a>(
     contacts: &'a mut BTreeMap<u64, Contact>,
-    metrics: &RaftMetrics,
+    probe: &Probe,
     id: u64,
 ) -> &'a mut Contact {
     contacts.entry(id).or_insert_with(|| Contact {
-        member: Member::new(metrics, &id.to_string()),
+        member: probe.shared.members.with(&probe.metrics, &id, Arc::clone),
         requests: Requests::default(),
         heard: None,
     })
@@ -108,23 +117,32 @@ fn contact<'a>(
 
 impl Observer {
     pub(super) fn new<T: Storage>(probe: Probe, raft: &mut Raft<T>) -> Observer {
-        let Kept { counted, contacts } = std::mem::take(&mut *locked(&probe.kept));
         let (first, last) = (raft.raft_log.first_index(), raft.raft_log.last_index());
+        let start = {
+            let mut kept = locked(&probe.shared.kept);
+            if kept.starts == 0 {
+                // What happened before the process started is not counted.
+                (kept.counted, kept.led_term) = (last, raft.term);
+            }
+            kept.marks.open(first..last + 1, size_of::<Entry>() as u64, Stamp::now());
+            kept.starts += 1;
+            kept.starts
+        };
         let mut observer = Observer {
             probe,
+            start,
             id: raft.id,
             tick: 0,
-            contacts,
+            contacts: BTreeMap::new(),
             members: members_of(raft),
             state: (raft.term, StateRole::Follower, INVALID_ID),
-            leader: None,
             campaign: None,
             reign: None,
-            marks: Marks::of_log(first..last + 1, size_of::<Entry>() as u64, Stamp::now()),
             proposals: Proposals::default(),
             uncommitted: VecDeque::new(),
             proposed_at: None,
-            counted: counted.unwrap_or(last),
+            committed: 0,
+            ready: None,
             purged: first - 1,
             unpersisted: VecDeque::new(),
             unapplied: VecDeque::new(),
@@ -141,20 +159,44 @@ impl Observer {
     pub(super) fn ticked<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.tick += 1;
         self.changed(raft);
-        self.count_commits(raft);
         let (metrics, timeout) = (&self.probe.metrics, raft.election_timeout() as u64);
         let patience = self.probe.proposal_timeout.unwrap_or(PROPOSAL_TIMEOUTS * timeout);
         self.proposals.expire(metrics, self.tick.saturating_sub(patience));
         for Contact { member, requests, .. } in self.contacts.values_mut() {
             if let Some(peer) = member.peer.get() {
                 requests.expire(&peer.metrics, self.tick.saturating_sub(timeout));
+                if self.reign.is_some() {
+                    peer.silence.ticked();
+                }
             }
         }
+        self.forget_bypassed(raft);
         self.show(raft);
     }
 
-    /// Records elections and leader changes. Called after everything that can cause one.
+    /// Ends the operations that the application reported to the `RawNode` directly, so that they do not look stalled.
+    fn forget_bypassed<T: Storage>(&mut self, raft: &Raft<T>) {
+        let log = &raft.raft_log;
+        self.ready = None;
+        let is_done = |ready: &Unpersisted| match ready.last_entry {
+            Some(last) => last <= log.persisted,
+            None => self.purged < log.persisted,
+        };
+        let done = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
+        self.unpersisted.drain(..done);
+        self.unapplied.drain(..self.unapplied.partition_point(|(last, _)| *last <= log.applied));
+    }
+
+    /// Records elections, leader changes and commits. Called after everything that can cause one, because a leader can commit
+    /// entries and be deposed between two `Ready`s.
     pub(super) fn changed<T: Storage>(&mut self, raft: &mut Raft<T>) {
+        self.count_elections(raft);
+        if raft.raft_log.committed > self.committed {
+            self.count_commits(raft);
+        }
+    }
+
+    fn count_elections<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (term, role, leader) = (raft.term, raft.state, raft.leader_id);
         if std::mem::replace(&mut self.state, (term, role, leader)) == (term, role, leader) {
             return;
@@ -168,11 +210,16 @@ impl Observer {
             // A sole voter wins within the call that starts its campaign.
             self.end_campaign(term, role);
         }
-        if leader != INVALID_ID && self.leader.replace((term, leader)) != Some((term, leader)) {
+        if leader != INVALID_ID
+            && std::mem::replace(&mut locked(&self.probe.shared.kept).led_term, term) != term
+        {
             self.metrics().leader_changes.inc();
         }
         let before = raft.raft_log.last_index().saturating_sub(1);
         self.reign = (role == StateRole::Leader).then_some((self.tick, before));
+        if self.reign.is_some() {
+            self.contacts.values().filter_map(|it| it.member.peer.get()).for_each(Peer::lead);
+        }
         self.uncommitted.clear();
         self.show(raft);
     }
@@ -200,13 +247,13 @@ impl Observer {
         if !is_known || from == self.id {
             return;
         }
-        let contact = contact(&mut self.contacts, metrics, from);
+        let contact = contact(&mut self.contacts, &self.probe, from);
         contact.heard = Some(self.tick);
         let (peer, requests) = contact.peer(metrics, from);
+        peer.silence.answered();
         if is_append {
             return peer.metrics.append_entries_received.inc();
         }
-        peer.answered_now();
         requests.received(message, metrics, &peer.metrics);
         if let Some(campaign) = &mut self.campaign
             && kind == MessageType::MsgRequestVoteResponse
@@ -231,10 +278,8 @@ impl Observer {
     }
 
     pub(super) fn reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
-        let (now, changes) = (members_of(raft), &self.probe.metrics.config_changes);
-        changes.at(ConfigChange::AddNode).add(now.difference(&self.members).count() as u64);
-        changes.at(ConfigChange::RemoveNode).add(self.members.difference(&now).count() as u64);
-        self.members = now;
+        let before = std::mem::replace(&mut self.members, members_of(raft));
+        count_changes(&self.probe.metrics, &before, &self.members);
         self.changed(raft);
         self.show(raft);
     }
@@ -245,39 +290,48 @@ impl Observer {
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
-            (self.marks, self.purged) = (Marks::default(), index);
+            locked(&self.probe.shared.kept).marks.open(0..0, 0, now);
+            self.purged = index;
             self.metrics().snapshot_index.set(index as f64);
             self.reconfigured(raft);
         }
         let proposed_at = self.proposed_at.take().unwrap_or(now);
         if let Some(first) = entries.first() {
-            self.marks.truncate(first.index);
-            self.marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
+            let marks = &mut locked(&self.probe.shared.kept).marks;
+            marks.truncate(first.index);
+            marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
             if raft.state == StateRole::Leader {
                 let indexes = first.index..first.index + entries.len() as u64;
                 self.uncommitted.push_back((indexes, proposed_at));
             }
         }
+        let shared = &self.probe.shared;
         if has_snapshot || !entries.is_empty() {
-            let number = ready.number();
-            self.unpersisted.push_back(Unpersisted { number, since: now, has_snapshot });
+            let writes = if has_snapshot { &shared.snapshot_installs } else { &shared.log_writes };
+            let last_entry = entries.last().filter(|_| !has_snapshot).map(|entry| entry.index);
+            let (number, write) = (ready.number(), writes.start().into_owned());
+            self.unpersisted.push_back(Unpersisted { number, write, last_entry });
         }
+        // A snapshot may take much longer than a turn of the loop otherwise may.
+        self.ready = (!has_snapshot).then(|| shared.readies.start().into_owned());
         self.sent(ready.messages(), now);
         self.sent(ready.persisted_messages(), now);
-        self.handed_out(raft, ready.committed_entries(), now);
+        self.handed_out(raft, ready.committed_entries());
     }
 
     pub(super) fn light_ready<T: Storage>(&mut self, raft: &Raft<T>, light: &LightReady) {
         let now = Stamp::now();
         self.sent(light.messages(), now);
-        self.handed_out(raft, light.committed_entries(), now);
+        self.handed_out(raft, light.committed_entries());
     }
 
     fn sent(&mut self, messages: &[Message], now: Stamp) {
         let metrics = &self.probe.metrics;
         for message in messages {
             let kind = message.get_msg_type();
-            if kind == MessageType::MsgAppendResponse && message.reject {
+            // A request for a snapshot also has the form of a rejection.
+            let is_rejection = message.reject && message.request_snapshot == raft::INVALID_INDEX;
+            if kind == MessageType::MsgAppendResponse && is_rejection {
                 metrics.append_entries_rejected.at(Rejection::LogInconsistency).inc();
             }
             let Some(contact) = self.contacts.get_mut(&message.to) else { continue };
@@ -286,17 +340,18 @@ impl Observer {
                 peer.metrics.append_entries_sent.inc();
                 peer.metrics.append_entries_sent_bytes.add(bytes_of(message.get_entries()));
             }
-            requests.sent(message, self.tick, now);
+            requests.sent(message, &peer.metrics, self.tick, now);
         }
     }
 
     /// Records committed entries that the application is given to apply.
-    fn handed_out<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry], now: Stamp) {
+    fn handed_out<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry]) {
         self.count_commits(raft);
+        self.show_indexes(raft);
         let (Some(last), metrics) = (entries.last(), &self.probe.metrics) else { return };
         // An application that never reports what it has applied must not make this grow.
         if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
-            self.unapplied.push_back((last.index, now));
+            self.unapplied.push_back((last.index, self.probe.shared.applies.start().into_owned()));
         }
         // Only the leader records commits, so that each is counted once.
         if raft.state == StateRole::Leader {
@@ -306,8 +361,11 @@ impl Observer {
 
     fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
-        metrics.entries_committed.add(log.committed.saturating_sub(self.counted));
-        self.counted = self.counted.max(log.committed);
+        if std::mem::replace(&mut self.committed, log.committed) < log.committed {
+            let counted = &mut locked(&self.probe.shared.kept).counted;
+            metrics.entries_committed.add(log.committed.saturating_sub(*counted));
+            *counted = log.committed.max(*counted);
+        }
         self.proposals.committed(metrics, log.committed, |index| log.term(index).ok());
         while let Some((indexes, since)) = self.uncommitted.front_mut()
             && indexes.start <= log.committed
@@ -321,27 +379,33 @@ impl Observer {
         }
     }
 
+    /// Called when the application hands a `Ready` back.
+    pub(super) fn advanced(&mut self) {
+        self.ready = None;
+    }
+
     /// Called when the `Ready`s up to `number` are persisted.
     pub(super) fn persisted(&mut self, number: u64) {
         let metrics = &self.probe.metrics;
         let done = self.unpersisted.partition_point(|ready| ready.number <= number);
         for ready in self.unpersisted.drain(..done) {
-            let took = ready.since.elapsed_ns();
-            if ready.has_snapshot {
+            let took = ready.write.stop();
+            if ready.last_entry.is_none() {
                 metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
-                metrics.snapshot_apply_duration.record(took);
+                metrics.snapshot_apply_duration.record_duration(took);
             } else {
-                metrics.log_append_duration.record(took);
+                metrics.log_append_duration.record_duration(took);
             }
         }
     }
 
-    /// Called when the entries up to `index` are applied.
-    pub(super) fn applied(&mut self, index: u64) {
-        let done = self.unapplied.partition_point(|(last, _)| *last <= index);
-        for (_, since) in self.unapplied.drain(..done) {
-            self.probe.metrics.apply_duration.record(since.elapsed_ns());
+    /// Called after the application reported entries as applied.
+    pub(super) fn applied<T: Storage>(&mut self, raft: &Raft<T>) {
+        let done = self.unapplied.partition_point(|(last, _)| *last <= raft.raft_log.applied);
+        for (_, apply) in self.unapplied.drain(..done) {
+            self.probe.metrics.apply_duration.record_duration(apply.stop());
         }
+        self.show_indexes(raft);
     }
 
     pub(super) fn unreachable(&mut self, id: u64) {
@@ -365,11 +429,8 @@ impl Observer {
 impl Drop for Observer {
     fn drop(&mut self) {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
-        self.show_stopped();
-        let mut contacts = std::mem::take(&mut self.contacts);
-        for contact in contacts.values_mut() {
-            (contact.requests, contact.heard) = (Requests::default(), None);
+        if locked(&self.probe.shared.kept).starts == self.start {
+            self.show_stopped();
         }
-        *locked(&self.probe.kept) = Kept { counted: Some(self.counted), contacts };
     }
 }

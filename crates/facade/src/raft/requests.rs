@@ -1,96 +1,197 @@
 //! Pairs the one-way messages between this node and one peer into requests and responses.
+//!
+//! Messages have no IDs, so a response is matched by what it repeats of its request. Every lookup takes logarithmic time, because
+//! an outage under load leaves thousands of requests waiting.
 
 use raft::eraftpb::{Message, MessageType};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher as _;
 use tachometer_catalogue::raft::{PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::Stamp;
 
-/// The requests to one peer that have no response yet, oldest first. Each expires after an election timeout.
+/// The number of requests that wait for a response, which matters if the node does not tick. Beyond it, the oldest times out.
+const MAX_PENDING: usize = 1 << 17;
+
+/// How many appends are searched for the one that a follower rejected.
+const REJECTION_SEARCH: usize = 256;
+
+/// The requests to one peer that have no response yet. Each expires after an election timeout.
 #[derive(Default)]
-pub(super) struct Requests(VecDeque<Request>);
+pub(super) struct Requests {
+    /// By sequence number, in the order of sending.
+    pending: BTreeMap<u64, Request>,
+    by_key: BTreeSet<(Key, u64)>,
+    /// The last sequence number that was used, and the highest that was answered.
+    sent: u64,
+    answered: u64,
+}
 
 struct Request {
-    kind: Kind,
+    key: Key,
+    /// The entry before those that an append carries.
+    previous: u64,
     tick: u64,
     sent: Stamp,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Kind {
-    /// The entries after `previous`, up to `last`.
-    Append {
-        previous: u64,
-        last: u64,
-    },
-    Heartbeat,
+/// What a response repeats of its request.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Key {
+    /// The last entry.
+    Append(u64),
+    /// A hash of the context, which identifies the read that the heartbeat confirms.
+    Heartbeat(u64),
     Vote,
     PreVote,
 }
 
-impl Kind {
+impl Key {
+    fn heartbeat(message: &Message) -> Key {
+        Key::Heartbeat(foldhash::fast::FixedState::default().hash_one(message.get_context()))
+    }
+
     fn rpc(self) -> Rpc {
         match self {
-            Kind::Append { .. } | Kind::Heartbeat => Rpc::AppendEntries,
-            Kind::Vote | Kind::PreVote => Rpc::Vote,
+            Key::Append(_) | Key::Heartbeat(_) => Rpc::AppendEntries,
+            Key::Vote | Key::PreVote => Rpc::Vote,
         }
     }
 }
 
 impl Requests {
     /// Waits for a response to `message`, if it is a request.
-    pub(super) fn sent(&mut self, message: &Message, tick: u64, now: Stamp) {
-        let (previous, entries) = (message.index, message.get_entries().len() as u64);
-        let kind = match message.get_msg_type() {
-            MessageType::MsgAppend => Kind::Append { previous, last: previous + entries },
-            MessageType::MsgHeartbeat => Kind::Heartbeat,
-            MessageType::MsgRequestVote => Kind::Vote,
-            MessageType::MsgRequestPreVote => Kind::PreVote,
+    pub(super) fn sent(&mut self, message: &Message, peer: &PeerMetrics, tick: u64, now: Stamp) {
+        let key = match message.get_msg_type() {
+            MessageType::MsgAppend => {
+                Key::Append(message.index + message.get_entries().len() as u64)
+            }
+            MessageType::MsgHeartbeat => Key::heartbeat(message),
+            MessageType::MsgRequestVote => Key::Vote,
+            MessageType::MsgRequestPreVote => Key::PreVote,
             _ => return,
         };
-        self.0.push_back(Request { kind, tick, sent: now });
+        if self.pending.len() == MAX_PENDING {
+            self.fail(self.pending.keys().next().copied(), peer, RpcError::Timeout);
+        }
+        self.sent += 1;
+        self.pending.insert(self.sent, Request { key, previous: message.index, tick, sent: now });
+        self.by_key.insert((key, self.sent));
     }
 
     /// Counts the request that `message` responds to, if any.
     pub(super) fn received(&mut self, message: &Message, all: &RaftMetrics, peer: &PeerMetrics) {
-        let first = |is: &dyn Fn(Kind) -> bool| self.0.iter().position(|request| is(request.kind));
-        let latest = |kind| self.0.iter().rposition(|request| request.kind == kind);
-        let (at, is_timed) = match message.get_msg_type() {
-            MessageType::MsgAppendResponse => {
-                let exact = first(&|kind| match kind {
-                    Kind::Append { previous, .. } if message.reject => previous == message.index,
-                    Kind::Append { last, .. } => last == message.index,
-                    _ => false,
-                });
-                // A follower that has already committed the entries responds with its commit index.
-                let covers =
-                    |kind| matches!(kind, Kind::Append { last, .. } if last < message.index);
-                (exact.or_else(|| first(&covers)), exact.is_some())
-            }
-            // Heartbeats look alike, so after a lost one the pairing would give wrong times.
-            MessageType::MsgHeartbeatResponse => (first(&|kind| kind == Kind::Heartbeat), false),
-            MessageType::MsgRequestVoteResponse => (latest(Kind::Vote), true),
-            MessageType::MsgRequestPreVoteResponse => (latest(Kind::PreVote), true),
+        let (number, is_timed) = match message.get_msg_type() {
+            MessageType::MsgAppendResponse => match self.exact_append(message) {
+                Some(number) => (Some(number), true),
+                None => (self.other_append(message), false),
+            },
+            // Without reads, heartbeats look alike. Taking the newest lets a lost one expire, but tells nothing about the time.
+            MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
+            MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
+            MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
             _ => return,
         };
-        let Some(request) = at.and_then(|at| self.0.remove(at)) else { return };
-        peer.requests(request.kind.rpc()).ok.inc();
+        let Some((number, request)) = number.and_then(|it| Some((it, self.remove(it)?))) else {
+            return;
+        };
+        peer.requests(request.key.rpc()).ok.inc();
         if is_timed {
-            all.rpc_duration.at(request.kind.rpc()).record(request.sent.elapsed_ns());
+            self.answered = self.answered.max(number);
+            all.rpc_duration.at(request.key.rpc()).record(request.sent.elapsed_ns());
+        }
+    }
+
+    /// Finds the append whose index `response` repeats. One that a later request has overtaken was probably lost and sent again.
+    fn exact_append(&self, response: &Message) -> Option<u64> {
+        let key = Key::Append(response.index);
+        if response.request_snapshot != raft::INVALID_INDEX {
+            None
+        } else if response.reject {
+            // It repeats the entry before the first. Appends are ordered by their last entry, so that one follows closely.
+            let later = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
+            let numbers = later.map(|(_, number)| *number);
+            let candidates = numbers.take(REJECTION_SEARCH);
+            candidates
+                .filter(|number| self.pending[number].previous == response.index)
+                .min_by_key(|number| (*number < self.answered, *number))
+        } else {
+            let next = self.by_key.range((key, self.answered)..=(key, u64::MAX)).next();
+            next.map(|(_, number)| *number).or_else(|| self.newest(key))
+        }
+    }
+
+    /// Finds the request for a response that repeats nothing. A follower responds with its commit index to entries that it has
+    /// already committed, with a request for a snapshot to everything while it waits for one, and with its term to a deposed leader.
+    fn other_append(&self, response: &Message) -> Option<u64> {
+        if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
+            let mut newest = self.pending.iter().rev();
+            return newest
+                .find(|(_, it)| it.key.rpc() == Rpc::AppendEntries)
+                .map(|(number, _)| *number);
+        }
+        let key = (Key::Append(response.index), 0);
+        let covered = self.by_key.range(..key).next_back().filter(|_| !response.reject);
+        let next = self.by_key.range(key..=(Key::Append(u64::MAX), u64::MAX)).next();
+        let overlapping = next.filter(|(_, number)| self.pending[number].previous < response.index);
+        covered.or(overlapping).map(|(_, number)| *number)
+    }
+
+    fn newest(&self, key: Key) -> Option<u64> {
+        self.by_key.range((key, 0)..=(key, u64::MAX)).next_back().map(|(_, number)| *number)
+    }
+
+    fn remove(&mut self, number: u64) -> Option<Request> {
+        self.pending
+            .remove(&number)
+            .inspect(|request| _ = self.by_key.remove(&(request.key, number)))
+    }
+
+    fn fail(&mut self, number: Option<u64>, peer: &PeerMetrics, error: RpcError) {
+        if let Some(request) = number.and_then(|number| self.remove(number)) {
+            peer.requests(request.key.rpc()).failed(error);
         }
     }
 
     /// Counts the newest request as failed.
     pub(super) fn unreachable(&mut self, peer: &PeerMetrics) {
-        if let Some(request) = self.0.pop_back() {
-            peer.requests(request.kind.rpc()).failed(RpcError::Network);
-        }
+        self.fail(self.pending.keys().next_back().copied(), peer, RpcError::Network);
     }
 
     /// Counts the requests that were sent before `tick` as timed out.
     pub(super) fn expire(&mut self, peer: &PeerMetrics, tick: u64) {
-        let expired = self.0.partition_point(|request| request.tick < tick);
-        for request in self.0.drain(..expired) {
-            peer.requests(request.kind.rpc()).failed(RpcError::Timeout);
+        while let Some((&number, _)) =
+            self.pending.first_key_value().filter(|(_, it)| it.tick < tick)
+        {
+            self.fail(Some(number), peer, RpcError::Timeout);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer_engine::Registry;
+
+    fn message(kind: MessageType, read: usize) -> Message {
+        let mut message =
+            Message { context: read.to_le_bytes().to_vec().into(), ..Message::default() };
+        message.set_msg_type(kind);
+        message
+    }
+
+    #[test]
+    fn lost_heartbeats_are_bounded_and_expire_although_later_ones_are_answered() {
+        let all = RaftMetrics::register(&Registry::new()).unwrap();
+        let (peer, mut requests, now) = (all.peer("2"), Requests::default(), Stamp::now());
+        let counters = peer.requests(Rpc::AppendEntries);
+        for read in 0..MAX_PENDING + 3 {
+            requests.sent(&message(MessageType::MsgHeartbeat, read), &peer, 0, now);
+        }
+        assert_eq!((requests.pending.len(), counters.error.value()), (MAX_PENDING, 3));
+        requests.sent(&message(MessageType::MsgHeartbeat, 0), &peer, 1, now);
+        requests.received(&message(MessageType::MsgHeartbeatResponse, 0), &all, &peer);
+        requests.expire(&peer, 1);
+        assert_eq!((counters.ok.value(), counters.error.value()), (1, MAX_PENDING as u64 + 3));
+        assert!(requests.pending.is_empty() && requests.by_key.is_empty());
     }
 }

@@ -140,7 +140,7 @@ fn a_failed_leader_is_replaced_and_alerts_fire_and_resolve() {
     assert_eq!(stand.gauge("1", "running", &[]), 0.0);
     assert_eq!(stand.gauge("1", "node_state", &[("node", "1")]), NodeState::None.value());
     assert_eq!(stand.gauge("2", "node_state", &[("node", "1")]), NodeState::None.value());
-    assert_eq!(stand.gauge("2", "follower_lag_entries", &[("follower", "1")]), 12.0);
+    assert_eq!(stand.gauge("2", "follower_lag_entries", &[("follower", "1")]), 1.0);
     assert_eq!(stand.counter("2", "elections", &[("result", "won")]), 1);
     for id in ["2", "3"] {
         assert_eq!(stand.gauge(id, "current_leader", &[]), 2.0);
@@ -239,4 +239,45 @@ fn a_sole_voter_wins_its_election_and_a_dropped_node_fails_its_proposals() {
     probe.unregister();
     (0..3).for_each(|_| drop(engine.refresh()));
     assert!(engine.refresh().gauge("raft_running").is_err());
+}
+
+fn sole_voter(storage: &raft::storage::MemStorage) -> raft::RawNode<raft::storage::MemStorage> {
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    raft::RawNode::new(&raft::Config::new(1), storage.clone(), &logger).unwrap()
+}
+
+#[test]
+fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
+    let (registry, storage) =
+        (Registry::new(), raft::storage::MemStorage::new_with_conf_state(([1], [])));
+    let mut node = Probe::register(&registry).unwrap().follow(sole_voter(&storage));
+    let engine = by_hand(&registry);
+    let in_progress = || {
+        let now = engine.refresh();
+        ["ready", "log_write"]
+            .map(|it| now.gauge_with("raft_operations_in_progress", &[("operation", it)]).unwrap())
+    };
+    node.campaign().unwrap();
+    let ready = node.ready();
+    assert_eq!(in_progress(), [1.0; 2]);
+    storage.wl().append(ready.entries()).unwrap();
+    let _ = raft::RawNode::advance(&mut node, ready);
+    node.tick();
+    assert_eq!(in_progress(), [0.0; 2]);
+}
+
+#[test]
+fn a_new_process_that_finds_the_same_leader_counts_no_change() {
+    let mut stand = Stand::new();
+    let registry = Registry::new();
+    let (probe, storage) = (Probe::register(&registry).unwrap(), stand.node(3).store().clone());
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    *stand.node(3) =
+        probe.follow(raft::RawNode::new(&raft::Config::new(3), storage, &logger).unwrap());
+    stand.propose(1, 2);
+    stand.run(3);
+    let now = by_hand(&registry).refresh();
+    assert_eq!(now.gauge("raft_current_leader"), Ok(1.0));
+    assert_eq!(now.counter("raft_leader_changes_total"), Ok(0));
+    assert_eq!(now.counter("raft_entries_committed_total"), Ok(2));
 }

@@ -4,7 +4,7 @@ use super::*;
 fn filled(entries: u64) -> Marks {
     let mut marks = Marks::default();
     for index in 1..=entries {
-        marks.append(index, 1, 10, at(index * FIRST_GRAIN_NS));
+        marks.append(index, 1, 10, at(index * GRAIN_NS));
     }
     marks
 }
@@ -19,7 +19,7 @@ fn at(ns: u64) -> Stamp {
 #[test]
 fn the_weight_follows_appends_truncation_and_purges() {
     let mut marks = filled(10);
-    marks.append(11, 4, 100, at(11 * FIRST_GRAIN_NS));
+    marks.append(11, 4, 100, at(11 * GRAIN_NS));
     assert_eq!(marks.weight(), (14, 200));
     marks.truncate(13);
     assert_eq!(marks.weight(), (12, 150));
@@ -45,8 +45,8 @@ fn the_timed_entries_stand_for_all_that_were_committed() {
     let mut marks = Marks::default();
     let (mut count, mut timed) = (0, 0);
     for batch in 0..100 {
-        marks.append(1 + batch * 7, 7, 70, at(batch * FIRST_GRAIN_NS / 100));
-        marks.committed(5 + batch * 7, at((batch + 1) * FIRST_GRAIN_NS / 100), |_, weight| {
+        marks.append(1 + batch * 7, 7, 70, at(batch * GRAIN_NS / 100));
+        marks.committed(5 + batch * 7, at((batch + 1) * GRAIN_NS / 100), |_, weight| {
             count += weight;
             timed += 1;
         });
@@ -61,7 +61,8 @@ fn the_timed_entries_stand_for_all_that_were_committed() {
 
 #[test]
 fn entries_that_were_there_weigh_as_much_as_those_that_came() {
-    let mut marks = Marks::of_log(10..110, 8, at(0));
+    let mut marks = Marks::default();
+    marks.open(10..110, 8, at(0));
     assert_eq!((marks.weight(), marks.appended_at(5)), ((100, 800), Some(at(0))));
     marks.append(110, 2, 60, at(1));
     assert_eq!(marks.weight(), (102, 3_060));
@@ -81,4 +82,37 @@ fn an_entry_is_as_old_as_its_append() {
     assert_eq!(marks.appended_at(7), None);
     // A follower that lacks what is no longer in the log lacks at least the oldest that is.
     assert_eq!(marks.appended_at(1), Some(appended));
+}
+
+#[test]
+fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
+    let mut random = test_support::random::Random::new(7);
+    // Steady loads from minutes to months, and gaps of every magnitude, which need the most marks.
+    for gap_bits in [Some(20), Some(30), Some(38), None] {
+        let (mut marks, mut times, mut now) = (Marks::default(), Vec::new(), 0);
+        for index in 0..20_000 {
+            now += gap_bits.map_or_else(|| random.magnitude(40), |bits| 1 << bits);
+            marks.append(index, 1, 10, at(now));
+            times.push(at(now));
+            let entry = index - random.magnitude(15).min(index);
+            // In ticks, because their rate can be refined between two conversions.
+            let [age, shown] = [times[entry as usize], marks.appended_at(entry).unwrap()]
+                .map(|time| at(now).to_bits() - time.to_bits());
+            assert!(
+                shown <= age && age - shown <= age / 8 + at(GRAIN_NS).to_bits(),
+                "{shown} for {age}"
+            );
+        }
+        assert_eq!(marks.weight(), (20_000, 200_000));
+    }
+}
+
+#[test]
+fn a_restart_keeps_what_is_known_of_the_log() {
+    let mut marks = filled(10);
+    marks.open(3..9, 1, at(20 * GRAIN_NS));
+    assert_eq!((marks.weight(), marks.appended_at(3)), ((6, 60), Some(at(3 * GRAIN_NS))));
+    // Another log has entries of the known mean size.
+    marks.open(1..21, 1, at(30 * GRAIN_NS));
+    assert_eq!((marks.weight(), marks.appended_at(3)), ((20, 200), Some(at(30 * GRAIN_NS))));
 }

@@ -1,18 +1,26 @@
 //! Sets the gauges from the state of a node.
 
 use super::{Observer, contact};
-use crate::consensus::NO_LEADER;
-use crate::consensus::member::Follower;
+use crate::consensus::leader::{Follower, Leader, show_no_followers};
+use crate::consensus::{NO_LEADER, locked};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
-use tachometer_engine::runtime::unix_now;
 
 impl Observer {
+    /// Sets the gauges that must be right even if no tick follows, because the loop hangs or the group is idle.
+    pub(super) fn show_indexes<T: Storage>(&self, raft: &Raft<T>) {
+        let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
+        metrics.last_log_index.set(log.last_index() as f64);
+        metrics.commit_index.set(log.committed as f64);
+        metrics.last_applied.set(log.applied as f64);
+    }
+
     pub(super) fn show<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         let (purged, last) = (log.first_index() - 1, log.last_index());
+        let mut kept = locked(&self.probe.shared.kept);
         if purged > self.purged {
-            self.marks.purge(purged);
+            kept.marks.purge(purged);
             metrics.log_compactions.inc();
         }
         self.purged = purged;
@@ -20,70 +28,77 @@ impl Observer {
         metrics.running.set(1.0);
         metrics.current_term.set(raft.term as f64);
         metrics.current_leader.set(leader);
-        metrics.last_log_index.set(last as f64);
-        metrics.commit_index.set(log.committed as f64);
-        metrics.last_applied.set(log.applied as f64);
+        self.show_indexes(raft);
         metrics.purged_index.set(purged as f64);
         // Entries are only purged behind a snapshot, even if the application has not reported it.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
         metrics.log_entries.set(last.saturating_sub(purged) as f64);
-        metrics.log_bytes.set(self.marks.weight().1 as f64);
+        metrics.log_bytes.set(kept.marks.weight().1 as f64);
+        drop(kept);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
-        let acked = self.reign.map_or(0, |_| raft.mut_prs().maximal_committed_index().0);
-        metrics.last_quorum_acked_index.set(acked.min(last) as f64);
-        self.show_members(raft, last);
+        self.show_members(raft);
+        self.show_followers(raft);
     }
 
-    fn show_members<T: Storage>(&mut self, raft: &Raft<T>, last: u64) {
-        let (metrics, progress) = (&self.probe.metrics, raft.prs());
+    /// Returns `true` if `tick` was at most an election timeout ago.
+    fn is_recent<T: Storage>(&self, raft: &Raft<T>, tick: Option<u64>) -> bool {
+        tick.is_some_and(|tick| self.tick - tick <= raft.election_timeout() as u64)
+    }
+
+    fn show_members<T: Storage>(&mut self, raft: &Raft<T>) {
+        let progress = raft.prs();
         let is_kept = |id: u64| id == raft.id || id == raft.leader_id || progress.get(id).is_some();
         self.contacts.retain(|id, _| is_kept(*id));
+        self.probe.shared.members.retain(|id| is_kept(*id));
         for id in progress.iter().map(|(id, _)| *id).chain([raft.id]) {
-            contact(&mut self.contacts, metrics, id);
+            contact(&mut self.contacts, &self.probe, id);
         }
-        let is_recent = |tick: u64| self.tick - tick <= raft.election_timeout() as u64;
-        let unix = unix_now().as_secs_f64();
-        let (mut largest_lag, mut in_step) = (0, u32::from(self.reign.is_some()));
         for (&id, contact) in &self.contacts {
-            let (known, is_own) = (progress.get(id), id == raft.id);
-            let is_silent =
-                self.reign.is_some() && !is_own && !contact.heard.is_some_and(is_recent);
+            let is_own = id == raft.id;
+            let is_silent = self.reign.is_some() && !is_own && !self.is_recent(raft, contact.heard);
             contact.member.show(match raft.state {
-                _ if known.is_none() || is_silent => NodeState::None,
+                _ if progress.get(id).is_none() || is_silent => NodeState::None,
                 _ if id == raft.leader_id => NodeState::Leader,
                 StateRole::Candidate | StateRole::PreCandidate if is_own => NodeState::Candidate,
                 _ if progress.conf().voters().contains(id) => NodeState::Follower,
                 _ => NodeState::Learner,
             });
-            if is_own {
-                continue;
-            }
-            let follower = self.reign.zip(known).map(|((began, before), known)| {
-                let matched = Some(known.matched).filter(|matched| *matched > 0);
-                // A follower that a new leader has not heard from is usually up to date.
-                let has = matched.or(is_recent(began).then_some(before));
-                Follower::new(matched, has, last, &self.marks)
-            });
-            contact.member.peer(metrics, &id).show(follower.as_ref(), unix);
-            if let Some(follower) = follower {
-                largest_lag = largest_lag.max(follower.lag_entries);
-                in_step += u32::from(follower.is_in_step());
-            }
         }
-        metrics.max_follower_lag_entries.set(largest_lag as f64);
-        metrics.isr_size.set(in_step.into());
+    }
+
+    fn show_followers<T: Storage>(&self, raft: &mut Raft<T>) {
+        let metrics = &self.probe.metrics;
+        let others = self.contacts.iter().filter(|(id, _)| **id != self.id);
+        let others = others.map(|(id, it)| (*id, it.heard, it.member.peer(metrics, id)));
+        let Some((began, inherited)) = self.reign else {
+            return show_no_followers(metrics, others.map(|(.., peer)| peer));
+        };
+        let (acked, raft) = (raft.mut_prs().maximal_committed_index().0, &*raft);
+        let (last_index, voters) = (raft.raft_log.last_index(), raft.prs().conf().voters());
+        let leader = Leader {
+            marks: &locked(&self.probe.shared.kept).marks,
+            last_index,
+            inherited,
+            is_new: self.is_recent(raft, Some(began)),
+            votes: voters.contains(self.id),
+            quorum_acked_index: acked.min(last_index),
+        };
+        let followers = others.map(|(id, heard, peer)| Follower {
+            peer,
+            matched: raft.prs().get(id).map(|known| known.matched).filter(|index| *index > 0),
+            votes: voters.contains(id),
+            responds: self.is_recent(raft, heard),
+        });
+        leader.show(metrics, followers);
     }
 
     pub(super) fn show_stopped(&self) {
-        let metrics = &self.probe.metrics;
+        let (metrics, members) = (&self.probe.metrics, &self.probe.shared.members);
         metrics.running.set(0.0);
         metrics.current_leader.set(NO_LEADER);
-        metrics.last_quorum_acked_index.set(0.0);
-        metrics.max_follower_lag_entries.set(0.0);
-        metrics.isr_size.set(0.0);
-        for contact in self.contacts.values() {
-            contact.member.show(NodeState::None);
-            contact.member.peer.get().into_iter().for_each(|peer| peer.show(None, 0.0));
-        }
+        self.contacts.values().for_each(|contact| contact.member.show(NodeState::None));
+        show_no_followers(metrics, self.contacts.values().filter_map(|it| it.member.peer.get()));
+        // This may be the last owner of the probe, after which no snapshot does it.
+        members.show_last_responses();
     }
 }

@@ -82,6 +82,7 @@ async fn the_combined_storage_records_what_the_separate_ones_do() {
     storage.save_vote(&Vote::new(1, 1)).await.unwrap();
     storage.save_vote(&Vote::new_committed(1, 1)).await.unwrap();
     storage.append_to_log(entries.clone()).await.unwrap();
+    storage.save_committed(Some(id(3))).await.unwrap();
     assert_eq!(storage.apply_to_state_machine(&entries).await.unwrap(), [1, 3, 6]);
     let snapshot = storage.get_snapshot_builder().await.build_snapshot().await.unwrap();
     storage.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();

@@ -1,28 +1,29 @@
 //! The metrics of each member of the group, from the first contact until it leaves the membership.
 
-use crate::consensus::member::Member;
-use openraft::RaftTypeConfig;
+use super::member::Member;
+use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
-use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
+use tachometer_engine::adapter::wall_time;
 
 /// A list, as a group has few members, and every call of a leader looks one up.
-pub(super) struct Members<C: RaftTypeConfig>(RwLock<Vec<(C::NodeId, Arc<Member>)>>);
+pub(crate) struct Members<Id>(RwLock<Vec<(Id, Arc<Member>)>>);
 
-impl<C: RaftTypeConfig> Default for Members<C> {
+impl<Id> Default for Members<Id> {
     fn default() -> Self {
         Self(RwLock::default())
     }
 }
 
-impl<C: RaftTypeConfig> Members<C> {
+impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Calls `look` with the member `id`, which is registered if it is new.
     pub fn with<T>(
         &self,
         metrics: &RaftMetrics,
-        id: &C::NodeId,
+        id: &Id,
         look: impl FnOnce(&Arc<Member>) -> T,
     ) -> T {
-        let is_it = |(known, _): &(C::NodeId, _)| known == id;
+        let is_it = |(known, _): &(Id, _)| known == id;
         let members = self.0.read().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, member)) = members.iter().find(|one| is_it(one)) {
             return look(member);
@@ -37,12 +38,19 @@ impl<C: RaftTypeConfig> Members<C> {
     }
 
     /// All of them.
-    pub fn all(&self) -> Vec<(C::NodeId, Arc<Member>)> {
+    pub fn all(&self) -> Vec<(Id, Arc<Member>)> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Sets the time of each follower's last response. Called before each snapshot, because it also advances while the node is idle.
+    pub fn show_last_responses(&self) {
+        let (now, members) = (wall_time(), self.0.read().unwrap_or_else(PoisonError::into_inner));
+        let peers = members.iter().filter_map(|(_, member)| member.peer.get());
+        peers.for_each(|peer| peer.show_last_response(now));
+    }
+
     /// Removes members that have left and to whom no connection is open: one may be there before the membership tells of it.
-    pub fn retain(&self, stays: impl Fn(&C::NodeId) -> bool) {
+    pub fn retain(&self, stays: impl Fn(&Id) -> bool) {
         let is_gone = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
         // Every call reads the map, so it is only locked for writing if needed.
         let members = self.0.read().unwrap_or_else(PoisonError::into_inner);
@@ -52,4 +60,17 @@ impl<C: RaftTypeConfig> Members<C> {
             members.retain(|one| !is_gone(one));
         }
     }
+}
+
+/// The members of a group, and whether each votes.
+pub(crate) type Roles<Id> = BTreeMap<Id, bool>;
+
+/// Counts the members that joined or were promoted, and those that left or were demoted.
+pub(crate) fn count_changes<Id: Ord>(metrics: &RaftMetrics, before: &Roles<Id>, after: &Roles<Id>) {
+    // No role is less than a learner's, which is less than a voter's.
+    let raised = |from: &Roles<Id>, to: &Roles<Id>| {
+        to.iter().filter(|(id, votes)| from.get(id) < Some(votes)).count() as u64
+    };
+    metrics.config_changes.at(ConfigChange::AddNode).add(raised(before, after));
+    metrics.config_changes.at(ConfigChange::RemoveNode).add(raised(after, before));
 }

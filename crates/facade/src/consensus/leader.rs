@@ -1,0 +1,56 @@
+//! Sets the gauges that only a leader knows: the lag of each follower, and the number of replicas that are in sync.
+
+use super::marks::Marks;
+use super::member::Peer;
+use tachometer_catalogue::raft::RaftMetrics;
+
+/// A follower that is missing more entries than this is not in sync.
+const IN_SYNC_ENTRIES: u64 = 1_000;
+
+/// The state of a leader.
+pub(crate) struct Leader<'a> {
+    pub marks: &'a Marks,
+    pub last_index: u64,
+    /// The last entry of its log when it was elected.
+    pub inherited: u64,
+    /// Whether it was elected too recently to have found out what its followers have.
+    pub is_new: bool,
+    pub votes: bool,
+    pub quorum_acked_index: u64,
+}
+
+/// What a leader knows of one follower.
+pub(crate) struct Follower<'a> {
+    pub peer: &'a Peer,
+    /// The last entry that it has confirmed to this leader.
+    pub matched: Option<u64>,
+    pub votes: bool,
+    pub responds: bool,
+}
+
+impl Leader<'_> {
+    pub fn show<'f>(&self, metrics: &RaftMetrics, followers: impl Iterator<Item = Follower<'f>>) {
+        let (mut largest_lag, mut in_sync) = (0, u32::from(self.votes));
+        for Follower { peer, matched, votes, responds } in followers {
+            // A follower that has confirmed nothing is certainly missing this leader's entries. Only one that responds and still
+            // confirms nothing, such as a new member, is known to be missing the older ones too.
+            let is_unknown = self.is_new || !peer.silence.has_answered();
+            let has = matched.or(is_unknown.then_some(self.inherited)).unwrap_or(0);
+            let lag = self.last_index.saturating_sub(has);
+            peer.show_progress(matched, has + 1, lag, self.marks);
+            largest_lag = largest_lag.max(lag);
+            in_sync += u32::from(votes && responds && matched.is_some() && lag <= IN_SYNC_ENTRIES);
+        }
+        metrics.max_follower_lag_entries.set(largest_lag as f64);
+        metrics.isr_size.set(in_sync.into());
+        metrics.last_quorum_acked_index.set(self.quorum_acked_index as f64);
+    }
+}
+
+/// Sets the same gauges on a node that does not lead.
+pub(crate) fn show_no_followers<'a>(metrics: &RaftMetrics, peers: impl Iterator<Item = &'a Peer>) {
+    peers.for_each(Peer::show_no_progress);
+    metrics.max_follower_lag_entries.set(0.0);
+    metrics.isr_size.set(0.0);
+    metrics.last_quorum_acked_index.set(0.0);
+}

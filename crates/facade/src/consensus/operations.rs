@@ -1,0 +1,61 @@
+//! The operations that a node has in progress, and the gauges that show them in each snapshot.
+
+use std::sync::Arc;
+use tachometer_catalogue::raft::RaftOperationMetrics;
+use tachometer_engine::adapter::{add_collector_of, attached};
+use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Unregister as _};
+
+/// The number of simultaneous operations of one kind whose age is known. Further ones are only counted. They are the youngest when
+/// they start, so a stall is still seen.
+const MAX_TIMED_OPERATIONS: u16 = 32;
+
+pub(crate) const LOG_WRITE: &str = "log_write";
+pub(crate) const APPLY: &str = "apply";
+pub(crate) const SNAPSHOT_INSTALL: &str = "snapshot_install";
+pub(crate) const READY: &str = "ready";
+
+pub(crate) struct NodeOperations<const N: usize> {
+    metrics: RaftOperationMetrics,
+    kinds: Arc<[Kind; N]>,
+    collector: Collector,
+}
+
+struct Kind {
+    operations: Operations,
+    in_progress: Gauge,
+    oldest_age: Gauge,
+}
+
+impl<const N: usize> NodeOperations<N> {
+    /// Registers the series of the operations `names`, and returns a tracker for each. Probes in the same scope share them.
+    pub fn register(
+        registry: &Registry,
+        names: [&str; N],
+    ) -> Result<(Self, [Operations; N]), Error> {
+        let metrics = RaftOperationMetrics::register(registry)?;
+        let tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
+        let kinds = Arc::new(names.map(|name| Kind {
+            operations: Operations::clone(&attached(registry, name, tracker)),
+            in_progress: metrics.in_progress.member([name]),
+            oldest_age: metrics.oldest_age.member([name]),
+        }));
+        let collector = add_collector_of(registry, &kinds, |kinds| {
+            for Kind { operations, in_progress, oldest_age } in kinds {
+                in_progress.set(operations.count() as f64);
+                oldest_age.set(operations.oldest_age().as_secs_f64());
+            }
+        });
+        let trackers = kinds.each_ref().map(|kind| kind.operations.clone());
+        Ok((NodeOperations { metrics, kinds, collector }, trackers))
+    }
+
+    pub fn unregister(&self) {
+        self.collector.unregister();
+        // A node that is gone is not stuck, whatever the last snapshot found.
+        for kind in self.kinds.iter() {
+            kind.in_progress.set(0.0);
+            kind.oldest_age.set(0.0);
+        }
+        self.metrics.unregister();
+    }
+}

@@ -1,0 +1,85 @@
+//! Measures how long a leader has waited for a response from one follower.
+//!
+//! That is the time since the last response, less the time in which the leader did not ask: its group may be idle, or the leader
+//! itself may hang. The adapter reports when the leader is still waiting, and at most [`GRACE`] after the last such report counts.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use tachometer_engine::Stamp;
+
+/// How much of the time after a response, a tick or a failed call counts as waiting. It is TiKV's tick interval, and longer than
+/// that of most applications.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// Responses closer to each other than this count as one.
+const GRAIN_NS: u64 = 10_000_000;
+
+/// All accesses are relaxed: these are statistics that publish nothing else. A reading that overlaps an update can be off by [`GRACE`].
+pub(crate) struct Silence {
+    /// The bits of the stamp up to which `waited_ns` counts.
+    counted_at: AtomicU64,
+    waited_ns: AtomicU64,
+    has_answered: AtomicBool,
+}
+
+impl Silence {
+    pub fn new() -> Silence {
+        let counted_at = AtomicU64::new(Stamp::now().to_bits());
+        Silence { counted_at, waited_ns: AtomicU64::new(0), has_answered: AtomicBool::new(false) }
+    }
+
+    /// Called when the node becomes the leader.
+    pub fn restart(&self) {
+        self.reset(false);
+    }
+
+    pub fn answered(&self) {
+        self.reset(true);
+    }
+
+    /// Like [`Silence::answered`] for a call that began at `started`, but most calls of a busy leader read no clock and write nothing.
+    #[inline]
+    pub fn answered_call(&self, started: Stamp) {
+        let is_current = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
+        if !is_current || started.ns_since(self.counted_at()) > GRAIN_NS {
+            self.answered();
+        }
+    }
+
+    /// Called when the leader ticks, which makes it send heartbeats.
+    pub fn ticked(&self) {
+        self.wait(GRACE);
+    }
+
+    /// Called when a call fails. The time between two failures counts in full, however long the leader backs off.
+    pub fn call_failed(&self) {
+        self.wait(if self.waited_ns.load(Relaxed) == 0 { GRACE } else { Duration::MAX });
+    }
+
+    /// Returns `true` if the follower has responded since the node became the leader.
+    pub fn has_answered(&self) -> bool {
+        self.has_answered.load(Relaxed)
+    }
+
+    pub fn duration(&self) -> Duration {
+        let recent = Duration::from_nanos(self.counted_at().elapsed_ns());
+        Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(GRACE)
+    }
+
+    fn counted_at(&self) -> Stamp {
+        Stamp::from_bits(self.counted_at.load(Relaxed))
+    }
+
+    fn wait(&self, at_most: Duration) {
+        let now = Stamp::now();
+        let before = Stamp::from_bits(self.counted_at.swap(now.to_bits(), Relaxed));
+        let waited = Duration::from_nanos(now.ns_since(before)).min(at_most);
+        self.waited_ns.fetch_add(waited.as_nanos() as u64, Relaxed);
+    }
+
+    fn reset(&self, has_answered: bool) {
+        self.waited_ns.store(0, Relaxed);
+        self.counted_at.store(Stamp::now().to_bits(), Relaxed);
+        self.has_answered.store(has_answered, Relaxed);
+    }
+}
