@@ -1,0 +1,104 @@
+//! A seeded simulation of Raft clusters that compares the adapters' metrics and the shipped alerts with what really happened.
+//!
+//! Real nodes of tikv's `raft` and of openraft run on one thread, over a simulated network and simulated disks, on a manual clock.
+//! An engine, a history and the rules of the Raft bundles observe them once per simulated second. Each run checks that:
+//!
+//! 1. every series has its documented value ([`truth`]);
+//! 2. no alert fires while the cluster is healthy ([`scenario`]);
+//! 3. each fault fires an alert for the right node in time, and that the alert resolves ([`scenario`]).
+//!
+//! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the longest run.
+//! This is a binary of its own because a manual clock changes the clock of all
+//! timers in the process.
+
+mod environment;
+mod monitor;
+mod open;
+mod scenario;
+mod tikv;
+mod truth;
+
+use environment::{Load, Setup};
+use scenario::Episode::{self, *};
+use scenario::{Cluster, simulate};
+use std::ops::Range;
+
+/// Fails with everything that a run found.
+fn check<C: Cluster>(setup: Setup, episodes: &[Episode]) {
+    let findings = simulate::<C>(setup, episodes);
+    assert!(findings.is_empty(), "{setup:?}\n{episodes:?}\n{findings}");
+}
+
+fn seeds() -> Range<u64> {
+    let Ok(text) = std::env::var("SIMULATION_SEEDS") else { return 0..2 };
+    let range = text.split_once("..").and_then(|(a, b)| Some(a.parse().ok()?..b.parse().ok()?));
+    range.filter(|range| !range.is_empty()).expect("SIMULATION_SEEDS is a range, such as 0..1000")
+}
+
+/// Five minutes, or `SIMULATION_HOURS`, after each of which a follower is slow.
+fn long_run() -> Vec<Episode> {
+    let Ok(hours) = std::env::var("SIMULATION_HOURS") else {
+        return vec![Unobserved(300), SlowFollower];
+    };
+    [Unobserved(3_600), SlowFollower].repeat(hours.parse().expect("SIMULATION_HOURS is a number"))
+}
+
+fn random_runs<C: Cluster>() {
+    let fails = |seed: &u64| {
+        let (setup, episodes) = scenario::random(*seed);
+        let findings = simulate::<C>(setup, &episodes);
+        if !findings.is_empty() {
+            println!("{setup:?}\n{episodes:?}\n{findings}");
+        }
+        !findings.is_empty()
+    };
+    assert_eq!(seeds().filter(fails).collect::<Vec<_>>(), [0; 0], "these seeds failed");
+}
+
+/// Declares each test for both libraries.
+macro_rules! for_both_libraries {
+    ($($name:ident: $setup:expr, $episodes:expr;)*) => {
+        for_both_libraries!(@for raft, tikv::Nodes, $($name: $setup, $episodes;)*);
+        for_both_libraries!(@for openraft, open::Nodes, $($name: $setup, $episodes;)*);
+    };
+    (@for $module:ident, $cluster:ty, $($name:ident: $setup:expr, $episodes:expr;)*) => {
+        mod $module {
+            use super::*;
+
+            $(#[test]
+            fn $name() {
+                check::<$cluster>($setup, &$episodes);
+            })*
+
+            #[test]
+            fn random_runs() {
+                super::random_runs::<$cluster>();
+            }
+        }
+    };
+}
+
+const USUAL: Setup = Setup {
+    seed: 1,
+    voters: 3,
+    load: Load::Light,
+    compacts: true,
+    writes_in_background: false,
+    checks_quorum: true,
+};
+
+for_both_libraries! {
+    lag_does_not_grow_with_the_log: Setup { compacts: false, ..USUAL }, long_run();
+    a_dead_follower_is_not_in_sync: USUAL, [FollowerDown];
+    a_member_that_never_responds_is_silent: USUAL, [MemberNeverStarts];
+    learners_and_joint_changes: USUAL, [ReplaceMember];
+    an_idle_group_is_healthy: USUAL, [Idle, Steady];
+    a_restart_changes_no_count: USUAL, [RestartFollower, Steady, RestartLeader];
+    a_requested_snapshot_is_no_error: USUAL, [RequestSnapshot];
+    lost_heartbeats_are_counted_under_reads: Setup { load: Load::Reads, ..USUAL }, [ShortOutage];
+    a_hung_node_names_the_operation: Setup { voters: 1, ..USUAL }, [HungDisk, HungApply];
+    an_isolated_leader_names_itself: Setup { load: Load::None, checks_quorum: false, ..USUAL }, [LeaderIsolated];
+    slow_disks_delay_commits: Setup { writes_in_background: true, ..USUAL }, [SlowDisks];
+    a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..USUAL }, [ShortOutage, ReplaceMember, Steady];
+    a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..USUAL }, [RequestSnapshot, ReplaceMember, HungDisk];
+}

@@ -1,0 +1,249 @@
+//! A single-threaded runtime for openraft, with a manual clock and seeded random numbers.
+//!
+//! Each task belongs to a node, and so do the tasks that it spawns. A crash drops all tasks of the node.
+
+use crate::environment::Id;
+use openraft::{AsyncRuntime, TokioRuntime};
+use rand::rngs::StdRng;
+use rand::{RngCore as _, SeedableRng as _};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::{Add, AddAssign, Sub, SubAssign};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
+use tachometer::{Clock as _, ManualClock};
+use tokio::sync::oneshot;
+
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type Queue = Arc<Mutex<VecDeque<u64>>>;
+
+struct Executor {
+    clock: ManualClock,
+    random: StdRng,
+    tasks: BTreeMap<u64, (Id, Boxed<()>)>,
+    woken: Queue,
+    timers: BTreeMap<(Duration, u64), Waker>,
+    /// The owner of the running task.
+    owner: Id,
+    sequence: u64,
+}
+
+thread_local!(static EXECUTOR: RefCell<Option<Executor>> = const { RefCell::new(None) });
+
+fn with<T>(act: impl FnOnce(&mut Executor) -> T) -> T {
+    EXECUTOR.with_borrow_mut(|executor| act(executor.as_mut().expect("the runtime has started")))
+}
+
+struct TaskWaker(Queue, u64);
+
+impl Wake for TaskWaker {
+    fn wake(self: Arc<Self>) {
+        self.0.lock().unwrap().push_back(self.1);
+    }
+}
+
+pub fn start(clock: &ManualClock, seed: u64) {
+    let (clock, random) = (clock.clone(), StdRng::seed_from_u64(seed));
+    let (tasks, woken, timers) = Default::default();
+    EXECUTOR.set(Some(Executor { clock, random, tasks, woken, timers, owner: 0, sequence: 0 }));
+}
+
+pub fn now() -> Duration {
+    with(|executor| executor.clock.elapsed())
+}
+
+pub fn spawn_on<T: Send + 'static>(
+    owner: Id,
+    task: impl Future<Output = T> + Send + 'static,
+) -> oneshot::Receiver<T> {
+    let (sender, receiver) = oneshot::channel();
+    let task = Box::pin(async move { drop(sender.send(task.await)) });
+    with(|executor| {
+        executor.sequence += 1;
+        executor.tasks.insert(executor.sequence, (owner, task));
+        executor.woken.lock().unwrap().push_back(executor.sequence);
+    });
+    receiver
+}
+
+pub fn crash(node: Id) {
+    let tasks: BTreeMap<_, _> = with(|executor| {
+        let (ended, kept) = std::mem::take(&mut executor.tasks)
+            .into_iter()
+            .partition(|(_, (owner, _))| *owner == node);
+        executor.tasks = kept;
+        ended
+    });
+    // Their destructors use the executor.
+    drop(tasks);
+}
+
+/// Runs all tasks up to and including the time `end`.
+pub fn run_until(end: Duration) {
+    let woken = with(|executor| executor.woken.clone());
+    loop {
+        let next = woken.lock().unwrap().pop_front();
+        if let Some(id) = next {
+            let Some((owner, mut task)) = with(|executor| executor.tasks.remove(&id)) else {
+                continue;
+            };
+            with(|executor| executor.owner = owner);
+            let waker = Waker::from(Arc::new(TaskWaker(woken.clone(), id)));
+            if task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+                with(|executor| executor.tasks.insert(id, (owner, task)));
+            }
+            continue;
+        }
+        let timer = with(|executor| {
+            let timer = executor.timers.first_entry().filter(|timer| timer.key().0 <= end);
+            let until = timer.as_ref().map_or(end, |timer| timer.key().0);
+            executor.clock.advance(until.saturating_sub(executor.clock.elapsed()));
+            timer.map(|timer| timer.remove())
+        });
+        let Some(waker) = timer else { return };
+        waker.wake();
+    }
+}
+
+pub struct Sleep(Duration, u64);
+
+pub fn sleep(duration: Duration) -> Sleep {
+    Simulated::sleep_until(Instant(now()) + ORIGIN + duration)
+}
+
+impl Future for Sleep {
+    type Output = ();
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        if now() >= self.0 {
+            return Poll::Ready(());
+        }
+        with(|executor| executor.timers.insert((self.0, self.1), context.waker().clone()));
+        Poll::Pending
+    }
+}
+
+/// openraft subtracts from the current time, so instants do not start at zero.
+const ORIGIN: Duration = Duration::from_secs(1 << 20);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Instant(Duration);
+
+impl openraft::Instant for Instant {
+    fn now() -> Instant {
+        Instant(ORIGIN + now())
+    }
+}
+
+impl Add<Duration> for Instant {
+    type Output = Instant;
+
+    fn add(self, duration: Duration) -> Instant {
+        Instant(self.0 + duration)
+    }
+}
+
+impl Sub<Duration> for Instant {
+    type Output = Instant;
+
+    fn sub(self, duration: Duration) -> Instant {
+        Instant(self.0 - duration)
+    }
+}
+
+impl Sub for Instant {
+    type Output = Duration;
+
+    fn sub(self, earlier: Instant) -> Duration {
+        self.0.saturating_sub(earlier.0)
+    }
+}
+
+impl AddAssign<Duration> for Instant {
+    fn add_assign(&mut self, duration: Duration) {
+        self.0 += duration;
+    }
+}
+
+impl SubAssign<Duration> for Instant {
+    fn sub_assign(&mut self, duration: Duration) {
+        self.0 -= duration;
+    }
+}
+
+pub struct Timeout<F>(Pin<Box<F>>, Sleep);
+
+impl<F: Future> Future for Timeout<F> {
+    type Output = Result<F::Output, &'static str>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.0.as_mut().poll(context) {
+            Poll::Ready(output) => Poll::Ready(Ok(output)),
+            Poll::Pending => Pin::new(&mut self.1).poll(context).map(|()| Err("timed out")),
+        }
+    }
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Simulated;
+
+impl AsyncRuntime for Simulated {
+    type JoinError = oneshot::error::RecvError;
+    type JoinHandle<T: openraft::OptionalSend + 'static> = oneshot::Receiver<T>;
+    type Sleep = Sleep;
+    type Instant = Instant;
+    type TimeoutError = &'static str;
+    type Timeout<R, T: Future<Output = R> + openraft::OptionalSend> = Timeout<T>;
+    type ThreadLocalRng = StdRng;
+    type OneshotSender<T: openraft::OptionalSend> =
+        <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
+    type OneshotReceiverError = oneshot::error::RecvError;
+    type OneshotReceiver<T: openraft::OptionalSend> = oneshot::Receiver<T>;
+
+    fn spawn<T>(future: T) -> oneshot::Receiver<T::Output>
+    where
+        T: Future + openraft::OptionalSend + 'static,
+        T::Output: openraft::OptionalSend + 'static,
+    {
+        spawn_on(with(|executor| executor.owner), future)
+    }
+
+    fn sleep(duration: Duration) -> Sleep {
+        sleep(duration)
+    }
+
+    fn sleep_until(deadline: Instant) -> Sleep {
+        with(|executor| {
+            executor.sequence += 1;
+            Sleep(deadline.0.saturating_sub(ORIGIN), executor.sequence)
+        })
+    }
+
+    fn timeout<R, F: Future<Output = R> + openraft::OptionalSend>(
+        duration: Duration,
+        future: F,
+    ) -> Timeout<F> {
+        Timeout(Box::pin(future), sleep(duration))
+    }
+
+    fn timeout_at<R, F: Future<Output = R> + openraft::OptionalSend>(
+        deadline: Instant,
+        future: F,
+    ) -> Timeout<F> {
+        Timeout(Box::pin(future), Self::sleep_until(deadline))
+    }
+
+    fn is_panic(_: &Self::JoinError) -> bool {
+        false
+    }
+
+    fn thread_rng() -> StdRng {
+        StdRng::seed_from_u64(with(|executor| executor.random.next_u64()))
+    }
+
+    fn oneshot<T: openraft::OptionalSend>() -> (Self::OneshotSender<T>, oneshot::Receiver<T>) {
+        TokioRuntime::oneshot()
+    }
+}

@@ -1,0 +1,435 @@
+//! The episodes of a run, and the alerts that each must and must not fire.
+
+use crate::environment::{Environment, Id, Load, Setup, Trouble};
+use crate::monitor::{Monitor, bundles};
+use crate::truth::{Check, Findings, Membership, Tally};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+use tachometer::rules::AlertState::{Firing, Pending};
+use tachometer::{Clock as _, ManualClock, Registry};
+use test_support::random::Random;
+
+const EPOCH: Duration = Duration::from_secs(1_700_000_000);
+
+/// The seconds after the end of a fault within which its alerts resolve. The longest window of a rule is one minute, apart from
+/// that of `RaftLeaderFlapping`.
+const RESOLVED_WITHIN: u64 = 75;
+
+/// The nodes of one library.
+pub trait Cluster {
+    /// Starts the voters from 1 to `setup.voters`.
+    fn new(setup: Setup, registry: &Registry, environment: Environment) -> Self;
+    fn environment<T>(&mut self, change: impl FnOnce(&mut Environment) -> T) -> T;
+    /// Advances the clock by a second.
+    fn run_second(&mut self);
+    /// Compares the series of the node `check.id` with the truth.
+    fn check(&self, check: &mut Check<'_>);
+    /// Returns the running leader with the highest term, that term, and the membership that it has applied.
+    fn leader(&self) -> Option<(Id, u64, Membership)>;
+    /// Starts a new node, or restarts one whether it runs or not.
+    fn start(&mut self, id: Id);
+    fn stop(&mut self, id: Id);
+    /// Stops a node and unregisters its series.
+    fn retire(&mut self, id: Id);
+    /// Asks the leader to change to `membership`. The request may be lost.
+    fn propose_membership(&mut self, membership: &Membership);
+    fn transfer_leadership(&mut self, to: Id);
+    fn request_snapshot(&mut self, id: Id);
+    /// Stops or resumes the timers of all nodes.
+    fn set_idle(&mut self, is_idle: bool);
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Episode {
+    // Healthy: no alert may fire.
+    Steady,
+    /// Seconds without snapshots, which pass much faster.
+    Unobserved(u64),
+    SlowFollower,
+    OccasionalLoss,
+    ShortOutage,
+    Idle,
+    RestartFollower,
+    RestartLeader,
+    TransferLeadership,
+    RequestSnapshot,
+    ReplaceMember,
+    // Faults.
+    FollowerDown,
+    FollowerIsolated,
+    LeaderDown,
+    LeaderIsolated,
+    QuorumLost,
+    MemberNeverStarts,
+    HeavyLoss,
+    SlowDisks,
+    HungDisk,
+    HungApply,
+    Flapping,
+}
+
+/// Draws a run.
+pub fn random(seed: u64) -> (Setup, Vec<Episode>) {
+    use Episode::*;
+    fn pick<T: Copy>(random: &mut Random, of: &[T]) -> T {
+        of[random.below(of.len() as u64) as usize]
+    }
+    let random = &mut Random::new(!seed);
+    let setup = Setup {
+        seed,
+        voters: pick(random, &[1, 3, 3, 3, 3, 3, 5, 5]),
+        load: pick(random, &[Load::None, Load::Light, Load::Light, Load::Heavy, Load::Reads]),
+        compacts: pick(random, &[true, true, false]),
+        writes_in_background: pick(random, &[true, false]),
+        checks_quorum: pick(random, &[true, false]),
+    };
+    let healthy = [
+        Steady,
+        Idle,
+        RestartLeader,
+        SlowFollower,
+        OccasionalLoss,
+        ShortOutage,
+        RestartFollower,
+        TransferLeadership,
+        RequestSnapshot,
+        ReplaceMember,
+    ];
+    let faults = [
+        HungDisk,
+        HungApply,
+        SlowDisks,
+        FollowerDown,
+        FollowerIsolated,
+        LeaderDown,
+        LeaderIsolated,
+        QuorumLost,
+        MemberNeverStarts,
+        HeavyLoss,
+        Flapping,
+    ];
+    // The first three of each list need no second voter.
+    let (healthy, faults) =
+        if setup.voters == 1 { (&healthy[..3], &faults[..3]) } else { (&healthy[..], &faults[..]) };
+    (setup, [healthy, healthy, faults, healthy].map(|of| pick(random, of)).into())
+}
+
+/// Runs `episodes` one after another, and returns what was wrong.
+pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode]) -> Findings {
+    let (registry, clock) = (Registry::new(), ManualClock::at(EPOCH));
+    clock.drive_timers(|| {
+        let mut run = Run {
+            monitor: Monitor::new(&registry, &clock),
+            cluster: C::new(setup, &registry, Environment::new(setup, &clock)),
+            clock: clock.clone(),
+            episode: Episode::Steady,
+            is_faulty: false,
+            next_id: setup.voters + 1,
+            terms: VecDeque::new(),
+            previous: BTreeMap::new(),
+            compared: BTreeSet::new(),
+            findings: Findings::default(),
+        };
+        run.seconds(4);
+        for episode in episodes {
+            run.play(*episode);
+            run.cluster.environment(|environment| environment.load = setup.load);
+        }
+        for bundle in bundles().iter().filter(|_| setup.voters > 1) {
+            let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
+            for series in recorded.filter(|series| !run.compared.contains(series.name())) {
+                run.findings.add("never compared", || series.name().to_owned());
+            }
+        }
+        run.findings
+    })
+}
+
+/// An alert that must fire: one of `names`, with `labels`, within `seconds` of the start of a fault.
+struct Expected<'a> {
+    names: &'a [&'a str],
+    labels: Vec<(&'a str, String)>,
+    seconds: u64,
+}
+
+fn expect<'a>(names: &'a [&'a str], label: &'a str, id: Id, seconds: u64) -> Expected<'a> {
+    Expected { names, labels: vec![(label, id.to_string())], seconds }
+}
+
+struct Run<C> {
+    cluster: C,
+    monitor: Monitor,
+    clock: ManualClock,
+    episode: Episode,
+    is_faulty: bool,
+    next_id: Id,
+    /// The terms that had a leader, and when each was first seen.
+    terms: VecDeque<(u64, Duration)>,
+    previous: BTreeMap<Id, Tally>,
+    compared: BTreeSet<&'static str>,
+    findings: Findings,
+}
+
+impl<C: Cluster> Run<C> {
+    fn play(&mut self, episode: Episode) {
+        use Episode::*;
+        self.episode = episode;
+        self.until("a leader", |run| run.cluster.leader().is_some());
+        let Some((leader, _, members)) = self.cluster.leader() else { return };
+        let followers: Vec<Id> = members.keys().copied().filter(|id| *id != leader).collect();
+        let draw = self.cluster.environment(|environment| environment.random.next() >> 8) as usize;
+        let follower = followers.get(draw % followers.len().max(1)).copied().unwrap_or(leader);
+        let any = if draw & 1 << 20 == 0 { leader } else { follower };
+        let silent = |id, seconds| expect(&["RaftFollowerSilent"], "follower", id, seconds);
+        match episode {
+            Steady => self.seconds(10),
+            Unobserved(seconds) => {
+                (0..seconds).for_each(|_| self.cluster.run_second());
+                self.previous.clear();
+            }
+            SlowFollower => self.endure(follower, Trouble::SlowLink, 20),
+            OccasionalLoss => self.endure(any, Trouble::Lossy(5), 20),
+            ShortOutage => self.endure(follower, Trouble::Isolated, 1),
+            Idle => {
+                self.set_load(Load::None);
+                self.seconds(2);
+                self.cluster.set_idle(true);
+                self.seconds(20);
+                self.cluster.set_idle(false);
+            }
+            RestartFollower => self.cluster.start(follower),
+            RestartLeader => self.cluster.start(leader),
+            TransferLeadership => self.cluster.transfer_leadership(follower),
+            RequestSnapshot => {
+                self.cluster.request_snapshot(follower);
+                self.seconds(6);
+            }
+            ReplaceMember => {
+                let (mut members, new) = (members, self.new_id());
+                self.cluster.start(new);
+                self.reconfigure(&mut members, &[(new, Some(false))]);
+                self.seconds(6);
+                self.reconfigure(&mut members, &[(new, Some(true)), (follower, Some(false))]);
+                self.seconds(3);
+                self.reconfigure(&mut members, &[(follower, None)]);
+                self.cluster.retire(follower);
+            }
+            FollowerDown => {
+                self.cluster.stop(follower);
+                let mut expected = vec![silent(follower, 10)];
+                if self.cluster.environment(|environment| environment.load != Load::None) {
+                    expected.push(expect(&["RaftFollowerLag"], "follower", follower, 13));
+                }
+                self.fault(Some(follower), expected);
+                self.cluster.start(follower);
+            }
+            LeaderDown => {
+                self.cluster.stop(leader);
+                self.fault(Some(leader), vec![silent(leader, 15)]);
+                self.cluster.start(leader);
+            }
+            FollowerIsolated => {
+                self.afflict(follower, Trouble::Isolated);
+                let leaderless = expect(&["RaftNoLeader"], "replica", follower, 10);
+                self.fault(Some(follower), vec![silent(follower, 10), leaderless]);
+            }
+            LeaderIsolated => {
+                self.afflict(leader, Trouble::Isolated);
+                let own = expect(&["RaftLeaderIsolated", "RaftNoLeader"], "replica", leader, 10);
+                self.fault(Some(leader), vec![own, silent(leader, 15)]);
+            }
+            QuorumLost => {
+                self.set_load(Load::Light);
+                let stopped = &followers[..followers.len() / 2 + 1];
+                stopped.iter().for_each(|id| self.cluster.stop(*id));
+                self.fault(
+                    None,
+                    vec![expect(&["RaftCommitsStalled", "RaftNoLeader"], "replica", leader, 30)],
+                );
+                stopped.iter().for_each(|id| self.cluster.start(*id));
+            }
+            MemberNeverStarts => {
+                let (mut members, new) = (members, self.new_id());
+                self.is_faulty = true;
+                self.reconfigure(&mut members, &[(new, Some(false))]);
+                self.reconfigure(&mut members, &[(new, Some(true))]);
+                self.fault(Some(new), vec![silent(new, 10)]);
+                self.reconfigure(&mut members, &[(new, None)]);
+            }
+            HeavyLoss => {
+                self.afflict(follower, Trouble::Lossy(400));
+                self.fault(Some(follower), vec![expect(&["RaftRpcErrors"], "peer", follower, 60)]);
+            }
+            SlowDisks => {
+                self.set_load(Load::Light);
+                members.keys().for_each(|id| self.afflict(*id, Trouble::SlowDisk));
+                // Slow disks can also cost the leader its role.
+                let names = &["RaftCommitLatencyHigh"];
+                self.fault(None, vec![Expected { names, labels: Vec::new(), seconds: 50 }]);
+            }
+            HungDisk | HungApply => {
+                let (trouble, operation) = if episode == HungDisk {
+                    (Trouble::HungDisk, "log_write")
+                } else {
+                    (Trouble::HungApply, "apply")
+                };
+                self.set_load(Load::Light);
+                self.afflict(any, trouble);
+                let mut stalled = expect(&["RaftOperationStalled"], "replica", any, 5);
+                stalled.labels.push(("operation", operation.to_owned()));
+                self.fault(Some(any), vec![stalled]);
+            }
+            Flapping => self.flap(),
+        }
+        self.recover();
+    }
+
+    fn new_id(&mut self) -> Id {
+        self.next_id += 1;
+        self.next_id - 1
+    }
+
+    fn set_load(&mut self, load: Load) {
+        self.cluster.environment(|environment| environment.load = load);
+    }
+
+    fn afflict(&mut self, id: Id, trouble: Trouble) {
+        self.cluster.environment(|environment| environment.troubles.insert(id, trouble));
+    }
+
+    fn endure(&mut self, id: Id, trouble: Trouble, seconds: u64) {
+        self.afflict(id, trouble);
+        self.seconds(seconds);
+    }
+
+    /// Gives members new roles in one change: voter, learner or none.
+    fn reconfigure(&mut self, members: &mut Membership, roles: &[(Id, Option<bool>)]) {
+        for (id, role) in roles {
+            members.remove(id);
+            members.extend(role.map(|votes| (*id, votes)));
+        }
+        self.until("a membership change", |run| {
+            let is_done = run.cluster.leader().is_some_and(|(.., now)| now == *members);
+            if !is_done {
+                run.cluster.propose_membership(members);
+            }
+            is_done
+        });
+    }
+
+    fn flap(&mut self) {
+        self.is_faulty = true;
+        for _ in 0..5 {
+            self.until("a leader", |run| run.cluster.leader().is_some());
+            let Some((leader, _, members)) = self.cluster.leader() else { return };
+            self.cluster.transfer_leadership(members.into_keys().find(|id| *id != leader).unwrap());
+            self.seconds(6);
+        }
+        self.fault(
+            None,
+            vec![Expected { names: &["RaftLeaderFlapping"], labels: Vec::new(), seconds: 1 }],
+        );
+    }
+
+    /// Lets a fault last until all of `expected` have fired or are overdue, and for at least 12 s.
+    fn fault(&mut self, culprit: Option<Id>, mut expected: Vec<Expected<'_>>) {
+        self.is_faulty = true;
+        let (episode, mut second) = (self.episode, 0);
+        while second < 12 || !expected.is_empty() {
+            self.cluster.environment(Environment::disturb);
+            self.seconds(1);
+            second += 1;
+            let firing = self.monitor.alerts(Firing);
+            expected.retain(|Expected { names, labels, seconds }| {
+                let fires = firing.iter().any(|(name, has)| {
+                    names.contains(name)
+                        && labels.iter().all(|(label, value)| has.get(label) == Some(value))
+                });
+                if !fires && second >= *seconds {
+                    let example = || {
+                        format!(
+                            "{episode:?}: no {names:?} {labels:?} within {seconds} s: {firing:?}"
+                        )
+                    };
+                    self.findings.add(&format!("missing {}", names[0]), example);
+                }
+                !fires && second < *seconds
+            });
+        }
+        self.cluster.environment(Environment::disturb);
+        let named = self.monitor.culprits();
+        if culprit.is_some_and(|id| named != [format!("replica {id}")]) {
+            let firing = self.monitor.alerts(Firing);
+            self.findings.add("wrong culprit", || {
+                format!("{episode:?} of {culprit:?} names {named:?}: {firing:?}")
+            });
+        }
+    }
+
+    /// Ends all troubles, and waits until the cluster is stable and no alert is active.
+    fn recover(&mut self) {
+        self.cluster.environment(|environment| environment.troubles.clear());
+        self.seconds(5);
+        self.until("the alerts to resolve", |run| {
+            let active = [Pending, Firing].map(|state| run.monitor.alerts(state)).concat();
+            active.iter().all(|(name, _)| *name == "RaftLeaderFlapping")
+        });
+        self.is_faulty = false;
+    }
+
+    fn until(&mut self, what: &str, mut is_done: impl FnMut(&mut Self) -> bool) {
+        for _ in 0..RESOLVED_WITHIN {
+            if is_done(self) {
+                return;
+            }
+            self.seconds(1);
+        }
+        let example = || format!("{:?}: {:?}", self.episode, self.monitor.alerts(Firing));
+        self.findings.add(&format!("timed out waiting for {what}"), example);
+    }
+
+    fn seconds(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.cluster.run_second();
+            let (shown, now) = (self.monitor.observe(), self.clock.elapsed());
+            for (&id, shown) in &shown {
+                let (findings, compared) = (&mut self.findings, &mut self.compared);
+                let previous = self.previous.get(&id).unwrap_or(shown);
+                self.cluster.check(&mut Check {
+                    id,
+                    now,
+                    epoch: EPOCH,
+                    shown,
+                    previous,
+                    findings,
+                    compared,
+                });
+            }
+            self.previous = shown;
+            self.check_for_false_alerts(now);
+        }
+    }
+
+    fn check_for_false_alerts(&mut self, now: Duration) {
+        if let Some((_, term, _)) = self.cluster.leader()
+            && self.terms.back().is_none_or(|(last, _)| *last < term)
+        {
+            self.terms.push_back((term, now));
+        }
+        let changes_within =
+            |seconds| self.terms.iter().filter(|(_, at)| (now - *at).as_secs() <= seconds).count();
+        for (name, labels) in self.monitor.alerts(Firing) {
+            let is_true = match name {
+                "RaftLeaderFlapping" => changes_within(330) > 3,
+                // One write that waited for an election can be the 99th percentile of the next minute.
+                "RaftCommitLatencyHigh" => self.is_faulty || changes_within(62) > 0,
+                _ => self.is_faulty,
+            };
+            if !is_true {
+                self.findings.add(&format!("false {name}"), || {
+                    format!("at {now:?} in {:?}: {labels:?}", self.episode)
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! A cluster of tikv's `raft` as a discrete-event simulation.
+
+mod node;
+mod record;
+mod storage;
+
+use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
+use crate::scenario::Cluster;
+use crate::truth::{Check, Membership};
+use node::{Input, Node};
+use raft::eraftpb::{
+    ConfChangeSingle, ConfChangeType, ConfChangeV2, ConfState, Message, MessageType,
+};
+use raft::{SnapshotStatus, StateRole};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use storage::Disk;
+use tachometer::Registry;
+use tachometer::facade::raft::Probe;
+
+const TICK: Duration = ms(100);
+const ELECTION_TICKS: u64 = 10;
+const SNAPSHOT_TRANSFER: Duration = ms(3_000);
+
+pub struct Nodes {
+    setup: Setup,
+    registry: Registry,
+    environment: Environment,
+    nodes: BTreeMap<Id, Node>,
+    /// The messages in transit, by time of arrival and order of sending.
+    network: BTreeMap<(Duration, u64), Message>,
+    sent: u64,
+    /// The time of the last arrival on each link, which delivers in order.
+    links: BTreeMap<(Id, Id), Duration>,
+    is_idle: bool,
+}
+
+impl Nodes {
+    fn add(&mut self, id: Id, disk: Disk) {
+        let probe = Probe::register(&self.registry.scope([("replica", id.to_string())]).unwrap());
+        self.nodes.insert(id, Node::new(id, self.setup, probe.unwrap(), disk));
+    }
+
+    fn give(&mut self, id: Id, input: Input) {
+        self.nodes.get_mut(&id).into_iter().for_each(|node| node.inbox.push_back(input.clone()));
+    }
+
+    /// Handles everything that happens before `end`, and moves the clock there.
+    fn run_until(&mut self, end: Duration) {
+        loop {
+            let now = self.environment.now();
+            while let Some(entry) = self.network.first_entry().filter(|entry| entry.key().0 <= now)
+            {
+                let message = entry.remove();
+                self.deliver(message);
+            }
+            let mut outbox = Vec::new();
+            self.nodes.values_mut().for_each(|node| node.work(&mut self.environment, &mut outbox));
+            outbox.into_iter().for_each(|message| self.send(message));
+            let work = self.nodes.values().filter_map(|node| node.next_work(&self.environment));
+            let next =
+                work.chain(self.network.keys().next().map(|key| key.0)).fold(end, Duration::min);
+            self.environment.clock.advance(next.saturating_sub(now));
+            if next == end {
+                return;
+            }
+        }
+    }
+
+    fn send(&mut self, message: Message) {
+        let (from, to, now) = (message.from, message.to, self.environment.now());
+        let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot;
+        let arrival = match self.environment.transit(from, to) {
+            None if is_snapshot => {
+                return self.give(from, Input::SnapshotSent(to, SnapshotStatus::Failure));
+            }
+            None => return,
+            Some(_) if is_snapshot => now + SNAPSHOT_TRANSFER,
+            Some(delay) => {
+                let last = self.links.entry((from, to)).or_default();
+                *last = (now + delay).max(*last);
+                *last
+            }
+        };
+        self.sent += 1;
+        self.network.insert((arrival, self.sent), message);
+    }
+
+    fn deliver(&mut self, message: Message) {
+        let (from, to) = (message.from, message.to);
+        let is_up = self.nodes.get(&to).is_some_and(|node| node.raw().is_some());
+        if message.get_msg_type() == MessageType::MsgSnapshot {
+            let status = if is_up { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
+            self.give(from, Input::SnapshotSent(to, status));
+        }
+        if is_up {
+            return self.give(to, Input::Message(Box::new(message)));
+        }
+        self.environment.disturb();
+        self.give(from, Input::Unreachable(to));
+    }
+
+    fn give_to_leader(&mut self, input: Input) {
+        if let Some((leader, ..)) = self.leader() {
+            self.give(leader, input);
+        }
+    }
+}
+
+impl Cluster for Nodes {
+    fn new(setup: Setup, registry: &Registry, environment: Environment) -> Nodes {
+        let (nodes, network, links) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let registry = registry.clone();
+        let mut cluster =
+            Nodes { setup, registry, environment, nodes, network, sent: 0, links, is_idle: false };
+        for id in 1..=setup.voters {
+            cluster.add(id, Disk::founding(ConfState::from((1..=setup.voters, []))));
+            cluster.start(id);
+        }
+        cluster
+    }
+
+    fn environment<T>(&mut self, change: impl FnOnce(&mut Environment) -> T) -> T {
+        change(&mut self.environment)
+    }
+
+    /// Ends with a tick whose `Ready` is not handled yet, so that the gauges are those of this instant.
+    fn run_second(&mut self) {
+        let start = self.environment.now();
+        for tick in 1..=SECOND.div_duration_f64(TICK).round() as u32 {
+            let tick = TICK * tick;
+            for time in
+                Load::TIMES.into_iter().filter(|time| (tick - TICK..tick).contains(&ms(*time)))
+            {
+                self.run_until(start + ms(time));
+                let (writes, reads) = self.environment.load.at(time);
+                (0..writes).for_each(|_| self.give_to_leader(Input::Write));
+                (0..reads).for_each(|_| self.give_to_leader(Input::Read));
+            }
+            self.run_until(start + tick);
+            if !self.is_idle {
+                self.nodes.values_mut().for_each(|node| node.tick(&mut self.environment));
+            }
+        }
+    }
+
+    fn check(&self, check: &mut Check<'_>) {
+        if let Some(node) = self.nodes.get(&check.id) {
+            node.check(&self.environment, check);
+        }
+    }
+
+    fn leader(&self) -> Option<(Id, u64, Membership)> {
+        let running = self.nodes.values().filter_map(|node| Some(&node.raw()?.raft));
+        let leader =
+            running.filter(|raft| raft.state == StateRole::Leader).max_by_key(|raft| raft.term)?;
+        Some((leader.id, leader.term, record::members_of(leader)))
+    }
+
+    fn start(&mut self, id: Id) {
+        if !self.nodes.contains_key(&id) {
+            self.add(id, Disk::default());
+        }
+        self.nodes.get_mut(&id).unwrap().start(&mut self.environment);
+    }
+
+    fn stop(&mut self, id: Id) {
+        self.nodes.get_mut(&id).unwrap().stop(&mut self.environment);
+    }
+
+    fn retire(&mut self, id: Id) {
+        self.environment.disturb();
+        self.nodes.remove(&id).unwrap().probe.unregister();
+    }
+
+    fn propose_membership(&mut self, wanted: &Membership) {
+        let Some((leader, _, members)) = self.leader() else { return };
+        let mut change = ConfChangeV2::default();
+        let added = wanted.keys().filter(|id| !members.contains_key(id));
+        for id in members.keys().chain(added).filter(|id| members.get(id) != wanted.get(id)) {
+            let mut single = ConfChangeSingle { node_id: *id, ..ConfChangeSingle::default() };
+            single.set_change_type(match wanted.get(id) {
+                Some(true) => ConfChangeType::AddNode,
+                Some(false) => ConfChangeType::AddLearnerNode,
+                None => ConfChangeType::RemoveNode,
+            });
+            change.mut_changes().push(single);
+        }
+        self.give(leader, Input::Reconfigure(change));
+    }
+
+    fn transfer_leadership(&mut self, to: Id) {
+        self.give_to_leader(Input::Transfer(to));
+    }
+
+    fn request_snapshot(&mut self, id: Id) {
+        self.give(id, Input::RequestSnapshot);
+    }
+
+    fn set_idle(&mut self, is_idle: bool) {
+        self.is_idle = is_idle;
+    }
+}

@@ -1,0 +1,321 @@
+//! The `Ready` loop of one node, with a disk and a state machine that take time.
+
+use super::ELECTION_TICKS;
+use super::record::Record;
+use super::storage::{Disk, Store};
+use crate::environment::{Environment, Id, Setup, Trouble, ms};
+use crate::truth::Check;
+use raft::eraftpb::{ConfChangeV2, Entry, EntryType, Message};
+use raft::{Config, RawNode, Ready, SnapshotStatus, Storage as _};
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::Duration;
+use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::raft::{Probe, ProbedNode};
+
+pub const PAYLOAD_BYTES: usize = 100;
+
+#[derive(Clone)]
+pub enum Input {
+    Tick,
+    Message(Box<Message>),
+    Write,
+    Read,
+    Reconfigure(ConfChangeV2),
+    Transfer(Id),
+    RequestSnapshot,
+    Unreachable(Id),
+    SnapshotSent(Id, SnapshotStatus),
+}
+
+/// A `Ready` on its way to the disk.
+struct Write {
+    number: u64,
+    began: Duration,
+    due: Duration,
+    has_entries: bool,
+    snapshot: Option<u64>,
+    messages: Vec<Message>,
+    /// The `Ready` itself, if the loop waits for the write.
+    awaited: Option<Ready>,
+}
+
+/// Committed entries on their way to the state machine.
+struct Batch {
+    began: Duration,
+    due: Duration,
+    entries: Vec<Entry>,
+}
+
+pub struct Node {
+    id: Id,
+    setup: Setup,
+    pub probe: Probe,
+    store: Store,
+    raw: Option<ProbedNode<Store>>,
+    pub inbox: VecDeque<Input>,
+    writes: VecDeque<Write>,
+    batches: VecDeque<Batch>,
+    reads: u64,
+    record: Record,
+}
+
+impl Node {
+    pub fn new(id: Id, setup: Setup, probe: Probe, disk: Disk) -> Node {
+        let (record, store) = (Record::new(&disk), Store(Rc::new(RefCell::new(disk))));
+        let (inbox, writes, batches) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
+        Node { id, setup, probe, store, raw: None, inbox, writes, batches, reads: 0, record }
+    }
+
+    pub fn raw(&self) -> Option<&ProbedNode<Store>> {
+        self.raw.as_ref()
+    }
+
+    /// If the node is running, its successor is created before it is dropped, as in `node = probe.follow(new)`.
+    pub fn start(&mut self, environment: &mut Environment) {
+        let _predecessor = self.raw.take();
+        self.stop(environment);
+        // Each node has a timeout of its own instead of a random one, which no seed controls.
+        let timeout = (ELECTION_TICKS + (self.id + self.setup.seed) % 10) as usize;
+        let config = Config {
+            election_tick: ELECTION_TICKS as usize,
+            min_election_tick: timeout,
+            max_election_tick: timeout + 1,
+            heartbeat_tick: 2,
+            pre_vote: true,
+            check_quorum: self.setup.checks_quorum,
+            max_size_per_msg: 1 << 16,
+            applied: self.store.0.borrow().applied,
+            ..Config::new(self.id)
+        };
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let raw = self.probe.follow(RawNode::new(&config, self.store.clone(), &logger).unwrap());
+        self.record.started(&raw.raft);
+        self.raw = Some(raw);
+    }
+
+    pub fn stop(&mut self, environment: &mut Environment) {
+        environment.disturb();
+        self.raw = None;
+        self.inbox.clear();
+        self.writes.clear();
+        self.batches.clear();
+        self.record.stopped();
+    }
+
+    fn is_blocked(&self) -> bool {
+        self.writes.front().is_some_and(|write| write.awaited.is_some())
+    }
+
+    /// A blocked loop gets one late tick, as from a timer that skips the ticks that it has missed.
+    pub fn tick(&mut self, environment: &mut Environment) {
+        if self.raw.is_some() && !self.is_blocked() {
+            self.handle(Input::Tick, environment);
+        } else if !self.inbox.iter().any(|input| matches!(input, Input::Tick)) {
+            self.inbox.push_back(Input::Tick);
+        }
+    }
+
+    fn write_due(&self, environment: &Environment) -> Option<Duration> {
+        let write = self.writes.front().filter(|_| !environment.has(self.id, Trouble::HungDisk));
+        write.map(|write| write.due)
+    }
+
+    fn batch_due(&self, environment: &Environment) -> Option<Duration> {
+        let is_stuck = self.is_blocked() || environment.has(self.id, Trouble::HungApply);
+        self.batches.front().filter(|_| !is_stuck).map(|batch| batch.due)
+    }
+
+    pub fn next_work(&self, environment: &Environment) -> Option<Duration> {
+        self.raw.as_ref()?;
+        let input = (!self.inbox.is_empty() && !self.is_blocked()).then(|| environment.now());
+        [input, self.write_due(environment), self.batch_due(environment)]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Does everything that is due.
+    pub fn work(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
+        if self.raw.is_none() {
+            return self.inbox.clear();
+        }
+        let now = environment.now();
+        while self.write_due(environment).is_some_and(|due| due <= now) {
+            self.finish_write(environment, outbox);
+        }
+        if self.is_blocked() {
+            return;
+        }
+        while self.batch_due(environment).is_some_and(|due| due <= now) {
+            self.finish_batch(environment);
+        }
+        while let Some(input) = self.inbox.pop_front() {
+            self.handle(input, environment);
+        }
+        while !self.is_blocked() && self.raw.as_ref().unwrap().has_ready() {
+            self.handle_ready(environment, outbox);
+        }
+    }
+
+    fn handle(&mut self, input: Input, environment: &mut Environment) {
+        let (raw, record, now) = (self.raw.as_mut().unwrap(), &mut self.record, environment.now());
+        match input {
+            Input::Tick => {
+                raw.tick();
+                record.ticked(now);
+            }
+            Input::Message(message) => {
+                record.receiving(&raw.raft, &message, now);
+                let _ = raw.step(*message);
+            }
+            Input::Write => {
+                let is_accepted = raw.propose(Vec::new(), vec![0; PAYLOAD_BYTES]).is_ok();
+                record.proposed(&raw.raft, is_accepted, now);
+            }
+            Input::Reconfigure(change) => {
+                let is_accepted = raw.propose_conf_change(Vec::new(), change).is_ok();
+                record.proposed(&raw.raft, is_accepted, now);
+            }
+            Input::Read => {
+                self.reads += 1;
+                raw.read_index(self.reads.to_le_bytes().into());
+            }
+            Input::Transfer(to) => raw.transfer_leader(to),
+            Input::RequestSnapshot => drop(raw.request_snapshot()),
+            Input::Unreachable(id) => raw.report_unreachable(id),
+            Input::SnapshotSent(id, status) => {
+                raw.report_snapshot(id, status);
+                let outcome =
+                    if status == SnapshotStatus::Finish { "send,ok" } else { "send,error" };
+                record.tally.add("snapshot_transfers_total", outcome, 1);
+            }
+        }
+        record.observe(&raw.raft, environment);
+    }
+
+    fn handle_ready(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
+        let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
+        let mut ready = raw.ready();
+        self.record.ready(&raw.raft, &ready, now);
+        outbox.extend(ready.take_messages());
+        let snapshot =
+            (!ready.snapshot().is_empty()).then(|| ready.snapshot().get_metadata().index);
+        if snapshot.is_some() {
+            // The snapshot includes them.
+            self.batches.iter_mut().for_each(|batch| batch.entries.clear());
+        }
+        let (committed, messages) =
+            (ready.take_committed_entries(), ready.take_persisted_messages());
+        let needs_disk = ready.must_sync();
+        let due = if needs_disk { now + environment.write_time(self.id) } else { now };
+        let (number, has_entries) = (ready.number(), !ready.entries().is_empty());
+        let awaited = if self.setup.writes_in_background {
+            self.store.0.borrow_mut().write(&ready);
+            raw.advance_append_async(ready);
+            None
+        } else {
+            Some(ready)
+        };
+        self.writes.push_back(Write {
+            number,
+            began: now,
+            due,
+            has_entries,
+            snapshot,
+            messages,
+            awaited,
+        });
+        self.begin_batch(committed, environment);
+        if !needs_disk && self.writes.len() == 1 {
+            self.finish_write(environment, outbox);
+        }
+    }
+
+    fn finish_write(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
+        let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
+        let write = self.writes.pop_front().unwrap();
+        let (tally, took) = (&mut self.record.tally, (now - write.began).as_secs_f64());
+        if write.snapshot.is_some() {
+            tally.observe("snapshot_apply_duration_seconds", took);
+            tally.add("snapshot_transfers_total", "receive,ok", 1);
+        } else if write.has_entries {
+            tally.observe("log_append_duration_seconds", took);
+        }
+        outbox.extend(write.messages);
+        let mut committed = Vec::new();
+        if let Some(ready) = write.awaited {
+            self.store.0.borrow_mut().write(&ready);
+            let mut light = raw.advance_append(ready);
+            self.record.handed_out(&raw.raft, light.messages(), light.committed_entries());
+            outbox.extend(light.take_messages());
+            committed = light.take_committed_entries();
+        } else {
+            raw.on_persist_ready(write.number);
+        }
+        if let Some(index) = write.snapshot {
+            raw.advance_apply_to(index);
+            for batch in self.batches.drain(..) {
+                self.record
+                    .tally
+                    .observe("apply_duration_seconds", (now - batch.began).as_secs_f64());
+            }
+        }
+        self.record.observe(&raw.raft, environment);
+        self.begin_batch(committed, environment);
+    }
+
+    fn begin_batch(&mut self, entries: Vec<Entry>, environment: &mut Environment) {
+        if !entries.is_empty() {
+            let began = environment.now();
+            self.batches.push_back(Batch { began, due: began + environment.apply_time(), entries });
+        }
+    }
+
+    fn finish_batch(&mut self, environment: &mut Environment) {
+        let Some(last) = self.batches[0].entries.last().map(|entry| entry.index) else {
+            // It ends with the installation of the snapshot that replaces it.
+            self.batches[0].due = Duration::MAX;
+            return;
+        };
+        let (raw, batch) = (self.raw.as_mut().unwrap(), self.batches.pop_front().unwrap());
+        for entry in &batch.entries {
+            if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
+                let change: ConfChangeV2 =
+                    protobuf::Message::parse_from_bytes(&entry.data).unwrap();
+                let members = raw.apply_conf_change(&change).unwrap();
+                self.store.0.borrow_mut().members = members;
+                self.record.reconfigured(&raw.raft, environment.now());
+            }
+        }
+        self.store.0.borrow_mut().applied = last;
+        raw.advance_apply_to(last);
+        let took = environment.now() - batch.began;
+        self.record.tally.observe("apply_duration_seconds", took.as_secs_f64());
+        self.record.observe(&raw.raft, environment);
+        if self.setup.compacts && last >= self.store.first_index().unwrap() + 400 {
+            raw.snapshot_created(SnapshotTrigger::Size, last, 8 * last, ms(7));
+            self.store.0.borrow_mut().purge(last - 100);
+            self.record.compacted(last, 8 * last, ms(7));
+        }
+    }
+
+    pub fn check(&self, environment: &Environment, check: &mut Check<'_>) {
+        let writes = |is: fn(&Write) -> bool| -> Vec<_> {
+            self.writes.iter().filter(|write| is(write)).map(|write| write.began).collect()
+        };
+        check.operations(
+            "ready",
+            &writes(|write| write.awaited.is_some() && write.snapshot.is_none()),
+        );
+        check.operations(
+            "log_write",
+            &writes(|write| write.has_entries && write.snapshot.is_none()),
+        );
+        check.operations("snapshot_install", &writes(|write| write.snapshot.is_some()));
+        let batches = self.batches.iter().map(|batch| batch.began);
+        check.operations("apply", &batches.collect::<Vec<_>>());
+        self.record.check(self.raw().map(|raw| &raw.raft), self.setup, environment, check);
+    }
+}

@@ -1,0 +1,108 @@
+//! The log and the applied state of a node, which outlive a restart.
+
+use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
+use raft::{Error, GetEntriesContext, RaftState, Ready, Result, Storage, StorageError};
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+#[derive(Clone, Default)]
+pub struct Store(pub Rc<RefCell<Disk>>);
+
+#[derive(Default)]
+pub struct Disk {
+    pub hard_state: HardState,
+    /// The membership as of `applied`.
+    pub members: ConfState,
+    pub applied: u64,
+    /// The index and the term of the entry before `entries`.
+    purged: (u64, u64),
+    entries: VecDeque<Entry>,
+}
+
+impl Disk {
+    /// A founding member starts from a snapshot, so that later members learn the membership from one too.
+    pub fn founding(members: ConfState) -> Disk {
+        let hard_state = HardState { term: 1, commit: 1, ..HardState::default() };
+        Disk { hard_state, members, applied: 1, purged: (1, 1), entries: VecDeque::new() }
+    }
+
+    pub fn write(&mut self, ready: &Ready) {
+        if !ready.snapshot().is_empty() {
+            let meta = ready.snapshot().get_metadata();
+            (self.purged, self.applied) = ((meta.index, meta.term), meta.index);
+            self.members = meta.get_conf_state().clone();
+            self.entries.clear();
+        }
+        if let Some(first) = ready.entries().first() {
+            self.entries.truncate((first.index - self.purged.0 - 1) as usize);
+            self.entries.extend(ready.entries().iter().cloned());
+        }
+        if let Some(state) = ready.hs() {
+            self.hard_state = state.clone();
+        }
+    }
+
+    pub fn purge(&mut self, upto: u64) {
+        let last = self.entries.drain(..(upto - self.purged.0) as usize).next_back().unwrap();
+        self.purged = (last.index, last.term);
+    }
+}
+
+impl Storage for Store {
+    fn initial_state(&self) -> Result<RaftState> {
+        let disk = self.0.borrow();
+        let commit = disk.hard_state.commit.max(disk.applied);
+        Ok(RaftState::new(HardState { commit, ..disk.hard_state.clone() }, disk.members.clone()))
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max_size: impl Into<Option<u64>>,
+        _: GetEntriesContext,
+    ) -> Result<Vec<Entry>> {
+        let disk = self.0.borrow();
+        let start =
+            low.checked_sub(disk.purged.0 + 1).ok_or(Error::Store(StorageError::Compacted))?;
+        let range = disk.entries.range(start as usize..(start + high - low) as usize);
+        let mut entries = range.cloned().collect();
+        raft::util::limit_size(&mut entries, max_size.into());
+        Ok(entries)
+    }
+
+    fn term(&self, index: u64) -> Result<u64> {
+        let disk = self.0.borrow();
+        match index.checked_sub(disk.purged.0) {
+            None => Err(Error::Store(StorageError::Compacted)),
+            Some(0) => Ok(disk.purged.1),
+            Some(nth) => Ok(disk
+                .entries
+                .get(nth as usize - 1)
+                .ok_or(Error::Store(StorageError::Unavailable))?
+                .term),
+        }
+    }
+
+    fn first_index(&self) -> Result<u64> {
+        Ok(self.0.borrow().purged.0 + 1)
+    }
+
+    fn last_index(&self) -> Result<u64> {
+        let disk = self.0.borrow();
+        Ok(disk.purged.0 + disk.entries.len() as u64)
+    }
+
+    fn snapshot(&self, request_index: u64, _: u64) -> Result<Snapshot> {
+        let disk = self.0.borrow();
+        if disk.applied < request_index {
+            return Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable));
+        }
+        let mut snapshot = Snapshot::default();
+        let meta = snapshot.mut_metadata();
+        (meta.index, meta.term) = (disk.applied, self.term(disk.applied)?);
+        meta.set_conf_state(disk.members.clone());
+        Ok(snapshot)
+    }
+}

@@ -1,0 +1,236 @@
+//! Compares the series of a snapshot with the values that the simulation knows to be true.
+
+use crate::environment::Id;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fmt;
+use std::time::Duration;
+use tachometer::catalogue::raft::NodeState;
+use tachometer::{Snapshot, Unit, Value};
+
+/// The name of a series without `raft_`, and the values of its labels other than `replica`, ordered by label name and joined by
+/// commas. The count, sum and maximum of a histogram have `count`, `sum` and `max` as their last value.
+type Key = (String, String);
+
+fn key(name: &str, labels: impl ToString) -> Key {
+    (name.to_owned(), labels.to_string())
+}
+
+fn join(labels: &str, last: &str) -> String {
+    if labels.is_empty() { last.to_owned() } else { format!("{labels},{last}") }
+}
+
+/// The problems of a run: the first example of each kind, and how often it occurred.
+#[derive(Default)]
+pub struct Findings(BTreeMap<String, (String, u64)>);
+
+impl Findings {
+    pub fn add(&mut self, kind: &str, example: impl FnOnce() -> String) {
+        self.0.entry(kind.to_owned()).or_insert_with(|| (example(), 0)).1 += 1;
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl fmt::Display for Findings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|(kind, (example, n))| writeln!(f, "  {kind} ({n}x): {example}"))
+    }
+}
+
+/// The events of one node, as the simulation counts them.
+#[derive(Default)]
+pub struct Tally(HashMap<Key, f64>);
+
+impl Tally {
+    pub fn add(&mut self, name: &str, labels: impl ToString, amount: u64) {
+        *self.0.entry(key(name, labels)).or_default() += amount as f64;
+    }
+
+    /// Adds an observation to a histogram.
+    pub fn observe(&mut self, name: &str, value: f64) {
+        self.add(name, "count", 1);
+        *self.0.entry(key(name, "sum")).or_default() += value;
+        let max = self.0.entry(key(name, "max")).or_default();
+        *max = max.max(value);
+    }
+
+    pub fn get(&self, name: &str, labels: impl ToString) -> f64 {
+        self.0.get(&key(name, labels)).copied().unwrap_or(0.0)
+    }
+
+    /// Counts the differences between two memberships.
+    pub fn reconfigured(&mut self, before: &Membership, after: &Membership) {
+        for id in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
+            match (before.get(id), after.get(id)) {
+                (None, _) | (Some(false), Some(true)) => {
+                    self.add("config_changes_total", "add_node", 1)
+                }
+                (_, None) | (Some(true), Some(false)) => {
+                    self.add("config_changes_total", "remove_node", 1)
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The members of a group, and whether each votes.
+pub type Membership = BTreeMap<Id, bool>;
+
+/// The series of a snapshot, by replica.
+pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
+    let mut replicas = BTreeMap::<Id, Tally>::new();
+    for series in snapshot.series() {
+        let Some(id) = series.label("replica") else { continue };
+        let shown = &mut replicas.entry(id.parse().unwrap()).or_default().0;
+        let name = series.definition.name.strip_prefix("raft_").unwrap();
+        let others = series.labels.iter().filter(|(label, _)| label != "replica");
+        let labels = others.map(|(_, value)| value.as_str()).collect::<Vec<_>>().join(",");
+        match series.value {
+            Value::Counter(value) => drop(shown.insert(key(name, labels), value as f64)),
+            Value::Gauge(value) => drop(shown.insert(key(name, labels), value)),
+            Value::Histogram(histogram) => {
+                let scale = if histogram.unit() == Unit::Nanoseconds { 1e-9 } else { 1.0 };
+                let (sum, max) = (histogram.sum() as f64, histogram.max().unwrap_or(0) as f64);
+                let parts = [
+                    ("count", histogram.count() as f64),
+                    ("sum", sum * scale),
+                    ("max", max * scale),
+                ];
+                shown.extend(parts.map(|(part, value)| (key(name, join(&labels, part)), value)));
+            }
+            _ => unreachable!("the Raft bundles have no other types"),
+        }
+    }
+    replicas
+}
+
+/// The checks of one node in one snapshot.
+pub struct Check<'a> {
+    pub id: Id,
+    pub now: Duration,
+    /// The time of the start of the run since the Unix epoch.
+    pub epoch: Duration,
+    pub shown: &'a Tally,
+    /// What the previous snapshot showed.
+    pub previous: &'a Tally,
+    pub findings: &'a mut Findings,
+    /// The names of the metrics that were compared in this run.
+    pub compared: &'a mut BTreeSet<&'static str>,
+}
+
+impl Check<'_> {
+    /// A series that does not exist counts as 0.
+    pub fn within(&mut self, name: &'static str, labels: impl ToString, low: f64, high: f64) {
+        let labels = labels.to_string();
+        let value = self.shown.get(name, &labels);
+        self.compared.insert(name);
+        if !(low - 1e-6..=high + 1e-6).contains(&value) {
+            let (id, now) = (self.id, self.now);
+            self.findings.add(name, || {
+                format!("at {now:?}, {{{labels}}} of node {id} is {value}, not {low}..={high}")
+            });
+        }
+    }
+
+    pub fn equals(&mut self, name: &'static str, labels: impl ToString, value: u64) {
+        self.within(name, labels, value as f64, value as f64);
+    }
+
+    pub fn tallied(&mut self, tally: &Tally, name: &'static str, labels: &[&str]) {
+        for labels in labels {
+            self.within(name, labels, tally.get(name, labels), tally.get(name, labels));
+        }
+    }
+
+    pub fn unchanged(&mut self, name: &'static str, labels: &str) {
+        self.within(name, labels, self.previous.get(name, labels), self.previous.get(name, labels));
+    }
+
+    /// Checks the counters that both libraries let the simulation count exactly.
+    pub fn events(&mut self, tally: &Tally) {
+        self.tallied(tally, "leader_changes_total", &[""]);
+        self.tallied(tally, "elections_total", &["won", "lost"]);
+        self.tallied(tally, "election_duration_seconds", &["count", "sum"]);
+        self.tallied(tally, "config_changes_total", &["add_node", "remove_node"]);
+        self.tallied(tally, "append_entries_rejected_total", &["stale_term", "log_inconsistency"]);
+        self.tallied(tally, "snapshots_created_total", &["size", "manual"]);
+        self.tallied(tally, "snapshot_size_bytes", &["count", "sum"]);
+        self.tallied(tally, "snapshot_create_duration_seconds", &["count", "sum"]);
+        self.tallied(tally, "snapshot_apply_duration_seconds", &["count", "sum"]);
+        self.tallied(tally, "snapshot_transfers_total", &["receive,ok", "send,ok", "send,error"]);
+    }
+
+    pub fn traffic(&mut self, tally: &Tally, peer: Id) {
+        let peer = peer.to_string();
+        self.tallied(tally, "append_entries_sent_total", &[&peer]);
+        self.tallied(tally, "append_entries_sent_bytes_total", &[&peer]);
+        self.tallied(tally, "append_entries_received_total", &[&peer]);
+    }
+
+    pub fn role(&mut self, member: Id, state: NodeState) {
+        self.within("node_state", member, state.value(), state.value());
+        self.equals("leader_partitions", member, (state == NodeState::Leader).into());
+        self.equals("follower_partitions", member, (state == NodeState::Follower).into());
+    }
+
+    /// Checks the operations that are in progress, given when each began.
+    pub fn operations(&mut self, operation: &str, began: &[Duration]) {
+        let age = began.iter().min().map_or(0.0, |oldest| (self.now - *oldest).as_secs_f64());
+        self.equals("operations_in_progress", operation, began.len() as u64);
+        self.within("operations_oldest_age_seconds", operation, age, age);
+    }
+
+    /// Checks the progress of a follower that has confirmed the entries up to `matched`. The first one that it is missing was
+    /// appended at `missing_since`, and may have been purged.
+    pub fn progress(
+        &mut self,
+        follower: Id,
+        (matched, last): (u64, u64),
+        missing_since: Option<Duration>,
+        is_purged: bool,
+    ) {
+        self.equals("follower_matched_index", follower, matched);
+        self.equals("follower_lag_entries", follower, last - matched);
+        let age = missing_since.map_or(0.0, |at| (self.now - at).as_secs_f64());
+        let low = if is_purged { 0.0 } else { age * 7.0 / 8.0 - 0.001 };
+        self.within("follower_lag_seconds", follower, low, age);
+        let before = self.previous.get("follower_matched_index", follower);
+        if before > 0.0
+            && self.previous.get("current_term", "") == self.shown.get("current_term", "")
+        {
+            let counted = self.previous.get("follower_entries_replicated_total", follower);
+            self.equals(
+                "follower_entries_replicated_total",
+                follower,
+                counted as u64 + matched.saturating_sub(before as u64),
+            );
+        }
+    }
+
+    pub fn last_response(&mut self, follower: Id, earliest: Duration, latest: Duration) {
+        let [low, high] = [earliest, latest].map(|time| (self.epoch + time).as_secs_f64());
+        self.within("follower_last_heartbeat_timestamp_seconds", follower, low, high);
+    }
+
+    /// Checks the gauges that only a leader sets.
+    pub fn does_not_lead(&mut self, members: &Membership) {
+        for name in ["isr_size", "max_follower_lag_entries", "last_quorum_acked_index"] {
+            self.equals(name, "", 0);
+        }
+        for member in members.keys() {
+            self.equals("follower_lag_entries", member, 0);
+            self.equals("follower_lag_seconds", member, 0);
+            self.equals("follower_last_heartbeat_timestamp_seconds", member, 0);
+        }
+    }
+}
+
+/// Returns the highest index that a majority of `voters` has, or `u64::MAX` if there are none.
+pub fn held_by_majority(voters: &[Id], matched: impl Fn(Id) -> u64) -> u64 {
+    let is_held =
+        |index: &u64| 2 * voters.iter().filter(|id| matched(**id) >= *index).count() > voters.len();
+    voters.iter().map(|id| matched(*id)).filter(is_held).max().unwrap_or(u64::MAX)
+}
