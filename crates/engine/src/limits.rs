@@ -52,9 +52,9 @@ pub const MIN_INTERVAL: Duration = Duration::from_millis(1);
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 /// How long a jump of the wall clock must last before the engine follows it.
 pub const CLOCK_PATIENCE: Duration = Duration::from_secs(5 * 60);
-/// The largest backward jump that the engine absorbs by running its clock 10 % slower. If the wall
+/// The largest backward jump that the engine absorbs by running its clock 0.1 % slower. If the wall
 /// clock is further behind, the engine's clock steps back.
-pub const CLOCK_SLEW: Duration = Duration::from_secs(2 * 60 * 60);
+pub const CLOCK_SLEW: Duration = Duration::from_secs(30);
 /// The maximum number of values in a decoded histogram. The counts of 256 such histograms can be
 /// added without overflow.
 pub const MAX_JSON_COUNT: u64 = 1 << 55;

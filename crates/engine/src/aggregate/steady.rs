@@ -9,7 +9,7 @@
 //! | is off by more than [`CLOCK_TOLERANCE`] | goes on; the jump is counted |
 //! | has been so for [`CLOCK_PATIENCE`], or was 30 years behind, as clocks are that were never set | follows |
 //! | is ahead, where it is followed | goes there at once |
-//! | is behind | goes a tenth slower until they agree; steps back if that is more than [`CLOCK_SLEW`] |
+//! | is behind | runs 0.1 % slower until they agree; steps back if that is more than [`CLOCK_SLEW`] |
 
 use crate::limits::{CLOCK_PATIENCE, CLOCK_SLEW, CLOCK_TOLERANCE};
 use std::sync::Mutex;
@@ -18,6 +18,8 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 const TOLERANCE: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
 const PATIENCE: u64 = CLOCK_PATIENCE.as_nanos() as u64;
 const SLEW: u64 = CLOCK_SLEW.as_nanos() as u64;
+/// While it catches up, the time loses one part in this many. Rates are too high by the same fraction.
+const SLEW_DIVISOR: u64 = 1_000;
 /// A clock that shows an earlier time was never set: September 2001.
 const EVER_SET: u64 = 1_000_000_000_000_000_000;
 
@@ -98,7 +100,7 @@ impl Last {
         if off.unsigned_abs() <= TOLERANCE || lasts || self.time < EVER_SET && EVER_SET <= now.wall
         {
             self.time = match off.unsigned_abs() {
-                behind @ ..=SLEW if off < 0 => self.time - behind.min(passed / 10),
+                behind @ ..=SLEW if off < 0 => self.time - behind.min(passed / SLEW_DIVISOR),
                 _ => now.wall,
             };
         }

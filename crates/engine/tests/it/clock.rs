@@ -73,16 +73,26 @@ fn a_clock_that_was_never_set_is_followed_at_once() {
 }
 
 #[test]
-fn a_clock_that_stays_an_hour_behind_is_met_without_a_step_back() {
+fn a_small_step_back_is_absorbed_without_distorting_rates() {
+    let host = host(START);
+    host.clock.set_wall(START - CLOCK_SLEW);
+    let (mut last, mut elapsed) = (START, 0);
+    while last != START - CLOCK_SLEW + elapsed * SECOND {
+        let now = host.after(100 * SECOND);
+        assert!(now - last >= Duration::from_millis(99_900), "rates are at most 0.1 % off");
+        (last, elapsed) = (now, elapsed + 100);
+        assert!(elapsed * SECOND < 9 * HOUR, "the clocks do not converge");
+    }
+}
+
+#[test]
+fn a_large_step_back_is_followed_in_one_step() {
     let host = host(START);
     host.clock.set_wall(START - HOUR);
-    let (mut last, mut elapsed) = (START, 0);
-    while last != START - HOUR + elapsed * SECOND {
-        let now = host.after(15 * SECOND);
-        assert!(now >= last + 13 * SECOND, "rates are at most a tenth off");
-        (last, elapsed) = (now, elapsed + 15);
-        assert!(elapsed < 11 * 3_600, "ten hours for one");
-    }
+    assert_eq!(host.after(SECOND), START + SECOND);
+    let followed = host.after(CLOCK_PATIENCE);
+    assert_eq!(followed, START - HOUR + SECOND + CLOCK_PATIENCE);
+    assert_eq!(host.after(SECOND), followed + SECOND);
 }
 
 #[test]

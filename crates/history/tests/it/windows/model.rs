@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use std::collections::HashMap;
 use std::time::Duration;
 use tachometer::history::{HistoryBuilder, Window};
+use tachometer::limits::CLOCK_SLEW;
 use tachometer::{
     Clock, Counter, Engine, Family, Gauge, Histogram, History, ManualClock, Registry,
 };
@@ -118,7 +119,11 @@ impl Host {
             }
             Event::Wall(by) => {
                 let wall = self.clock.now().unix.as_millis() as u64;
-                self.clock.set_wall(Duration::from_millis(wall.saturating_add_signed(by)));
+                let wall = Duration::from_millis(wall.saturating_add_signed(by));
+                // Beyond `CLOCK_SLEW`, the engine steps back and readers see shifted times, which this model lacks.
+                let time = self.process().engine.snapshot().unix_time();
+                self.clock
+                    .set_wall(wall.max(time.max(Duration::from_millis(START)) - CLOCK_SLEW / 2));
             }
             Event::Restart => {
                 // By then the clock was mended; what becomes of one that is behind is told elsewhere.
