@@ -2,7 +2,7 @@
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::in_scope;
-use tachometer_engine::{Counter, EnumFamily, Gauge};
+use tachometer_engine::{Counter, EnumFamily, Gauge, Unit};
 
 tachometer_engine::labels! {
     /// Why an attempt failed. After `Refused` and `Panic` it is not made again.
@@ -55,7 +55,7 @@ tachometer_engine::bundle! {
         /// Notifications that wait.
         pub(super) queue: Gauge = "queue_length";
         /// When the endpoint last took a notification, since 1970; 0 before the first.
-        pub(super) last_success: Gauge = "last_success_timestamp_seconds";
+        pub(super) last_success: Gauge = "last_success_timestamp_seconds", unit(Unit::Seconds);
     }
 }
 

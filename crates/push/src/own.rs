@@ -69,7 +69,7 @@ tachometer_engine::bundle! {
         /// Bytes of payloads that wait.
         pub(super) spool_bytes: Gauge = "spool_bytes", unit(Unit::Bytes);
         /// When the target last took a payload, since 1970; 0 before the first.
-        pub(super) last_success: Gauge = "last_success_timestamp_seconds";
+        pub(super) last_success: Gauge = "last_success_timestamp_seconds", unit(Unit::Seconds);
         /// An attempt to push, successful or not, from the look-up of the name to the end.
         pub(super) duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
     }

@@ -77,7 +77,7 @@ crate::bundle! {
         /// Shards that the last snapshot had to read; the others were idle.
         shards_read: Gauge = "shards_read";
         /// Address space reserved for shards.
-        arena_bytes: Gauge = "arena_bytes";
+        arena_bytes: Gauge = "arena_bytes", unit(Unit::Bytes);
         /// Series in this registry.
         series: Gauge = "series";
         /// Static handles that could not be registered; see tachometer_rejected_records_total.
