@@ -103,6 +103,7 @@ impl OwnMetrics {
         own.chunks.set(store.chunks as f64);
         own.dropped.at(Deleted::Age).add(now.aged - then.aged);
         own.dropped.at(Deleted::Bytes).add(now.displaced - then.displaced);
+        own.dropped.at(Deleted::Bytes).add(now.ended_evicted - then.ended_evicted);
         own.refused.add(now.refused - then.refused);
         own.early.add(now.early_rows - then.early_rows);
         own.steps_back.add(store.axis.steps_back - steps);

@@ -21,6 +21,11 @@ pub fn now_ms(history: &History) -> Option<i64> {
     history.shared.held.lock().axis.now()
 }
 
+/// Returns the span of the coarsest tier in milliseconds: how far back the history reaches once it is full.
+pub fn retention_ms(history: &History) -> i64 {
+    history.shared.held.lock().tiers.last().map_or(0, |tier| tier.span)
+}
+
 /// Gives priority to the series of `interest`, from the next snapshot on.
 pub fn prioritize(history: &History, interest: Interest) -> Priority {
     history.shared.held.lock().admission.interests.add(interest)

@@ -52,6 +52,8 @@ pub(crate) struct Counts {
     pub(crate) aged: u64,
     /// Chunks that left because all bytes were taken.
     pub(crate) displaced: u64,
+    /// Ended series that no rule read, removed early to make room. This does not degrade monitoring.
+    pub(crate) ended_evicted: u64,
     /// Series that there was no room for.
     pub(crate) refused: u64,
 }

@@ -225,17 +225,21 @@ impl Store {
         let ranked = self.series.iter().flatten().map(|series| (rank(series), series.place));
         let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= most).collect();
         victims.sort_unstable();
-        let (before, mut live) = (self.admission.removed, 0);
-        for (_, id) in victims {
+        let mut live = 0;
+        for ((class, ..), id) in victims {
             if self.fixed <= target {
                 break;
             }
-            live += u64::from(self.get(id).is_some_and(|series| series.live));
+            if self.get(id).is_some_and(|series| series.live) {
+                live += 1;
+            } else if class == Eviction::Ended {
+                self.counts.ended_evicted += 1;
+            } else {
+                self.counts.displaced += 1;
+            }
             self.remove(id);
         }
-        let ended = self.admission.removed - before - live;
         self.counts.refused += live;
-        self.counts.displaced += ended;
         let is_gone = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
         self.leaving.retain(|&id| !is_gone(id));
         if live > 0 {

@@ -1,7 +1,7 @@
 //! Series that come and go.
 
 use std::time::Duration;
-use tachometer::{Counter, Gauge, History, ManualClock, Registry};
+use tachometer::{Counter, Engine, Gauge, History, ManualClock, Registry};
 use test_support::by_hand_with;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
@@ -51,4 +51,28 @@ fn series_that_end_are_marked_and_come_back_from_zero() {
     }
     let window = history.window("work_total", &[], Duration::from_secs(3600)).unwrap();
     assert_eq!(window.increase(), Ok(15));
+}
+
+#[test]
+fn dropping_ended_series_early_is_counted_but_does_not_degrade_monitoring() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(START));
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
+    let engine = engine.start().unwrap();
+    let history = History::builder().max_bytes(8 << 20).start(&engine).unwrap();
+    for number in 0..100 {
+        let group = registry.scope([("group", number.to_string())]).unwrap();
+        for metric in 0..100 {
+            group.gauge(&format!("level_{metric}"), "A level.").unwrap().set(1.0);
+        }
+        for _ in 0..2 {
+            clock.advance(Duration::from_secs(1));
+            let degraded =
+                engine.refresh().gauge_with("tachometer_degradations", &[("part", "history")]);
+            assert_eq!(degraded, Ok(0.0), "with {} bytes", history.bytes());
+            group.unregister();
+        }
+    }
+    assert!(history.series() < 10_000, "ended series were dropped");
+    let dropped = engine.refresh().counter("tachometer_history_dropped_chunks_total");
+    assert!(dropped.unwrap() > 0);
 }
