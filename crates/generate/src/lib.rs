@@ -29,6 +29,9 @@ use tachometer_rules::recipes::RecipeError;
 /// the bundle's [id](Bundle::id). A hash is appended if the bundle's title is not ASCII, or if an
 /// earlier file has the same name.
 ///
+/// The rules assume one sample per second. For a Prometheus that scrapes or receives samples less
+/// often, adapt each file with [`RuleFile::sampled_every`].
+///
 /// # Errors
 ///
 /// Returns the same errors as [`RuleFile::of_bundles`].

@@ -40,8 +40,8 @@ impl std::error::Error for ScrapeError {}
 impl Scrape {
     /// Creates a configuration that scrapes `targets`, each given as `host:port`.
     ///
-    /// The default interval is 5 seconds, because the built-in Raft rules need samples less than 10
-    /// seconds apart.
+    /// The default interval is 5 seconds. Adapt the rule files to the interval with
+    /// [`RuleFile::sampled_every`](tachometer_rules::RuleFile::sampled_every).
     pub fn new<T: Into<String>>(targets: impl IntoIterator<Item = T>) -> Scrape {
         Scrape {
             job: "tachometer".to_owned(),

@@ -138,6 +138,15 @@ pub struct RuleState {
     pub status: RuleStatus,
     /// The metrics that the rule reads.
     pub metrics: Metrics,
+    /// Set if the rule reads further back than the history reaches.
+    pub beyond_retention: Option<Arc<str>>,
+}
+
+impl RuleState {
+    /// Returns the reason why the rule may never have a result, although it does not fail.
+    pub fn note(&self) -> Option<&str> {
+        self.metrics.note.as_deref().or(self.beyond_retention.as_deref())
+    }
 }
 
 /// A group and the state of its rules. Cloning is cheap, so readers that must not wait for an
@@ -283,9 +292,13 @@ impl Rules {
                     restored_ms,
                 };
                 let began = elapsed();
-                let result = match rule.is_alert() {
-                    true => context.alert(rule, &mut state.alerts),
-                    false => {
+                let result = match &rule.stored {
+                    Some(stored) => {
+                        context.recall(rule, stored, &mut state.alerts);
+                        Ok(Default::default())
+                    }
+                    None if rule.is_alert() => context.alert(rule, &mut state.alerts),
+                    None => {
                         let samples = context.record(rule, &mut state.named);
                         samples.map(|samples| (samples, Vec::new(), 0))
                     }

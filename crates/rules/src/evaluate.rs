@@ -37,7 +37,7 @@ pub(crate) struct Context<'a> {
 pub(crate) type Samples = Vec<(Labels, Sample)>;
 
 impl Context<'_> {
-    fn ask(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
+    pub(crate) fn ask(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
         match query.instant(self.source, at_ms, &self.settings.query) {
             Ok(Answer::Vector(samples)) => Ok(samples),
             Ok(Answer::Scalar { time_ms, value }) => Ok(vec![InstantSample {
@@ -69,15 +69,10 @@ impl Context<'_> {
         active: &mut BTreeMap<Labels, Alert>,
     ) -> Result<(Samples, Changes, usize), String> {
         let samples = self.ask(&rule.query, self.at_ms)?;
-        let data_name = format!("__alert_{}", rule.name);
         let mut now = BTreeMap::new();
         for sample in samples {
-            let expand = |template: &Template| self.expand(template, &data_name, &sample);
-            let mut labels = sample.labels.without_name();
-            for (name, template) in &rule.labels {
-                labels = labels.with(name, &expand(template));
-            }
-            let labels = labels.with("alertname", &rule.name);
+            let expand = |template: &Template| self.expand(template, rule, &sample);
+            let labels = self.alert_labels(rule, &sample);
             let annotations = rule.annotations.iter();
             let annotations = annotations.map(|(name, template)| (name.as_str(), expand(template)));
             let annotations = Labels::new(annotations);
@@ -128,7 +123,22 @@ impl Context<'_> {
         own.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))
     }
 
-    fn expand(&self, template: &Template, name: &str, sample: &InstantSample) -> String {
+    /// Returns the labels of the alert for one result of `rule`.
+    pub(crate) fn alert_labels(&self, rule: &Rule, sample: &InstantSample) -> Labels {
+        let mut labels = sample.labels.without_name();
+        for (name, template) in &rule.labels {
+            labels = labels.with(name, &self.expand(template, rule, sample));
+        }
+        labels.with("alertname", &rule.name)
+    }
+
+    pub(crate) fn expand(
+        &self,
+        template: &Template,
+        rule: &Rule,
+        sample: &InstantSample,
+    ) -> String {
+        let name = &["__alert_", &rule.name].concat();
         let query = |text: &str| {
             let query = Query::parse(text).map_err(|error| error.to_string())?;
             self.ask(&query, self.now_ms)

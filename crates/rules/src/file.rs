@@ -1,7 +1,9 @@
 //! A rule file, its groups and their rules. `read.rs` makes them of Prometheus's YAML, `write.rs` the YAML of them.
 
 use super::error::RuleErrors;
+use super::stored::StoredAlert;
 use super::template::Template;
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, METRIC_NAME, Query};
@@ -62,6 +64,8 @@ pub struct Rule {
     pub(crate) wait: Duration,
     pub(crate) keep_firing: Duration,
     pub(crate) annotations: Vec<(String, Template)>,
+    /// If set, these are the rule's alerts, and its expression does not decide them.
+    pub(crate) stored: Option<Arc<[StoredAlert]>>,
 }
 
 impl RuleFile {
@@ -134,8 +138,8 @@ impl Rule {
     pub(crate) fn recording(name: String, query: Query) -> Rule {
         let formatted = query.root().to_string();
         let (is_alert, wait, keep_firing) = Default::default();
-        let (labels, annotations) = Default::default();
-        Rule { name, query, formatted, labels, is_alert, wait, keep_firing, annotations }
+        let (labels, annotations, stored) = Default::default();
+        Rule { name, query, formatted, labels, is_alert, wait, keep_firing, annotations, stored }
     }
 
     /// What is known of the labels of the series that it makes.

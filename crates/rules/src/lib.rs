@@ -31,6 +31,8 @@ mod missing;
 #[cfg(feature = "rules")]
 mod named;
 #[cfg(feature = "rules")]
+mod reach;
+#[cfg(feature = "rules")]
 mod read;
 #[cfg(feature = "rules")]
 pub mod recipes;
@@ -39,6 +41,8 @@ mod recorded;
 #[cfg(feature = "rules")]
 mod replace;
 #[cfg(feature = "rules")]
+mod sampling;
+#[cfg(feature = "rules")]
 mod seen;
 #[cfg(feature = "rules")]
 mod silence;
@@ -46,6 +50,8 @@ mod silence;
 mod state;
 #[cfg(feature = "rules")]
 pub mod status;
+#[cfg(feature = "rules")]
+mod stored;
 #[cfg(feature = "rules")]
 mod template;
 #[cfg(feature = "rules")]

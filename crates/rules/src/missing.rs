@@ -86,6 +86,9 @@ impl Rules {
     /// Each item has the group name, the rule name, and a message that names the missing metric and
     /// the closest existing name. A note is cleared once the metric appears.
     ///
+    /// The rules of a `RuleManager` also have a note if they read further back than its history
+    /// reaches.
+    ///
     /// ```
     /// # use tachometer::{Engine, History, ManualClock, Registry, rules::{RuleFile, RuleSettings, Rules}};
     /// # let registry = Registry::new();
@@ -104,7 +107,7 @@ impl Rules {
         self.groups.iter().flat_map(|running| {
             let rules = running.group.rules.iter().zip(&running.rules);
             rules.filter_map(|(rule, state)| {
-                Some((running.group.name(), rule.name(), state.metrics.note.as_deref()?))
+                Some((running.group.name(), rule.name(), state.note()?))
             })
         })
     }

@@ -4,6 +4,8 @@ pub use crate::engine::{GroupState, RuleState};
 pub use crate::evaluate::millis;
 #[cfg(feature = "history")]
 pub use crate::manager::{Evaluator, Follower, Round, own_declarations};
+pub use crate::reach::beyond_retention;
+pub use crate::stored::{StoredAlert, showing, stored_alerts};
 
 use crate::{Rule, RuleFile, Rules};
 use tachometer_query::syntax::Inspect;

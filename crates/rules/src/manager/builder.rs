@@ -192,7 +192,7 @@ impl RuleManagerBuilder {
             priority: Mutex::default(),
             state,
         });
-        evaluator.prioritize(&evaluator.rules());
+        evaluator.adopt(&mut evaluator.rules());
         let thread = match handle.is_by_hand() {
             true => OwnThread::none(),
             false => evaluator.clone().spawn()?,

@@ -1,6 +1,7 @@
 //! Reports rules that are not evaluated to the engine, which logs it and shows it in health reports.
 
 use crate::Rules;
+use crate::engine::RuleState;
 use crate::evaluate::millis;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,6 +17,7 @@ const DROP_GRACE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Conditions {
     failing: Condition,
+    beyond_retention: Condition,
     late: Condition,
     panics: Condition,
     unrecorded: Condition,
@@ -37,6 +39,7 @@ impl Conditions {
         let condition = |recovery: &str| engine.condition(Part::Rules, recovery);
         Conditions {
             failing: condition("all rules can be evaluated again"),
+            beyond_retention: condition("the history reaches back far enough for all rules again"),
             late: condition("rules are evaluated on time again"),
             panics: condition("rule evaluation no longer panics"),
             unrecorded: condition("rule results fit within their memory limit again"),
@@ -66,21 +69,15 @@ impl Conditions {
         }
     }
 
+    /// Reports on rules that were loaded or replaced.
+    pub(super) fn loaded(&self, rules: &Rules) {
+        let effect = "cannot see all of its data";
+        report(&self.beyond_retention, rules, effect, |state| state.beyond_retention.as_deref());
+    }
+
     pub(super) fn evaluated(&self, rules: &Rules) {
-        let all = rules.groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
-        let mut failing =
-            all.filter_map(|(rule, state)| Some((rule.name(), state.status.last_error.as_ref()?)));
-        match failing.next() {
-            None => self.failing.clear(),
-            Some((name, error)) => {
-                let others = match failing.count() {
-                    0 => String::new(),
-                    others => format!(" and {others} more"),
-                };
-                let what = format!("the rule {name}{others} cannot be evaluated: {error}");
-                self.failing.raise(Level::Warn, what);
-            }
-        }
+        let effect = "cannot be evaluated";
+        report(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
         let losses = rules.recorded.read().losses;
         if std::mem::replace(&mut self.last().losses, losses) < losses {
             let what = "the results of rules exceed their limit, so other rules may miss samples; \
@@ -100,4 +97,21 @@ impl Conditions {
         self.dropped.raise_after(DROP_GRACE, what);
         self.dropped.persist();
     }
+}
+
+/// Raises `condition` with the first rule that has a `problem`, or clears it if there is none.
+fn report(
+    condition: &Condition,
+    rules: &Rules,
+    effect: &str,
+    problem: impl Fn(&RuleState) -> Option<&str>,
+) {
+    let all = rules.groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
+    let mut affected = all.filter_map(|(rule, state)| Some((rule.name(), problem(state)?)));
+    let Some((name, reason)) = affected.next() else { return condition.clear() };
+    let others = match affected.count() {
+        0 => String::new(),
+        others => format!(" and {others} more"),
+    };
+    condition.raise(Level::Warn, format_args!("the rule {name}{others} {effect}: {reason}"));
 }

@@ -7,6 +7,7 @@ use super::state_file::StateFile;
 use super::times::Times;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
+use crate::reach::beyond_retention;
 use crate::recorded::Recorded;
 use crate::recorded::retention::{Reach, selectors};
 use crate::{AlertState, Evaluation, RuleObserver, Rules};
@@ -16,10 +17,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Weak;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
-use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber};
+use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, Vital};
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
-use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record};
+use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
 use tachometer_query::Source;
 
 /// One evaluation, as followers receive it.
@@ -80,6 +81,9 @@ impl Subscriber for Evaluator {
         if self.mailbox.is_stopping() {
             return;
         }
+        if self.engine.vital() == Vital::Stopped {
+            self.mailbox.close_soon();
+        }
         let elapsed = snapshot.elapsed();
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((now_ms, elapsed));
         if self.engine.is_by_hand() {
@@ -94,14 +98,13 @@ impl Subscriber for Evaluator {
     }
 
     fn finish(&self, limit: Duration) {
-        // The thread may be busy with the one before.
-        if let Some((generation, now_ms)) = self.mailbox.take_due() {
-            self.evaluate(Some(generation), now_ms);
-        }
+        let began = Instant::now();
+        // Observers must have the result of the final snapshot before they finish.
         self.mailbox.stop();
+        self.mailbox.wait_until_idle(limit);
         self.save();
         for observer in &self.observers {
-            let finish = || observer.finish(limit);
+            let finish = || observer.finish(limit.saturating_sub(began.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
                 self.count(|own| &own.panics);
             }
@@ -124,9 +127,27 @@ impl Evaluator {
         self.conditions.panicked();
     }
 
-    /// Tells the history and the recorded series what `rules` read.
-    pub(super) fn prioritize(&self, rules: &Rules) {
+    /// Takes a snapshot and evaluates all groups for it, waiting at most `limit`. Call this just before the engine stops.
+    ///
+    /// The history stores the results of rules with the next snapshot, so it never has those of the final one.
+    pub fn flush(&self, limit: Duration) {
+        if !self.engine.is_foreign() {
+            self.mailbox.close_soon();
+            self.engine.refresh();
+            self.mailbox.wait_until_idle(limit);
+        }
+    }
+
+    /// Tells the history and the recorded series what `rules` read, and reports what the history cannot provide.
+    pub(super) fn adopt(&self, rules: &mut Rules) {
         let Some(history) = &self.history else { return };
+        let retention = Duration::from_millis(retention_ms(history).unsigned_abs());
+        for GroupState { group, rules, .. } in &mut rules.groups {
+            for (rule, state) in group.rules.iter().zip(rules) {
+                state.beyond_retention = beyond_retention(group, rule, retention).map(Arc::from);
+            }
+        }
+        self.conditions.loaded(rules);
         let mut interest = Interest::default();
         selectors(&rules.groups, |matchers, back_ms| interest.add(matchers, back_ms));
         let priority = prioritize(history, interest);
@@ -168,7 +189,8 @@ impl Evaluator {
         let mut rules = self.rules();
         rules.pass(now_ms);
         let before = rules.evaluations;
-        let tick = self.engine.interval();
+        // There may be no later evaluation, so every group is due.
+        let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
         let evaluate = || rules.evaluate_each(tick, now_ms, &*self.source, generation.is_some());
         // The panic hook has reported it; the next generation evaluates the rest.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {

@@ -22,7 +22,11 @@ struct Inner {
     due: Option<(u64, i64)>,
     /// When rules are evaluated without one; `None`: further away than the clock can tell.
     overdue_at: Option<Instant>,
+    /// The next evaluation may be the last, so the CPU budget does not delay it.
+    closing: bool,
     stopping: bool,
+    /// Whether the thread is evaluating what it took last.
+    is_busy: bool,
 }
 
 /// What the rule thread does next.
@@ -37,7 +41,8 @@ pub(super) enum Word {
 
 impl Mailbox {
     pub(super) fn new(interval: Duration) -> Mailbox {
-        let inner = Inner { due: None, overdue_at: overdue(interval), stopping: false };
+        let (due, closing, stopping, is_busy) = Default::default();
+        let inner = Inner { due, overdue_at: overdue(interval), closing, stopping, is_busy };
         let pace = Pace::new(Work::Rules);
         Mailbox { inner: Mutex::new(inner), bell: Condvar::new(), interval, pace }
     }
@@ -50,6 +55,10 @@ impl Mailbox {
     pub(super) fn leave(&self, generation: u64, time_ms: i64) -> bool {
         self.pace.want();
         let mut inner = self.lock();
+        if inner.stopping {
+            // The thread may have ended, and nothing would take it.
+            return false;
+        }
         inner.overdue_at = overdue(self.interval);
         let skipped = inner.due.replace((generation, time_ms)).is_some();
         // The thread that wakes needs the lock.
@@ -65,9 +74,20 @@ impl Mailbox {
         !before
     }
 
-    /// The generation that was not taken yet.
-    pub(super) fn take_due(&self) -> Option<(u64, i64)> {
-        self.lock().due.take()
+    /// Announces that the engine is about to stop.
+    pub(super) fn close_soon(&self) {
+        self.lock().closing = true;
+        self.bell.notify_all();
+    }
+
+    pub(super) fn is_closing(&self) -> bool {
+        self.lock().closing
+    }
+
+    /// Waits until the thread has evaluated the latest snapshot, or for `limit`.
+    pub(super) fn wait_until_idle(&self, limit: Duration) {
+        let has_work = |inner: &mut Inner| inner.is_busy || inner.due.is_some();
+        drop(self.bell.wait_timeout_while(self.lock(), limit, has_work));
     }
 
     pub(super) fn is_stopping(&self) -> bool {
@@ -78,10 +98,14 @@ impl Mailbox {
     pub(super) fn take(&self) -> Word {
         const LONG: Duration = Duration::from_secs(86_400);
         let mut inner = self.lock();
+        inner.is_busy = false;
+        self.bell.notify_all();
         loop {
             // The last generation, too, and at once.
-            let wait = if inner.stopping { Duration::ZERO } else { self.pace.wait() };
+            let is_urgent = inner.closing || inner.stopping;
+            let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
             if let Some((generation, time_ms)) = inner.due.take_if(|_| wait.is_zero()) {
+                inner.is_busy = true;
                 return Word::Generation(generation, time_ms);
             }
             if inner.stopping {
@@ -94,6 +118,7 @@ impl Mailbox {
             };
             if left.is_zero() {
                 inner.overdue_at = now.checked_add(self.interval);
+                inner.is_busy = true;
                 return Word::Overdue;
             }
             inner = self.bell.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0;

@@ -29,9 +29,12 @@ use tachometer_query::{QueryError, Source};
 /// every snapshot, at that snapshot's timestamp in the history. Other groups are evaluated once per
 /// interval. [Observers](super::RuleObserver) are called immediately after each evaluation.
 ///
+/// All groups are evaluated after the engine's final snapshot.
+///
 /// Dropping the manager stops it. If the engine keeps running and has no other manager, that is
 /// logged and shown in health reports, unless [`stop`](RuleManager::stop) was called first. Rules
-/// that fail, reach their alert limit or are evaluated late are reported in the same way.
+/// that fail, reach their alert limit, read further back than the history reaches or are evaluated
+/// late are reported in the same way.
 ///
 /// The series that the rules select have priority in the history.
 ///
@@ -132,7 +135,7 @@ impl RuleManager {
         let files: Vec<_> = files.into_iter().collect();
         let mut rules = self.evaluator.rules();
         rules.replace(files);
-        self.evaluator.prioritize(&rules);
+        self.evaluator.adopt(&mut rules);
         drop(rules);
         self.evaluator.changed();
     }

@@ -19,4 +19,5 @@ mod oracle;
 mod raft;
 mod raft_faults;
 mod recipes;
+mod sampling;
 mod templates;

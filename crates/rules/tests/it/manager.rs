@@ -341,3 +341,50 @@ fn stale_data_fire_when_the_engine_is_gone() {
     assert!(at(Firing) - at(Pending) >= 100);
     drop(manager);
 }
+
+#[test]
+fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
+    let rule = |offset: &str| {
+        file(&format!(
+            "groups: [{{name: g, rules: [{{alert: Halved, expr: level < level offset {offset} / 2}}]}}]"
+        ))
+    };
+    let host = Host::new();
+    let health = tachometer::Health::builder().start(&host.engine).unwrap();
+    let manager = host.start(RuleManager::builder().file(rule("1w")));
+    let notes =
+        || manager.read(|rules| rules.notes().map(|note| note.2.to_owned()).collect::<Vec<_>>());
+    host.step(1.0);
+    let [note] = &notes()[..] else { panic!("{:?}", notes()) };
+    assert!(note.starts_with("it reads 7d back, but the history keeps only 1d;"), "{note}");
+    let what = format!("the rule Halved cannot see all of its data: {note}");
+    assert_eq!(health.report().degraded[0].what, what);
+    manager.replace([rule("1d")]);
+    host.step(1.0);
+    assert_eq!((notes(), health.report().degraded), (vec![], vec![]));
+}
+
+#[test]
+fn rates_stay_true_after_the_wall_clock_steps_back() {
+    let rule = "groups: [{name: g, rules: [{record: speed, expr: 'deriv(level[30s])'}]}]";
+    for step in [2, 20, 45, 3_600, 86_400] {
+        let host = Host::new();
+        let manager = host.start(RuleManager::builder().file(file(rule)));
+        for second in 1..500 {
+            if second == 60 {
+                host.clock.set_wall(Duration::from_secs(START + second - step));
+            }
+            host.step(50.0 * second as f64);
+            let now_ms = host.history.kept().unwrap().1.as_millis() as i64;
+            let speed = Query::parse("speed").unwrap().instant(
+                &*manager.source(),
+                now_ms,
+                &Settings::default(),
+            );
+            let Ok(Answer::Vector(speed)) = speed else { panic!("{speed:?}") };
+            let speed = speed.first().and_then(|sample| sample.value.as_float());
+            let is_true = speed.is_some_and(|speed| (speed - 50.0).abs() < 0.1);
+            assert!(is_true || second == 1, "{speed:?} at {second} s, after a step of {step} s");
+        }
+    }
+}

@@ -60,8 +60,7 @@ impl ShownRules for RulesApi {
     fn notes(&self) -> Result<String, Failure> {
         let view = self.rules.view();
         let rules = view.iter().flat_map(|group| group.group.rules().iter().zip(&group.rules));
-        let notes =
-            rules.filter_map(|(rule, state)| Some([rule.name(), state.metrics.note.as_deref()?]));
+        let notes = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
         Ok(written(list(notes.map(list)))?)
     }
 
@@ -259,12 +258,12 @@ fn shown_rule(rule: &Rule, view: &RuleState, wanted: &Wanted<'_>) -> impl Value 
             match (status.last_ms, &status.last_error) {
                 (Some(_), Some(_)) => "err",
                 // A rule that reads what is not there may never fire.
-                (Some(_), None) if view.metrics.note.is_none() => "ok",
+                (Some(_), None) if view.note().is_none() => "ok",
                 _ => "unknown",
             },
         );
-        if let Some(note) = &view.metrics.note {
-            out.field("note", &**note);
+        if let Some(note) = view.note() {
+            out.field("note", note);
         }
         if let Some(error) = &status.last_error {
             out.field("lastError", &**error);

@@ -1,0 +1,121 @@
+//! Adapts rules that assume one sample per second to series that are sampled less often.
+
+use crate::evaluate::millis;
+use crate::file::{Rule, RuleFile};
+use std::time::Duration;
+use tachometer_query::Query;
+use tachometer_query::syntax::{Inspect, Node, Op, Selector};
+
+/// The sampling interval that rules are assumed to be written for.
+const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
+/// Longer intervals are treated as this one, so that adapted durations stay valid.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(86_400);
+/// A range spans this many intervals, so that it has two samples even if one is late or missing.
+const RANGE_INTERVALS: i64 = 4;
+/// A sample is stale after this many intervals, so that one may be missing.
+const STALE_INTERVALS: i64 = 3;
+
+impl RuleFile {
+    /// Adapts the rules to series that have one sample per `interval`, such as a scrape or push
+    /// interval. Nothing changes for an interval of a second or less.
+    ///
+    /// | Part of a rule | Becomes at least |
+    /// |---|---|
+    /// | a range such as `[15s]`, and an `offset` that equals a range of the same rule | four intervals |
+    /// | `keep_firing_for`, if set | four intervals |
+    /// | `N` in `time() - x > N` | three intervals |
+    /// | `for`, if set, unless the expression calls `time` or `timestamp` | one and a half intervals, so that one sample cannot fire the alert |
+    ///
+    /// Annotations are not changed.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tachometer::rules::RuleFile;
+    /// let text = "groups: [{name: g, rules: [{alert: Idle, expr: 'rate(jobs_total[1m]) == 0'}]}]";
+    /// let file = RuleFile::parse("jobs.yml", text)?.sampled_every(Duration::from_secs(30));
+    /// assert_eq!(file.groups()[0].rules()[0].query().text(), "rate(jobs_total[2m]) == 0");
+    /// # Ok::<(), tachometer::rules::RuleErrors>(())
+    /// ```
+    #[must_use]
+    pub fn sampled_every(mut self, interval: Duration) -> RuleFile {
+        if interval > ASSUMED_INTERVAL {
+            let interval_ms = millis(interval.min(LONGEST_INTERVAL));
+            let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
+            rules.for_each(|rule| adapt(rule, interval_ms));
+        }
+        self
+    }
+}
+
+fn adapt(rule: &mut Rule, interval_ms: i64) {
+    let (min_range_ms, mut root) = (RANGE_INTERVALS * interval_ms, rule.query.root().clone());
+    let (mut short_ranges, mut measures_age) = (Vec::new(), false);
+    visit(&mut root, &mut |node| match node {
+        Node::Matrix(_, range_ms) if *range_ms < min_range_ms => {
+            short_ranges.push(std::mem::replace(range_ms, min_range_ms));
+        }
+        Node::Subquery(subquery) if subquery.range_ms < min_range_ms => {
+            short_ranges.push(std::mem::replace(&mut subquery.range_ms, min_range_ms));
+        }
+        Node::Binary(binary)
+            if matches!(binary.op, Op::Greater | Op::GreaterEqual) && is_age(&binary.lhs) =>
+        {
+            if let Node::Number(seconds) = &mut binary.rhs {
+                *seconds = seconds.max((STALE_INTERVALS * interval_ms) as f64 / 1_000.0);
+            }
+        }
+        Node::Call(name, ..) => measures_age |= name == "time" || name == "timestamp",
+        _ => {}
+    });
+    // `x offset 1m` next to `x[1m]` tests whether the range is full, so it must grow with the range.
+    visit(&mut root, &mut |node| {
+        if let Node::Selector(Selector { shift, .. }) | Node::Matrix(Selector { shift, .. }, _) =
+            node
+            && short_ranges.contains(&shift.offset_ms)
+        {
+            shift.offset_ms = min_range_ms;
+        }
+    });
+    let text = root.to_string();
+    // The text can only fail to parse by exceeding a size limit. The rule then keeps its expression.
+    if text != rule.formatted
+        && let Ok(query) = Query::parse(&text)
+    {
+        (rule.query, rule.formatted) = (query, text);
+    }
+    let extend = |duration: &mut Duration, min_ms: i64| {
+        if !duration.is_zero() {
+            *duration = Duration::from_millis(min_ms.unsigned_abs()).max(*duration);
+        }
+    };
+    extend(&mut rule.keep_firing, min_range_ms);
+    // A single sample of an age already shows how long the condition has held.
+    if !measures_age {
+        extend(&mut rule.wait, interval_ms + interval_ms / 2);
+    }
+}
+
+/// Whether `node` has the form `time() - x`.
+fn is_age(node: &Node) -> bool {
+    let Node::Binary(binary) = node.bare() else { return false };
+    binary.op == Op::Sub && matches!(binary.lhs.bare(), Node::Call(name, ..) if name == "time")
+}
+
+/// Calls `each` with `node` and all of its descendants.
+fn visit(node: &mut Node, each: &mut dyn FnMut(&mut Node)) {
+    each(node);
+    match node {
+        Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => {}
+        Node::Subquery(subquery) => visit(&mut subquery.inner, each),
+        Node::Paren(inner) | Node::Negate(inner) => visit(inner, each),
+        Node::Binary(binary) => {
+            visit(&mut binary.lhs, each);
+            visit(&mut binary.rhs, each);
+        }
+        Node::Aggregate(aggregate) => {
+            visit(&mut aggregate.inner, each);
+            aggregate.param.iter_mut().for_each(|param| visit(param, each));
+        }
+        Node::Call(_, _, arguments) => arguments.iter_mut().for_each(|one| visit(one, each)),
+    }
+}

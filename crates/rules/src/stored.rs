@@ -1,0 +1,123 @@
+//! Shows the alerts that another process stored in its history, without evaluating whether they should fire.
+//!
+//! The series `ALERTS` and `ALERTS_FOR_STATE` have the labels, the state and the start of each alert. Its value and annotations
+//! are not stored, and are derived from a rule of the same name.
+
+use crate::evaluate::{ALERTS, ALERTS_FOR_STATE, Context};
+use crate::file::Group;
+use crate::{Alert, AlertState, Rule, RuleFile};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use tachometer_query::{
+    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Settings, Source,
+};
+
+/// An alert that was pending or firing according to a history.
+#[derive(Clone, Debug)]
+pub struct StoredAlert {
+    /// The alert's labels, including `alertname`.
+    pub labels: Labels,
+    /// Pending or firing.
+    pub state: AlertState,
+    active_at_ms: i64,
+    /// The time at which the alert was read.
+    time_ms: i64,
+}
+
+impl StoredAlert {
+    /// Returns the name of the alert's rule.
+    pub fn name(&self) -> &str {
+        self.labels.get("alertname").unwrap_or_default()
+    }
+}
+
+/// Returns the alerts that `source` has for `time_ms`.
+///
+/// # Errors
+///
+/// Returns an error if the source cannot be read.
+pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAlert>, QueryError> {
+    let read = |name| match Query::parse(name)?.instant(source, time_ms, &Settings::default())? {
+        Answer::Vector(samples) => Ok::<_, QueryError>(samples),
+        _ => Ok(Vec::new()),
+    };
+    let start = |sample: InstantSample| {
+        Some((sample.labels.without_name(), (sample.value.as_float()? * 1_000.0) as i64))
+    };
+    let starts: HashMap<Labels, i64> =
+        read(ALERTS_FOR_STATE)?.into_iter().filter_map(start).collect();
+    let alert = |sample: InstantSample| {
+        let state = match sample.labels.get("alertstate")? {
+            "firing" => AlertState::Firing,
+            "pending" => AlertState::Pending,
+            _ => return None,
+        };
+        let is_own = |name: &str| name != METRIC_NAME && name != "alertstate";
+        let labels = Labels::new(sample.labels.iter().filter(|(name, _)| is_own(name)));
+        let active_at_ms = starts.get(&labels).copied().unwrap_or(time_ms);
+        Some(StoredAlert { labels, state, active_at_ms, time_ms })
+    };
+    Ok(read(ALERTS)?.into_iter().filter_map(alert).collect())
+}
+
+/// Returns a file whose rules have exactly `alerts`, whatever their expressions return.
+///
+/// Each alert gets the first alerting rule of its name in `definitions`, and is left out if there is none.
+pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> RuleFile {
+    let all = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
+    let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
+    let rules = all.filter(|rule| rule.is_alert && names.remove(rule.name())).map(|rule| {
+        let own = alerts.iter().filter(|alert| alert.name() == rule.name);
+        Rule { stored: Some(own.cloned().collect::<Arc<[_]>>()), ..rule.clone() }
+    });
+    let rules: Vec<Rule> = rules.collect();
+    let groups = (!rules.is_empty()).then(|| Group::new(name.to_owned(), rules));
+    RuleFile { name: name.to_owned(), groups: Vec::from_iter(groups), expanded_bytes: 0 }
+}
+
+impl Context<'_> {
+    /// Makes `stored` the alerts of `rule`, the first time that it is evaluated.
+    pub(crate) fn recall(
+        &self,
+        rule: &Rule,
+        stored: &[StoredAlert],
+        active: &mut BTreeMap<Labels, Alert>,
+    ) {
+        if !active.is_empty() {
+            return;
+        }
+        let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
+        for one in stored {
+            let context = Context { now_ms: one.time_ms, at_ms: one.time_ms, ..*self };
+            let results = results.entry(one.time_ms).or_insert_with(|| {
+                let samples = context.ask(&rule.query, one.time_ms).unwrap_or_default();
+                samples.into_iter().map(|one| (context.alert_labels(rule, &one), one)).collect()
+            });
+            // The expression may differ from the one that the process used, so the value can be unknown.
+            let unknown = InstantSample {
+                labels: one.labels.clone(),
+                time_ms: one.time_ms,
+                value: Sample::Float(f64::NAN),
+            };
+            let result = results.get(&one.labels);
+            let needs_value = |text: &str| text.contains("$value") || text.contains(".Value");
+            let templates = rule.annotations.iter();
+            let templates =
+                templates.filter(|(_, one)| result.is_some() || !needs_value(one.text()));
+            let sample = result.unwrap_or(&unknown);
+            let annotations =
+                templates.map(|(name, one)| (name.as_str(), context.expand(one, rule, sample)));
+            let alert = Alert {
+                labels: one.labels.clone(),
+                annotations: Labels::new(annotations),
+                state: one.state,
+                value: sample.value.as_float().unwrap_or(0.0),
+                active_at_ms: one.active_at_ms,
+                fired_at_ms: None,
+                resolved_at_ms: None,
+                keep_firing_since_ms: None,
+            };
+            active.insert(one.labels.clone(), alert);
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Rules that are adapted to series with fewer than one sample per second.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tachometer::catalogue::{self, raft::RaftMetrics};
+use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
+use test_support::promql::memory::Memory;
+
+fn adapted(rule: &str, seconds: u64) -> (String, u64, u64) {
+    let text = format!("groups: [{{name: g, rules: [{{alert: A, {rule}}}]}}]");
+    let file = RuleFile::parse("f", &text).unwrap().sampled_every(Duration::from_secs(seconds));
+    let rule = &file.groups()[0].rules()[0];
+    (rule.query().text().to_owned(), rule.hold().as_secs(), rule.keep_firing().as_secs())
+}
+
+#[test]
+fn ranges_ages_and_delays_grow_with_the_interval() {
+    for (before, after) in [
+        ("rate(a[15s]) > 10", "rate(a[2m]) > 10"),
+        ("rate(a[1m]) and a offset 1m", "rate(a[2m]) and a offset 2m"),
+        ("rate(a[5m])  and a offset 8s", "rate(a[5m])  and a offset 8s"),
+        ("max_over_time(sum(rate(a[4s]))[1m:5s])", "max_over_time(sum(rate(a[2m]))[2m:5s])"),
+        ("(time() - timestamp(a)) > 10", "(time() - timestamp(a)) > 90"),
+        ("time() - a >= 3600", "time() - a >= 3600"),
+        ("timestamp(a) - a > 8", "timestamp(a) - a > 8"),
+    ] {
+        assert_eq!(adapted(&format!("expr: '{before}'"), 30), (after.to_owned(), 0, 0));
+        assert_eq!(adapted(&format!("expr: '{before}'"), 1).0, before);
+    }
+    let delays = "for: 5s, keep_firing_for: 5s";
+    assert_eq!(adapted(&format!("expr: a, {delays}"), 30), ("a".to_owned(), 45, 120));
+    assert_eq!(adapted(&format!("expr: timestamp(a) - a > 8, {delays}"), 30).1, 5);
+}
+
+#[test]
+fn shipped_rules_stay_valid_and_are_adapted_only_once() {
+    let file = RuleFile::of_bundles("all.yml", &catalogue::declarations()).unwrap();
+    for interval in [Duration::from_millis(1_001), Duration::from_secs(30), Duration::MAX] {
+        let adapted = file.clone().sampled_every(interval);
+        let yaml = adapted.to_yaml();
+        assert_eq!(RuleFile::parse("all.yml", &yaml).unwrap().to_yaml(), yaml);
+        assert_eq!(adapted.sampled_every(interval).to_yaml(), yaml);
+    }
+}
+
+/// Returns the alerts that fire in ten minutes of a busy Raft node that is sampled every `interval` seconds until `end`.
+fn fired(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
+    let series = |value: &dyn Fn(i64) -> f64| -> Vec<_> {
+        (0..=end / interval).map(|nth| (nth * interval * 1_000, value(nth))).collect()
+    };
+    let source = Memory::default()
+        .with(&[("__name__", "raft_commit_index")], &series(&|nth| 100.0 * nth as f64))
+        .with(&[("__name__", "raft_last_log_index")], &series(&|nth| 100.0 * nth as f64 + 1.0))
+        .with(&[("__name__", "raft_running")], &series(&|_| 1.0))
+        // One sample falls within an election.
+        .with(
+            &[("__name__", "raft_current_leader")],
+            &series(&|nth| if nth == 3 { -1.0 } else { 1.0 }),
+        );
+    let mut rules = Rules::new([file], RuleSettings::default());
+    // Each sample arrives just after the evaluation at its time.
+    let changes =
+        (1..600).flat_map(|second| rules.evaluate(second * 1_000 - 1, &source).transitions);
+    changes.filter(|change| change.to == AlertState::Firing).map(|change| change.rule).collect()
+}
+
+#[test]
+fn a_healthy_node_fires_nothing_at_any_interval_and_a_silent_one_is_stale() {
+    let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
+    assert!(fired(file.clone(), 30, 600).contains("RaftDataStale"), "without adaptation");
+    for interval in [5, 10, 15, 30, 60] {
+        let file = file.clone().sampled_every(Duration::from_secs(interval as u64));
+        assert_eq!(fired(file.clone(), interval, 600), BTreeSet::new(), "every {interval} s");
+        assert!(fired(file, interval, 300).contains("RaftDataStale"), "every {interval} s");
+    }
+}
