@@ -30,7 +30,7 @@
 //! | [`MAX_BLOCKED_CALLBACKS`] callbacks blocked at once in an engine, or a quarter of that in one metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
 //! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a recurring problem | Monitoring is no longer reported as degraded. | The log |
 //! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |
-//! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 10% slower would take days. | `tachometer_clock_off_seconds` |
+//! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 0.1% slower would take too long. | `tachometer_clock_off_seconds` |
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Each checkpoint covers twice the time, so the ages and sizes of entries are less exact. | – |
@@ -65,7 +65,7 @@
 //!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`MAX_HTTP_CONNECTIONS`] concurrent connections | Further connections get status 503 and are closed. Beyond [`MAX_HTTP_REFUSALS`], they are closed without a response. | `tachometer_http_connections_refused_total` |
+//! | [`MAX_HTTP_CONNECTIONS`] concurrent connections | A request on a further connection replaces an idle connection. If there is none, it gets status 503, unless it is a health probe. Beyond [`MAX_HTTP_REFUSALS`] further connections, the oldest of them is closed. | `tachometer_http_connections_refused_total` |
 //! | [`MAX_HTTP_HEADER_BYTES`] or [`MAX_HTTP_HEADERS`] per request | The status is 431, and the connection is closed. | `tachometer_http_requests_total{code="431"}` |
 //! | [`HTTP_HEADER_TIMEOUT`] for receiving a request | The status is 408, and the connection is closed. | `tachometer_http_requests_total{code="408"}` |
 //! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] per connection | The connection is closed. | `tachometer_http_connections_closed_total` |

@@ -5,8 +5,8 @@ use std::time::Duration;
 /// The default maximum number of concurrent HTTP connections. Each uses a file descriptor and
 /// [`MAX_HTTP_HEADER_BYTES`] of memory, but no thread.
 pub const MAX_HTTP_CONNECTIONS: usize = 256;
-/// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are being sent a
-/// rejection at once.
+/// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are open at once, to
+/// send a health probe or to be rejected.
 pub const MAX_HTTP_REFUSALS: usize = 32;
 /// The maximum number of distinct scrape responses that are being sent at once.
 ///

@@ -43,6 +43,7 @@ use std::time::Instant;
 use tachometer_limits::{HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS};
 
 mod call;
+mod extra;
 mod streams;
 
 /// A connection's stream.
@@ -72,8 +73,10 @@ pub(super) struct Connection<S> {
     /// The client sends no more.
     all_read: bool,
     answered: u32,
-    /// Over the limit on connections: it only gets a 503.
-    refused: bool,
+    /// Over the limit on connections. Its first request decides whether it is admitted.
+    is_extra: bool,
+    /// When the connection was accepted, or its last response was sent.
+    idle_since: Instant,
     state: State,
     deadline: Instant,
 }
@@ -119,24 +122,11 @@ impl<S: Stream> Connection<S> {
             filled: 0,
             all_read: false,
             answered: 0,
-            refused: false,
+            is_extra: false,
+            idle_since: now,
             state: State::Reading,
             deadline: now + limits.request_time,
         }
-    }
-
-    /// A connection over the limit, which only gets a 503.
-    pub(super) fn refused(stream: S, limits: Limits, now: Instant) -> Self {
-        let new = Connection::new(stream, limits, now);
-        let mut connection = Connection { refused: true, ..new };
-        let why = "too many open connections";
-        let reply = Reply::error(Code::Unavailable, why).with("Retry-After", "1");
-        connection.begin(reply, None, now);
-        connection
-    }
-
-    pub(super) fn is_refused(&self) -> bool {
-        self.refused
     }
 
     pub(super) fn stream(&mut self) -> &mut S {
@@ -219,6 +209,7 @@ impl<S: Stream> Connection<S> {
             return Progress::Waiting;
         }
         match self.state {
+            State::Reading | State::Form { .. } if self.is_extra => self.turn_away(now, site),
             State::Reading if self.filled == 0 => {
                 site.own.closed(Limit::Idle);
                 Progress::Ended
@@ -283,7 +274,7 @@ impl<S: Stream> Connection<S> {
             own.scraped(since.elapsed());
         }
         if *keep {
-            self.state = State::Reading;
+            (self.state, self.idle_since) = (State::Reading, now);
             let begun = self.filled > 0;
             self.deadline = now + if begun { self.limits.request_time } else { HTTP_IDLE_TIMEOUT };
         } else {

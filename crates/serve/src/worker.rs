@@ -158,6 +158,7 @@ impl Worker {
                 progress => progress,
             });
         }
+        asked.retain(|id| self.admit(*id, now));
         self.evaluate(&mut asked, now);
         self.answer(asked);
         self.tick(now);
@@ -168,10 +169,15 @@ impl Worker {
 
     /// Accepts waiting connections, up to a turn's worth.
     fn accept(&mut self, ready: &mut Vec<usize>, now: Instant) {
-        let refused = self.connections.values().filter(|c| c.is_refused()).count();
-        let mut free_refusals = MAX_HTTP_REFUSALS - refused;
-        let mut free = self.site.limits.connections - (self.connections.len() - refused);
+        let mut extras = self.extras();
+        let mut free = self.site.limits.connections - (self.connections.len() - extras.len());
+        let first_new = self.next;
         for _ in 0..self.site.limits.connections {
+            let is_full = free == 0 && extras.len() == MAX_HTTP_REFUSALS;
+            if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new) {
+                // No connection is displaced before it was read. The next turn accepts the rest.
+                return;
+            }
             let (line, from) = match self.door.socket.accept() {
                 Ok(accepted) => accepted,
                 // The client was gone before it was accepted.
@@ -188,33 +194,68 @@ impl Worker {
                 self.site.own.closed(Limit::Network);
                 continue;
             }
-            let mut connection = if free > 0 {
-                let encrypted = match &self.door.encryption {
-                    Some(encrypt) => encrypt(line),
-                    None => Ok(line),
-                };
-                // Without memory for a session it could not be served.
-                let Ok(line) = encrypted else { continue };
-                free -= 1;
-                Connection::new(line, self.site.limits, now)
-            } else {
-                self.site.own.refused();
-                // To tell an encrypted client anything takes all the greetings first.
-                if free_refusals == 0 || self.door.encryption.is_some() {
-                    continue;
-                }
-                free_refusals -= 1;
-                Connection::refused(line, self.site.limits, now)
+            let encrypted = match &self.door.encryption {
+                Some(encrypt) => encrypt(line),
+                None => Ok(line),
+            };
+            // Without memory for a session it could not be served.
+            let Ok(line) = encrypted else { continue };
+            let mut connection = match free {
+                0 => Connection::extra(line, self.site.limits, now),
+                _ => Connection::new(line, self.site.limits, now),
             };
             let (socket, id) = (connection.stream().socket(), self.next);
             let events = Interest::READABLE | Interest::WRITABLE;
             // Without events it could not be served; dropping it tells the client.
-            if self.poll.registry().register(socket, Token(id), events).is_ok() {
-                self.next += 1;
-                self.connections.insert(id, connection);
-                ready.push(id);
+            if self.poll.registry().register(socket, Token(id), events).is_err() {
+                continue;
             }
+            if is_full {
+                let oldest = extras.pop_first().and_then(|id| self.connections.remove(&id));
+                if oldest.is_some_and(|oldest| oldest.awaits_request()) {
+                    self.site.own.refused();
+                }
+            }
+            extras.extend(connection.is_extra().then_some(id));
+            free = free.saturating_sub(1);
+            self.next += 1;
+            self.connections.insert(id, connection);
+            ready.push(id);
         }
+    }
+
+    /// Returns the connections beyond the limit, oldest first.
+    fn extras(&self) -> BTreeSet<usize> {
+        self.connections.iter().filter(|(_, one)| one.is_extra()).map(|(id, _)| *id).collect()
+    }
+
+    /// Decides whether the request that connection `id` has sent is answered, and rejects it otherwise.
+    ///
+    /// A connection beyond the limit takes a place that has become free, or that of the longest-idle connection. Failing that,
+    /// only a health probe is answered.
+    fn admit(&mut self, id: usize, now: Instant) -> bool {
+        if !self.connections.get(&id).is_some_and(Connection::is_extra) {
+            return true;
+        }
+        let admitted = self.connections.len() - self.extras().len();
+        let has_place = admitted < self.site.limits.connections || self.close_longest_idle(now);
+        let Some(connection) = self.connections.get_mut(&id) else { return false };
+        if has_place {
+            connection.admit();
+        } else if !connection.allow_probe() {
+            self.with(id, |connection, site| connection.turn_away(now, site));
+            return false;
+        }
+        true
+    }
+
+    fn close_longest_idle(&mut self, now: Instant) -> bool {
+        let all = self.connections.iter();
+        let idle = all.filter_map(|(id, one)| Some((one.replaceable_since(now)?, *id)));
+        let Some((_, id)) = idle.min() else { return false };
+        self.connections.remove(&id);
+        self.site.own.closed(Limit::Idle);
+        true
     }
 
     /// Has the pool answer calls, and sends what it has answered.

@@ -202,6 +202,7 @@ fn limits_are_those_that_were_set() {
     for client in &mut clients {
         assert_eq!((client.answer().status, client.answer().status), (200, 200));
     }
+    // It sends no request, so it replaces no idle connection, and is rejected at its timeout.
     let mut fourth = Client::connect(address);
     assert_eq!(fourth.answer().status, 503);
 

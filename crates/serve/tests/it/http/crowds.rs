@@ -1,9 +1,10 @@
 //! Many clients, slow ones, and ones that do not read: the honest one is served all the same.
 
 use crate::http::stand::{SCRAPE, Stand, many_descriptors};
+use std::time::Duration;
 use tachometer::{Encoder, Listener, Registry, Sink, Snapshot, limits};
 use test_support::http::client::Client;
-use test_support::loopback::wait_until;
+use test_support::loopback::{wait_for, wait_until};
 
 #[test]
 fn connections_that_are_cut_leave_nothing_behind() {
@@ -130,14 +131,14 @@ fn clients_that_do_not_read_hold_a_bounded_number_of_pages() {
 #[test]
 fn connections_over_the_limit_are_told_so_and_counted() {
     let _alone = many_descriptors();
-    let stand = Stand::with(true);
+    // No connection is idle for long enough to be replaced.
+    let stand = Stand::of(Listener::builder().request_time(limits::HTTP_IDLE_TIMEOUT), true);
     let mut clients: Vec<_> = (0..limits::MAX_HTTP_CONNECTIONS).map(|_| stand.connect()).collect();
     // Whoever has asked once may stay for longer than this test takes.
     assert!(clients.iter_mut().all(|client| client.get("/").status == 200));
     let over = 10;
     for _ in 0..over {
         let mut client = stand.connect();
-        // Whether it asks or not.
         client.send(SCRAPE);
         let answer = client.answer();
         assert_eq!((answer.status, answer.header("Retry-After")), (503, Some("1")));
@@ -146,10 +147,16 @@ fn connections_over_the_limit_are_told_so_and_counted() {
     let refused = "tachometer_http_connections_refused_total";
     assert_eq!(clients[0].get("/metrics").value(refused), Some(&*over.to_string()));
 
-    // Past the limit on refusals they are closed without a word, and counted all the same.
+    // Beyond the limit on refusals, the oldest are closed without a response, and also counted.
     let mute: Vec<_> = (0..2 * limits::MAX_HTTP_REFUSALS).map(|_| stand.connect()).collect();
-    let counted = (over + mute.len()).to_string();
+    let counted = (over + mute.len() - limits::MAX_HTTP_REFUSALS).to_string();
     wait_until("the count", || clients[0].get("/metrics").value(refused) == Some(&counted));
+    // Neither the idle nor the silent connections keep a probe out.
+    for path in ["/health/live", "/health/ready", "/health"] {
+        let mut probe = stand.connect();
+        assert_eq!(probe.get(path).status, 200, "{path}");
+        assert!(probe.has_ended());
+    }
     // A place that becomes free can be taken.
     clients.truncate(clients.len() / 2);
     wait_until("a free place", || {
@@ -157,4 +164,23 @@ fn connections_over_the_limit_are_told_so_and_counted() {
         client.send(SCRAPE);
         client.answer_if_whole().is_some_and(|answer| answer.status == 200)
     });
+}
+
+#[test]
+fn a_scrape_replaces_the_connection_that_has_been_idle_longest() {
+    let builder = Listener::builder().connections(2).request_time(Duration::from_secs(2));
+    let stand = Stand::of(builder, true);
+    let [mut oldest, mut newer] = [(); 2].map(|()| {
+        let mut client = stand.connect();
+        assert_eq!(client.get("/").status, 200);
+        client
+    });
+    let page = wait_for("a scrape succeeds", || {
+        let mut client = stand.connect();
+        client.send(SCRAPE);
+        client.answer_if_whole().filter(|answer| answer.status == 200)
+    });
+    assert_eq!(page.value("tachometer_http_connections_closed_total{limit=\"idle\"}"), Some("1"));
+    assert!(oldest.has_ended());
+    assert_eq!(newer.get("/").status, 200);
 }
