@@ -1,8 +1,10 @@
 //! Over how long rates are taken: a window must have some of the samples that are kept of that time. A history has fine rows of the last
 //! minutes and coarser ones before, and a server elsewhere has what it scraped.
 
+use std::collections::HashSet;
 use std::time::Duration;
-use tachometer_query::{Content, METRIC_NAME, MatchOp, Matcher, Series, Source};
+use tachometer_query::syntax::Inspect;
+use tachometer_query::{Content, METRIC_NAME, MatchOp, Matcher, Query, Series, Source};
 
 /// What a window is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +19,8 @@ pub(crate) enum Shown {
 const SERIES: usize = 4;
 /// Tiers of a history, each of which a longer window may need.
 const TIERS: usize = 4;
+/// Scraped series are examined over at least this many milliseconds, because a shorter time may not have two scrapes.
+pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
 
 /// Returns a range duration suitable for applying `rate` and similar functions to `metric`.
 /// Requires the `promql` feature.
@@ -97,10 +101,37 @@ pub(crate) fn apart(
     series.iter().take(SERIES).filter_map(|one| of_series(&**one, from_ms, to_ms)).min()
 }
 
+/// Returns the longest usual distance between samples among the targets whose series `query` reads over a range.
+pub(crate) fn widest(
+    source: &dyn Source,
+    query: &Query,
+    (from_ms, to_ms): (i64, i64),
+) -> Option<Duration> {
+    let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
+    let mut widest = None;
+    query.any_selector(|matchers, back_ms| {
+        let all = (back_ms > 0).then(|| source.select(matchers, from_ms, to_ms).ok());
+        let all = all.flatten().unwrap_or_default();
+        // All series of a target have the same interval, so one that has enough samples stands for the others.
+        let mut targets = HashSet::new();
+        for series in &all {
+            let target = ["instance", "source"].map(|name| series.labels().get(name));
+            if !targets.contains(&target)
+                && let Some(apart) = of_series(&**series, from_ms, to_ms)
+            {
+                targets.insert(target);
+                widest = widest.max(Some(apart));
+            }
+        }
+        widest.is_some()
+    });
+    widest
+}
+
 fn of_series(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Duration> {
     if series.content() == Content::Histograms {
         let all = series.increase(from_ms, to_ms)?;
-        let mean = (all.last_ms - all.first_ms) / (all.samples as i64 - 1).max(1);
+        let mean = (all.last_ms - all.first_ms).checked_div(all.samples as i64 - 1)?;
         return usual(&[(0, 0.0), (mean, 0.0)]);
     }
     let mut floats = Vec::new();
