@@ -107,7 +107,7 @@
 //!
 //! If the engine records its own metrics, each snapshot contains
 //! `tachometer_health_state{component="…"}`, as of the preceding evaluation: 0 for healthy, 1 for
-//! warning, 2 for critical and 3 for failing. A [`History`](crate::History) therefore
+//! warning, 2 for critical, 3 for failing and NaN for unknown. A [`History`](crate::History) therefore
 //! keeps past health. For example, `max(tachometer_health_state)` is the overall status, and
 //! `max_over_time(tachometer_health_state[1h])` is the worst state in the last hour. A missed
 //! snapshot produces no samples, so staleness appears in the next snapshot.

@@ -37,7 +37,7 @@ struct Candidates<'a> {
     pending: Vec<Candidate<'a>>,
     silenced: Vec<Candidate<'a>>,
     informational: Vec<Candidate<'a>>,
-    /// Whether all its alerting rules lack data. `None` if it has no such rules.
+    /// Whether all its alerting rules fail or lack data. `None` if it has no such rules.
     has_no_data: Option<bool>,
 }
 
@@ -92,7 +92,10 @@ pub(super) fn read(
             if let Some((_, name)) = named.filter(|(_, name)| !name.contains("{{")) {
                 let (component, _) = names.at(Some(name).filter(|name| !name.is_empty()));
                 if rule.is_alert() {
-                    *component.has_no_data.get_or_insert(true) &= state.has_no_data;
+                    let is_blind = state.has_no_data
+                        || state.beyond_retention.is_some()
+                        || status.last_error.is_some();
+                    *component.has_no_data.get_or_insert(true) &= is_blind;
                 }
             }
             if let Some(error) = &status.last_error {
@@ -145,7 +148,8 @@ impl Candidates<'_> {
         let state = self.issues.iter().map(|one| one.state).max().unwrap_or_default();
         let mut report =
             ComponentReport { name: name.to_owned(), state, ..ComponentReport::default() };
-        report.no_data = self.has_no_data == Some(true);
+        let alerts = [&self.issues, &self.pending, &self.silenced, &self.informational];
+        report.no_data = self.has_no_data == Some(true) && alerts.iter().all(|all| all.is_empty());
         (report.issues, report.issues_left_out) = listed(self.issues);
         (report.pending, report.pending_left_out) = listed(self.pending);
         (report.silenced, report.silenced_left_out) = listed(self.silenced);
@@ -201,7 +205,7 @@ fn issue(one: &Candidate<'_>) -> Issue {
 
 /// What an alert of a severity makes of its component: healthy if it is no issue (a dead man's switch always fires); `None` if
 /// the severity is not known, which counts as a warning.
-fn state_of(severity: Option<&str>) -> Option<HealthState> {
+pub(super) fn state_of(severity: Option<&str>) -> Option<HealthState> {
     Some(match severity.map(str::to_ascii_lowercase).as_deref() {
         None | Some("warning" | "warn") => HealthState::Warning,
         Some("critical" | "error") => HealthState::Critical,

@@ -38,7 +38,8 @@ impl HealthBuilder {
         }
     }
 
-    /// Adds a component that appears in every report, even if no rule or check refers to it.
+    /// Adds a component that appears in every report, even if no rule or check refers to it. It is
+    /// then [unknown](crate::ComponentReport::no_data).
     pub fn component(mut self, name: impl Into<String>) -> HealthBuilder {
         self.components.insert(name.into());
         self

@@ -3,7 +3,7 @@
 //! Applications use `tachometer::health`, which has the overview. That module does not re-export
 //! the following items.
 //!
-//! [`probe`] is for the HTTP listener, and [`own_declarations`] for the metrics reference.
+//! [`probe`] is for the HTTP listener and `tacho open`, and [`own_declarations`] for the metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]

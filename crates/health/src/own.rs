@@ -19,7 +19,7 @@ tachometer_engine::bundle! {
     /// Metrics of the health report.
     struct Report("tachometer_health_") {
         "Health":
-        /// Health of each component: 0 healthy, 1 warning, 2 critical, 3 failing.
+        /// Health of each component: 0 healthy, 1 warning, 2 critical, 3 failing, NaN unknown.
         state: Family<Gauge, 1> = "state",
             keys(["component"]), limit(2 * MAX_HEALTH_COMPONENTS), expire_after(HEALTH_SERIES_IDLE);
         /// Items omitted from the last health report because of a limit.
@@ -82,7 +82,7 @@ impl OwnMetrics {
         for component in &prepared.components {
             let known = before.remove(&component.name);
             let state = known.unwrap_or_else(|| own.state.handle([&component.name]));
-            state.set(component.state.level().into());
+            state.set(if component.no_data { f64::NAN } else { component.state.level().into() });
             states.insert(component.name.clone(), state);
         }
         own.left_out.at(LeftOut::Issues).set(prepared.left_out() as f64);

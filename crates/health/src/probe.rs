@@ -13,3 +13,9 @@ pub fn answer(health: &Health, whole: bool) -> (HealthReport, String) {
 pub fn is_of(health: &Health, engine: &Engine) -> bool {
     health.shared.engine.is_of(engine)
 }
+
+/// Returns the state that a firing alert with this `severity` label gives its component.
+#[cfg(feature = "rules")]
+pub fn state_of_severity(severity: Option<&str>) -> crate::HealthState {
+    crate::alerts::state_of(severity).unwrap_or(crate::HealthState::Warning)
+}

@@ -1,6 +1,7 @@
 //! Reports: the state of the node, of its components, and what is wrong with them, as structures and as JSON.
 
 use super::check::millis;
+use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -150,21 +151,19 @@ pub struct RulesReport {
 }
 
 /// The health of a component.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct ComponentReport {
     /// The component's name.
     pub name: String,
     /// The worst state among the component's issues and checks.
     pub state: HealthState,
-    /// Whether nothing is known about the component: it has no checks, and none of its alerting
-    /// rules found any series. The dashboard then shows a healthy component as unknown. Omitted
-    /// from JSON if `false`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    /// Whether nothing is known about the component: it has no checks and no alerts, and each of
+    /// its alerting rules fails or lacks data. Its `state` is then `"unknown"` in JSON, and does not
+    /// affect the overall status. Omitted from JSON if `false`.
     pub no_data: bool,
     /// The time the current state began, in milliseconds since the Unix epoch. Serialized as
     /// `since`, in seconds.
-    #[serde(rename = "since", serialize_with = "seconds")]
     pub since_ms: i64,
     /// The current issues, worst first and then oldest first. Like the other lists of issues, it
     /// has at most [`MAX_HEALTH_ISSUES`](tachometer_limits::MAX_HEALTH_ISSUES) entries.
@@ -185,6 +184,30 @@ pub struct ComponentReport {
     pub informational_left_out: usize,
     /// The component's health checks.
     pub checks: Vec<CheckReport>,
+}
+
+impl Serialize for ComponentReport {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let mut out = out.serialize_struct("ComponentReport", 12 + usize::from(self.no_data))?;
+        out.serialize_field("name", &self.name)?;
+        if self.no_data {
+            out.serialize_field("state", "unknown")?;
+            out.serialize_field("no_data", &true)?;
+        } else {
+            out.serialize_field("state", &self.state)?;
+        }
+        out.serialize_field("since", &(self.since_ms as f64 / 1_000.0))?;
+        out.serialize_field("issues", &self.issues)?;
+        out.serialize_field("issues_left_out", &self.issues_left_out)?;
+        out.serialize_field("pending", &self.pending)?;
+        out.serialize_field("pending_left_out", &self.pending_left_out)?;
+        out.serialize_field("silenced", &self.silenced)?;
+        out.serialize_field("silenced_left_out", &self.silenced_left_out)?;
+        out.serialize_field("informational", &self.informational)?;
+        out.serialize_field("informational_left_out", &self.informational_left_out)?;
+        out.serialize_field("checks", &self.checks)?;
+        out.end()
+    }
 }
 
 /// The latest result of a health check.

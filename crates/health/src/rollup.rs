@@ -239,12 +239,13 @@ impl RollUp {
     }
 }
 
-/// The component `name`, healthy if it is new.
+/// Returns the component `name`. Nothing is known about a new one.
 fn at<'a, 'b>(
     all: &'a mut BTreeMap<&'b str, ComponentReport>,
     name: &'b str,
 ) -> &'a mut ComponentReport {
-    let new = || ComponentReport { name: name.to_owned(), ..ComponentReport::default() };
+    let new =
+        || ComponentReport { name: name.to_owned(), no_data: true, ..ComponentReport::default() };
     all.entry(name).or_insert_with(new)
 }
 

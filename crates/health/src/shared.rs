@@ -10,7 +10,7 @@ use super::vitals::Vitals;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tachometer_engine::runtime::EngineHandle;
+use tachometer_engine::runtime::{EngineHandle, Vital};
 
 pub(super) struct Shared {
     /// Tells a child of the process: a thread that the child does not have may hold the locks.
@@ -92,7 +92,11 @@ impl Shared {
 
     /// Sets the series of health, right before a snapshot.
     pub(super) fn show(&self) {
-        self.own.show(&self.prepare(&self.vitals(), None));
+        let vitals = self.vitals();
+        // A deliberate stop is not a failure, so the final snapshot keeps the previous states.
+        if vitals.vital != Vital::Stopped {
+            self.own.show(&self.prepare(&vitals, None));
+        }
     }
 
     #[cfg(feature = "rules")]

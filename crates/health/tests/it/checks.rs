@@ -218,9 +218,10 @@ fn the_series_of_health_are_those_of_the_generation() {
         health.run_checks();
         let now = engine.refresh();
         let of = |name| now.gauge_with("tachometer_health_state", &[("component", name)]).unwrap();
-        states.push(["ledger", "storage", "metrics"].map(of));
+        assert!(of("ledger").is_nan(), "nothing is known about it");
+        states.push(["storage", "metrics"].map(of));
     }
-    assert_eq!(states, [[0.0; 3], [0.0, 2.0, 0.0], [0.0; 3]]);
+    assert_eq!(states, [[0.0; 2], [2.0, 0.0], [0.0; 2]]);
     let now = engine.refresh();
     let labels = [("component", "storage"), ("check", "disk")];
     let name = "tachometer_health_check_duration_seconds";

@@ -118,7 +118,7 @@ fn hostile_texts_are_escaped_and_cut() {
     let json = json(&stand.health);
     let components = json["components"].as_array().unwrap();
     let of = |name: &str| components.iter().find(|component| component["name"] == name).unwrap();
-    assert_eq!(of(nasty)["state"], "healthy");
+    assert_eq!(of(nasty)["state"], "unknown");
     let issue = &of("network")["issues"][0];
     for shown in [issue["what"].as_str(), issue["labels"]["i"].as_str()] {
         let shown = shown.unwrap();

@@ -225,5 +225,29 @@ fn a_component_whose_rules_have_no_series_has_no_data() {
     assert!(!report.to_json().contains("no_data"));
     let report = stand.until(3);
     assert_eq!(without_data(&report), ["consensus"]);
-    assert!(report.to_json().contains(r#""name":"consensus","state":"healthy","no_data":true"#));
+    assert!(report.to_json().contains(r#""name":"consensus","state":"unknown","no_data":true"#));
+    assert!(stand.own("tachometer_health_state", &[("component", "consensus")]).is_nan());
+}
+
+#[test]
+fn a_component_without_a_working_rule_or_check_is_unknown() {
+    let rules = "groups: [{name: g, rules: [\
+        {alert: A, expr: 'a + on () group_left {__name__=~\"a|b\"}', labels: {component: storage}}]}]";
+    let builder = tachometer::Health::builder().component("ledger");
+    let mut stand = Stand::with(rules, builder).series("a", &[1.0; 3]).series("b", &[1.0; 3]);
+    let report = stand.until(1);
+    assert_eq!(report.rules.unwrap().failing_rules, 1);
+    for name in ["ledger", "storage"] {
+        let json = report.to_json();
+        assert!(json.contains(&format!(r#""name":"{name}","state":"unknown""#)), "{json}");
+    }
+}
+
+#[test]
+fn the_final_snapshot_does_not_record_the_stop_as_a_failure() {
+    let mut stand = Stand::new(LEADER).series("leader", &[1.0; 3]);
+    stand.until(2);
+    let state =
+        stand.engine.stop().gauge_with("tachometer_health_state", &[("component", "metrics")]);
+    assert_eq!(state, Ok(0.0));
 }

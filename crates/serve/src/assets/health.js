@@ -27,10 +27,9 @@ function verdict({ health, causes }, isCurrent) {
   return ["healthy", "No problems were found."];
 }
 
-function chip({ name, state, no_data: hasNoData = false, issues = [], pending = [], checks = [] }) {
-  const quiet = pending.length ? "pending" : hasNoData ? "unknown" : state;
-  const shown = state === "healthy" ? quiet : state;
-  const what = shown === "unknown" ? "None of its alerting rules has data."
+function chip({ name, state, issues = [], pending = [], checks = [] }) {
+  const shown = state === "healthy" && pending.length ? "pending" : state;
+  const what = shown === "unknown" ? "It has no checks, and no alerting rule with data."
     : issues[0]?.what ?? checks.find((check) => check.what)?.what ?? pending[0]?.what;
   return make("li", { class: `chip ${shown}`, title: what ?? "" }, make("span", { class: "dot", "aria-hidden": "true" }),
     `${name} `, make("span", { class: "quiet" }, shown));
