@@ -15,10 +15,10 @@ use {
         Allowance, read_file,
         text::{decoded, typographic},
     },
-    tachometer_limits::MAX_RULE_FILE_BYTES,
+    tachometer_limits::{DEFAULT_HISTORY_TIERS, MAX_RULE_FILE_BYTES},
     tachometer_rules::{
         RuleFile, RuleManager, RuleManagerBuilder, RuleSettings,
-        limits::MAX_RULE_FILES_EXPANDED_BYTES,
+        limits::MAX_RULE_FILES_EXPANDED_BYTES, status::beyond_retention,
     },
 };
 
@@ -27,6 +27,7 @@ settings! {
     /// `history` and `rules`).
     pub struct RulesConfig {
         /// Prometheus rule files. As in Prometheus, a path may contain the wildcards `*` and `?`.
+        /// A `Monitor` reloads the files when they change.
         pub files: Vec<PathBuf>,
         /// The evaluation interval for groups that do not set their own.
         pub interval: Span = Span(Duration::from_secs(1)),
@@ -94,10 +95,6 @@ impl RulesConfig {
                 wrong(format!("{errors}{}", hint.unwrap_or_default()))
             })
         };
-        let all = self.files.iter().flat_map(|path| match files(path) {
-            none if none.is_empty() => vec![path.clone()],
-            found => found,
-        });
         let allowance = Allowance::new(MAX_RULE_FILES_EXPANDED_BYTES);
         let within_limit = |file: RuleFile| match allowance
             .take(tachometer_rules::status::expanded_bytes(&file))
@@ -109,7 +106,18 @@ impl RulesConfig {
                 file.name()
             ))),
         };
-        all.map(|path| read(path).and_then(within_limit)).collect()
+        self.paths().into_iter().map(|path| read(path).and_then(within_limit)).collect()
+    }
+
+    /// Returns the files that [`load`](Self::load) reads, with wildcards expanded.
+    #[doc(hidden)]
+    #[cfg(all(feature = "history", feature = "rules"))]
+    pub fn paths(&self) -> Vec<PathBuf> {
+        let expanded = self.files.iter().flat_map(|path| match files(path) {
+            none if none.is_empty() => vec![path.clone()],
+            found => found,
+        });
+        expanded.collect()
     }
 
     /// Reads and parses all rule files.
@@ -162,11 +170,37 @@ impl Config {
     /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
     /// problem with its line number.
     pub fn rule_manager(&self) -> Result<Option<RuleManagerBuilder>, Error> {
-        let invalid = |reason| Error::InvalidSetting { setting: "rules", reason };
         let mut files = self.rules.load()?;
-        if self.alerts.thresholds().next().is_some() {
-            files.push(self.alerts.rules().map_err(|errors| invalid(errors.to_string()))?);
-        }
+        files.extend(self.threshold_rules()?);
         Ok((!files.is_empty()).then(|| self.rules.builder().files(files)))
+    }
+
+    /// Returns the rules generated from `[alerts]`, adapted to the engine's interval.
+    #[doc(hidden)]
+    pub fn threshold_rules(&self) -> Result<Option<RuleFile>, Error> {
+        if self.alerts.thresholds().next().is_none() {
+            return Ok(None);
+        }
+        let invalid = |reason| Error::InvalidSetting { setting: "rules", reason };
+        let file = self.alerts.rules().map_err(|errors| invalid(errors.to_string()))?;
+        Ok(Some(file.sampled_every(self.engine.interval.0)))
+    }
+
+    /// Returns a line for each rule that reads further back than the history reaches.
+    pub(super) fn retention_warnings(&self) -> String {
+        let longest = self.history.tiers.last().map(|tier| tier.span.0);
+        let retention = longest.unwrap_or(DEFAULT_HISTORY_TIERS[DEFAULT_HISTORY_TIERS.len() - 1].1);
+        // The caller has already reported rules that cannot be loaded.
+        let mut files = self.rules.load().unwrap_or_default();
+        files.extend(self.threshold_rules().unwrap_or_default());
+        let mut lines = String::new();
+        for group in files.iter().flat_map(RuleFile::groups) {
+            for rule in group.rules() {
+                if let Some(problem) = beyond_retention(group, rule, retention) {
+                    lines += &format!("warning: rule {}: {problem}\n", rule.name());
+                }
+            }
+        }
+        lines
     }
 }

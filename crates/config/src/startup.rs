@@ -19,6 +19,8 @@ impl Config {
     pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
         let (config, shared, variables) = Config::checked(Some(path.as_ref()), None)?;
         let description = config.describe(&shared, &variables);
+        #[cfg(all(feature = "history", feature = "rules"))]
+        let description = description + &config.retention_warnings();
         Ok((config, description))
     }
 

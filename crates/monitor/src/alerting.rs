@@ -2,6 +2,7 @@
 
 use crate::bundles::{BundleRules, registrations};
 use crate::error::{StartError, of};
+use crate::rule_files::{FileWatch, Fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_config::Config;
@@ -42,6 +43,7 @@ pub(crate) struct Alerting {
     pub(crate) notifier: Option<Arc<Notifier>>,
     pub(crate) history: History,
     _bundles: Option<Arc<BundleWatch>>,
+    _files: Option<FileWatch>,
 }
 
 impl Alerting {
@@ -61,6 +63,7 @@ impl Alerting {
         observers.push(Arc::new(health.clone()));
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
+        let fingerprint = Fingerprint::of(&config.rules);
         let configured = config.rule_manager().map_err(of("rules"))?;
         let watches_bundles = defaults.is_none();
         let follows_bundles = configured.is_none() && watches_bundles;
@@ -78,6 +81,12 @@ impl Alerting {
         };
         let rules = builder.files(of_bundles).start(engine, &history).map_err(of("rules"))?;
         let rules = Arc::new(rules);
+        let watch_files = || {
+            let others = config.threshold_rules()?.into_iter().chain(files.clone()).collect();
+            FileWatch::start(&config.rules, fingerprint, others, rules.clone(), engine.handle())
+        };
+        let has_files = !config.rules.files.is_empty();
+        let file_watch = has_files.then(watch_files).transpose().map_err(of("rules"))?;
         let bundles = watches_bundles.then(|| {
             let (registry, rules) = (registry.clone(), rules.clone());
             let mode = match follows_bundles {
@@ -93,7 +102,7 @@ impl Alerting {
             engine.handle().subscribe(subscriber, |_, _| {});
             watch
         });
-        Ok(Alerting { rules, notifier, history, _bundles: bundles })
+        Ok(Alerting { rules, notifier, history, _bundles: bundles, _files: file_watch })
     }
 }
 

@@ -137,7 +137,8 @@ impl MonitorBuilder {
 
     /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds.
     ///
-    /// Without this call, they are the rules of the registry's bundles, including bundles that are registered later.
+    /// Without this call, they are the rules of the registry's bundles, including bundles that are registered later,
+    /// [adapted](RuleFile::sampled_every) to the engine's interval.
     pub fn default_rules(mut self, files: impl IntoIterator<Item = RuleFile>) -> Self {
         self.alerting.defaults = Some(files.into_iter().collect());
         self

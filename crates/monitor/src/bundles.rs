@@ -41,7 +41,7 @@ impl BundleRules {
         };
         let file = RuleFile::of_bundles(&format!("{id}.yml"), [bundle]).map_err(report).ok()?;
         self.invalid.get(&id).into_iter().for_each(Condition::clear);
-        Some(file)
+        Some(file.sampled_every(self.engine.interval()))
     }
 }
 

@@ -8,6 +8,7 @@ mod builder;
 mod bundles;
 mod error;
 mod monitor;
+mod rule_files;
 
 pub use builder::MonitorBuilder;
 pub use error::StartError;

@@ -4,6 +4,7 @@ use crate::MonitorBuilder;
 use crate::alerting::Alerting;
 use crate::error::{StartError, of};
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 use tachometer_config::Config;
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Engine, Error, ManualClock};
@@ -13,6 +14,7 @@ use tachometer_limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_notify::Notifier;
 use tachometer_query::Settings;
 use tachometer_rules::RuleManager;
+use tachometer_rules::status::evaluator;
 use tachometer_serve::{Listener, ListenerBuilder};
 
 /// An engine with its history, rules, notifications, health, listener, sources and push targets. Requires the `start` feature.
@@ -131,6 +133,8 @@ impl Monitor {
 
     /// Closes the listener, takes a final snapshot, and flushes the history, the rules, notifications and push targets.
     ///
+    /// If this returns `true`, no notification is left undelivered in a queue, including those of the final snapshot.
+    ///
     /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Returns `false` and logs a warning if the
     /// flush did not finish in that time. Call this before [`std::process::exit`], which runs no destructors. Further calls return the same result.
     pub fn stop(&self) -> bool {
@@ -139,7 +143,13 @@ impl Monitor {
             self.listener.iter().for_each(Listener::stop);
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
-            let is_flushed = self.engine.shutdown(timeout);
+            let began = Instant::now();
+            if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
+                // Lets the final snapshot store the alerts that the last updates caused.
+                evaluator(rules).flush(timeout / 4);
+            }
+            let is_flushed = self.engine.shutdown(timeout.saturating_sub(began.elapsed()))
+                && self.notifier().is_none_or(|one| one.shutdown(Duration::ZERO).is_complete());
             if !is_flushed {
                 tell(
                     Level::Warn,

@@ -43,7 +43,8 @@ pub(super) struct Tracker {
     evaluations: u64,
 }
 
-/// A rule, by the names of its file and its group. Two of one name are apart by their number in the group.
+/// A rule, by the names of its file and its group. `number` counts the earlier rules of the same name, so
+/// that a reload can add or remove other rules without changing it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     file: String,
@@ -90,9 +91,11 @@ impl Tracker {
         let external = with_external(&rules.settings().external_labels, &self.wants.labels);
         for running in groups(rules) {
             let of_group = running.group.rules().iter().zip(&running.rules).enumerate();
-            for (number, (rule, state)) in
+            for (index, (rule, state)) in
                 of_group.filter(|(_, (_, state))| !state.alerts.is_empty())
             {
+                let earlier = running.group.rules()[..index].iter();
+                let number = earlier.filter(|other| other.name() == rule.name()).count();
                 let (group, name) = (running.group.name().to_owned(), rule.name().to_owned());
                 let place = Place { file: running.file.clone(), group, number, rule: name };
                 let link = OnceCell::new();

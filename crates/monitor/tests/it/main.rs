@@ -1,7 +1,10 @@
 //! `tachometer::start` and its builder, used as an application would.
 
 mod alerts;
+mod reload;
+mod sampling;
 mod settings;
+mod stop;
 
 use std::path::PathBuf;
 use std::time::Duration;

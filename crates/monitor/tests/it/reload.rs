@@ -1,0 +1,104 @@
+//! Rule files are reloaded when they change.
+
+use super::{advance, config_file, manual};
+use std::fs;
+use std::path::PathBuf;
+use std::sync::mpsc::channel;
+use tachometer::config::Config;
+use tachometer::health::HealthState;
+use tachometer::notify::Callback;
+use tachometer::rules::{AlertState, RuleFile};
+use tachometer::{Monitor, Registry};
+use test_support::loopback::wait_until;
+
+/// A file with an alert of each name that always fires.
+fn rules(names: &[&str]) -> String {
+    let rule =
+        |name| format!("  - {{alert: {name}, expr: vector(1), labels: {{severity: none}}}}\n");
+    format!("groups:\n- name: g\n  rules:\n{}", names.iter().map(rule).collect::<String>())
+}
+
+/// Returns a configuration with the pattern `*.yml`, and a file that matches it.
+fn files(test: &str, names: &[&str]) -> (PathBuf, PathBuf) {
+    let config = config_file(test, "rules.files = ['*.yml']\nalerts.cpu = 0.9");
+    let file = config.with_file_name("a.yml");
+    fs::write(&file, rules(names)).unwrap();
+    (config, file)
+}
+
+/// Returns the name and start of each firing alert.
+fn firing(monitor: &Monitor) -> Vec<(String, i64)> {
+    monitor.rules().unwrap().read(|rules| {
+        let alerts = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        alerts.map(|(_, name, alert)| (name.to_owned(), alert.active_at_ms)).collect()
+    })
+}
+
+fn names(monitor: &Monitor) -> Vec<String> {
+    firing(monitor).into_iter().map(|(name, _)| name).collect()
+}
+
+#[test]
+fn alerts_keep_their_state_and_are_not_sent_again() {
+    let (config, file) = files("reload", &["Kept", "Removed"]);
+    let (builder, clock) = manual(&Registry::new());
+    let (sender, notices) = channel();
+    let pager = Callback::new(move |notice| sender.send((notice.rule.clone(), notice.to)).unwrap());
+    let own = RuleFile::parse("own.yml", &rules(&["Own"])).unwrap();
+    let monitor = builder.config_file(config).rules(own).notify("pager", pager).start().unwrap();
+    advance(&monitor, &clock, 2);
+    let before = firing(&monitor);
+    // An editor empties the file before it writes the new text.
+    fs::write(&file, "").unwrap();
+    advance(&monitor, &clock, 1);
+    fs::write(&file, rules(&["Added", "Kept"])).unwrap();
+    fs::write(file.with_file_name("b.yml"), rules(&["Second"])).unwrap();
+    advance(&monitor, &clock, 3);
+    assert_eq!(names(&monitor), ["Added", "Kept", "Second", "Own"]);
+    assert_eq!(firing(&monitor)[1], before[0]);
+    let has_thresholds =
+        monitor.rules().unwrap().read(|rules| rules.status().any(|group| group.0 == "alerts.yml"));
+    assert!(has_thresholds);
+    assert!(monitor.stop());
+    let of_kept: Vec<_> = notices.try_iter().filter(|(rule, _)| rule == "Kept").collect();
+    assert_eq!(of_kept, [("Kept".to_owned(), AlertState::Firing)]);
+}
+
+#[test]
+fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
+    for (test, broken) in [("reload-broken", Some("groups: [")), ("reload-missing", None)] {
+        let (config, file) = files(test, &["Kept"]);
+        let (builder, clock) = manual(&Registry::new());
+        let monitor = builder.config_file(config).start().unwrap();
+        advance(&monitor, &clock, 2);
+        let before = firing(&monitor);
+        broken.map_or_else(|| fs::remove_file(&file), |text| fs::write(&file, text)).unwrap();
+        advance(&monitor, &clock, 60);
+        let report = monitor.health().report();
+        assert_eq!((report.status, report.ready), (HealthState::Warning, true));
+        let what = &report.degraded[0].what;
+        assert!(what.contains("the previous rules stay in use") && what.contains(".yml"), "{what}");
+        fs::write(&file, rules(&["Kept"])).unwrap();
+        advance(&monitor, &clock, 3);
+        assert_eq!((monitor.health().status(), firing(&monitor)), (HealthState::Healthy, before));
+    }
+}
+
+#[test]
+fn a_running_engine_reloads_its_files() {
+    let (config, file) = files("reload-running", &["Old"]);
+    let builder = Monitor::builder().registry(&Registry::new()).config_file(config);
+    let monitor = builder.start_without_listener().unwrap();
+    fs::write(&file, rules(&["New"])).unwrap();
+    wait_until("the new rule fires", || names(&monitor) == ["New"]);
+}
+
+#[test]
+fn the_configuration_check_warns_of_a_rule_beyond_the_history() {
+    let (config, file) = files("retention", &["Short"]);
+    assert!(!Config::check_file(&config).unwrap().1.contains("warning"));
+    fs::write(file, rules(&["Long"]).replace("vector(1)", "'rate(a[5m] offset 1w)'")).unwrap();
+    let description = Config::check_file(&config).unwrap().1;
+    let warning = "warning: rule Long: it reads 10085m back, but the history keeps only 1d";
+    assert!(description.contains(warning), "{description}");
+}

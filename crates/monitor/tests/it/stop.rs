@@ -1,0 +1,73 @@
+//! What happens to the alerts of the last moment.
+
+use super::{advance, config_file, manual};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer::notify::Callback;
+use tachometer::rules::{Evaluation, RuleFile, RuleObserver, Rules};
+use tachometer::{History, Monitor, Registry};
+
+/// The group is not due again within the test.
+const RULES: &str =
+    "groups: [{name: g, interval: 1y, rules: [{alert: LogCorrupt, expr: log_corrupt > 0}]}]";
+
+/// Holds up the evaluation in which an alert fires, until the observers are told to finish or a moment has passed.
+struct Slow {
+    finish: Sender<()>,
+    finished: Mutex<Receiver<()>>,
+}
+
+impl RuleObserver for Slow {
+    fn evaluated(&self, _: i64, evaluation: &Evaluation, _: &Rules) {
+        if !evaluation.transitions.is_empty() {
+            let _ = self.finished.lock().unwrap().recv_timeout(Duration::from_millis(50));
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    fn finish(&self, _: Duration) {
+        let _ = self.finish.send(());
+    }
+}
+
+#[test]
+fn an_alert_of_the_final_snapshot_is_delivered_before_stop_returns() {
+    let config = config_file("final", "push.flush_within = '2m'");
+    for _ in 0..10 {
+        let registry = Registry::new();
+        let corrupt = registry.gauge("log_corrupt", "Whether the log is corrupt.").unwrap();
+        let ((sender, notices), (finish, finished)) = (channel(), channel());
+        let monitor = (Monitor::builder().registry(&registry).config_file(&config))
+            .rules(RuleFile::parse("node.yml", RULES).unwrap())
+            .observer(Arc::new(Slow { finish, finished: Mutex::new(finished) }))
+            .notify("pager", Callback::new(move |notice| sender.send(notice.rule.clone()).unwrap()))
+            .start_without_listener()
+            .unwrap();
+        monitor.engine().refresh();
+        corrupt.set(1.0);
+        assert!(monitor.stop());
+        assert_eq!(notices.try_iter().collect::<Vec<_>>(), ["LogCorrupt"]);
+    }
+}
+
+#[test]
+fn an_alert_of_the_last_updates_is_stored_in_the_history() {
+    for is_manual in [true, false] {
+        let directory = config_file(&format!("stored-{is_manual}"), "").with_file_name("history");
+        let text = format!("push.flush_within = '2m'\nhistory.directory = {directory:?}");
+        let registry = Registry::new();
+        let corrupt = registry.gauge("log_corrupt", "Whether the log is corrupt.").unwrap();
+        let (builder, clock) = manual(&registry);
+        let builder = if is_manual { builder } else { Monitor::builder().registry(&registry) };
+        let builder = builder.config_file(config_file("stored-config", &text));
+        let builder = builder.rules(RuleFile::parse("node.yml", RULES).unwrap());
+        let monitor = builder.start_without_listener().unwrap();
+        advance(&monitor, &clock, 2);
+        corrupt.set(1.0);
+        assert!(monitor.stop());
+        let history = History::builder().directory(&directory).open().unwrap();
+        let firing = [("alertname", "LogCorrupt"), ("alertstate", "firing")];
+        history.window("ALERTS", &firing, Duration::from_secs(60)).unwrap();
+    }
+}
