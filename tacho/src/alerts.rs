@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use tachometer::catalogue::raft::RaftMetrics;
-use tachometer::config::RulesConfig;
+use tachometer::config::{AlertConfig, Config, RulesConfig};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 
 use crate::timeline::{Happening, Notice};
@@ -30,6 +30,21 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
         return Ok(Some(Vec::new()));
     }
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
+}
+
+/// Like [`rule_files`], but makes `paths` the rule files of `config` and returns `None` if they can be reloaded from there.
+pub fn configure_rules(
+    config: &mut Config,
+    paths: &[PathBuf],
+) -> anyhow::Result<Option<Vec<RuleFile>>> {
+    let Some(files) = rule_files(paths)? else { return Ok(None) };
+    // A pipe can only be read once.
+    let are_regular = files.iter().all(|file| Path::new(file.name()).is_file());
+    if files.is_empty() || !are_regular || !config.history.enabled {
+        return Ok(Some(files));
+    }
+    (config.rules.files, config.alerts) = (paths.to_vec(), AlertConfig::default());
+    Ok(None)
 }
 
 /// How long a rule may miss a metric before it is told: most come with the start of a run.

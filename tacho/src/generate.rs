@@ -16,7 +16,7 @@ pub enum GenerateCommand {
     /// Write Grafana dashboards for import or provisioning.
     Grafana(Files),
     /// Write Prometheus rule files with the bundles' recording and alerting rules.
-    Rules(Files),
+    Rules(RuleFiles),
     /// Write a Prometheus configuration and the rule files it refers to.
     Prometheus(PrometheusFiles),
 }
@@ -31,6 +31,17 @@ pub struct Files {
     /// Output directory. It is created if it does not exist.
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct RuleFiles {
+    #[command(flatten)]
+    pub files: Files,
+
+    /// Scrape or push interval of the series. Ranges and staleness thresholds are widened to fit it.
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = access::duration)]
+    #[arg(allow_hyphen_values = true)]
+    pub interval: Duration,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -66,9 +77,11 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
             });
             write_all(&files.out, texts.collect::<anyhow::Result<_>>()?)
         }
-        GenerateCommand::Rules(files) => write_all(&files.out, rule_files(&files.chosen()?, "")?),
+        GenerateCommand::Rules(RuleFiles { files, interval }) => {
+            write_all(&files.out, rule_files(&files.chosen()?, *interval, "")?)
+        }
         GenerateCommand::Prometheus(PrometheusFiles { files, targets, interval, honor_labels }) => {
-            let mut texts = rule_files(&files.chosen()?, "rules/")?;
+            let mut texts = rule_files(&files.chosen()?, *interval, "rules/")?;
             let scrape =
                 Scrape::new(targets.clone()).interval(*interval).honor_labels(*honor_labels);
             let scrape =
@@ -79,9 +92,13 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     }
 }
 
-fn rule_files(bundles: &[Bundle], folder: &str) -> anyhow::Result<Vec<(String, String)>> {
-    let files = generate::rules(bundles)?;
-    Ok(files.iter().map(|file| (format!("{folder}{}", file.name()), file.to_yaml())).collect())
+fn rule_files(
+    bundles: &[Bundle],
+    interval: Duration,
+    folder: &str,
+) -> anyhow::Result<Vec<(String, String)>> {
+    let files = generate::rules(bundles)?.into_iter().map(|file| file.sampled_every(interval));
+    Ok(files.map(|file| (format!("{folder}{}", file.name()), file.to_yaml())).collect())
 }
 
 impl Files {

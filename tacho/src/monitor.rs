@@ -55,6 +55,9 @@ impl Monitor {
             Config { listener: listen::settings(listen, &config.listener), ..config.clone() };
         let alerts = Arc::new(Alerts::default());
         let builder = tachometer::Monitor::builder().label("cluster", "tacho");
+        let interval = config.engine.interval.0;
+        let adapt = |file: RuleFile| file.sampled_every(interval);
+        let shipped = || Ok(shipped()?.into_iter().map(adapt).collect());
         let mut running =
             settings::start(builder.observer(alerts.clone()), config, rules, shipped)?;
         listen::serve(&mut running, |builder| builder)?;

@@ -41,8 +41,8 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let metrics = !flags.no_metrics;
     // First, so that a busy port is told before a cluster is started. Nothing is measured without
     // metrics, so there is nothing to serve either.
-    let config = settings::load(flags.config.as_deref())?;
-    let rules = alerts::rule_files(&flags.rules)?;
+    let mut config = settings::load(flags.config.as_deref())?;
+    let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::WORDS.rules);
     let monitor = metrics.then(start).transpose()?;
     if let Some(page) = monitor.as_ref().and_then(Monitor::page) {

@@ -40,7 +40,7 @@ pub fn start(
     builder: MonitorBuilder,
     mut config: Config,
     rules: Option<Vec<RuleFile>>,
-    shipped: Shipped,
+    shipped: impl FnOnce() -> anyhow::Result<Vec<RuleFile>>,
 ) -> anyhow::Result<Monitor> {
     if let Some(files) = &rules {
         anyhow::ensure!(

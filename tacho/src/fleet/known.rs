@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tachometer::declare::Bundle;
 use tachometer::source::{PollLimits, SampleKind, Samples, Source, SourceError};
 use tachometer::{Counter, Kind};
+use tachometer_engine::diagnostics::{Condition, Level};
 
 /// Types by name.
 #[derive(Clone, Debug, Default)]
@@ -54,6 +55,8 @@ pub struct Checked {
     pub known: Known,
     /// Series that contradict.
     pub contradicting: Counter,
+    /// Raised while there are any.
+    pub condition: Condition,
 }
 
 impl std::fmt::Debug for Checked {
@@ -69,14 +72,24 @@ impl Source for Checked {
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let mut samples = self.source.poll(limits)?;
+        let mut first = None;
         samples.families.retain_mut(|family| {
             family.kind = self.known.told(&family.name, family.kind);
             let allowed = self.known.allows(&family.name, family.kind);
             if !allowed {
                 self.contradicting.add(family.series.len() as u64);
+                first.get_or_insert_with(|| family.name.clone());
             }
             allowed
         });
+        match first {
+            None => self.condition.clear(),
+            Some(metric) => {
+                let why = "its type differs from that in the catalogue; rename it at the target";
+                let what = format!("target {}: {metric} is left out: {why}", self.source.name());
+                self.condition.raise(Level::Warn, what);
+            }
+        }
         Ok(samples)
     }
 

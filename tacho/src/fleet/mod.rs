@@ -8,6 +8,7 @@
 pub mod args;
 pub mod dashboard;
 pub mod known;
+mod left_out;
 mod own;
 pub mod peers;
 mod serve;
@@ -29,7 +30,7 @@ use tachometer::declare::Bundle;
 use tachometer::query::Source;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::source::Sources;
-use tachometer::{Engine, Listener, Monitor, Registry};
+use tachometer::{Engine, Listener, Monitor, Registry, generate};
 
 use crate::alerts;
 use crate::listen;
@@ -94,18 +95,18 @@ struct Following {
 impl Fleet {
     /// Starts reading and serving.
     pub fn start(args: &FleetArgs) -> anyhow::Result<Self> {
-        let config = configured(args)?;
+        let mut config = configured(args)?;
         let wanted = targets::wanted(&args.targets, &config, args.interval)?;
         anyhow::ensure!(
             !wanted.is_empty() || args.config.is_some(),
             "no targets; pass --target URL, or a --config file with [sources.NAME]"
         );
-        let rules = alerts::rule_files(&args.rules)?;
+        let rules = alerts::configure_rules(&mut config, &args.rules)?;
         let uses_shipped_rules = rules.is_none() && !has_rules(&config);
         // The fleet has sources of its own, which follow the configuration.
         let listener = listen::settings(args.listen.clone(), &config.listener);
         let fixed = Config { sources: Wanted::new(), listener, ..config };
-        let own_rules = || rules_of([FleetMetrics::declaration()]);
+        let own_rules = || rules_of([FleetMetrics::declaration()], args.interval);
         let mut monitor = settings::start(Monitor::builder(), fixed, rules, own_rules)?;
         let registry = monitor.engine().registry().clone();
         let local = monitor.rules().map(RuleManager::source);
@@ -196,8 +197,16 @@ fn configured(args: &FleetArgs) -> anyhow::Result<Config> {
     Ok(config)
 }
 
-/// The rules that come with these bundles. What ends with its target is told by the target's own alerts.
-fn rules_of(bundles: impl IntoIterator<Item = Bundle>) -> anyhow::Result<Vec<RuleFile>> {
-    let bundles: Vec<_> = bundles.into_iter().map(Bundle::where_present).collect();
-    Ok(tachometer::generate::rules(&bundles)?)
+/// Returns the rules of `bundles`, for targets that are scraped every `interval`.
+///
+/// Alerts on absent series are left out, because the fleet's own alerts report a target that is gone.
+fn rules_of(
+    bundles: impl IntoIterator<Item = Bundle>,
+    interval: Duration,
+) -> anyhow::Result<Vec<RuleFile>> {
+    // The fleet updates its own series every second, whatever the scrape interval.
+    let (own, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
+        .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
+    let scraped = generate::rules(&scraped)?.into_iter().map(|file| file.sampled_every(interval));
+    Ok(scraped.chain(generate::rules(&own)?).collect())
 }

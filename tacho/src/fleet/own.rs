@@ -8,6 +8,7 @@ use tachometer::catalogue::fleet::{FleetMetrics, Reload};
 use tachometer::limits::SOURCE_STALE_INTERVALS;
 use tachometer::source::{Source, SourceStatus};
 use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
+use tachometer_engine::diagnostics::{Part, registry_condition};
 
 use super::dashboard::Node;
 use super::known::{Checked, Known};
@@ -17,6 +18,7 @@ use super::targets::Wanted;
 /// The handles. Series of targets and peers live as long as these are kept here.
 #[derive(Debug)]
 pub struct Own {
+    registry: Registry,
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
     known: Known,
@@ -42,6 +44,7 @@ impl Own {
         let mut bundles = catalogue::declarations();
         bundles.push(EventStoreMetrics::declaration_as(prefix));
         Ok(Self {
+            registry: registry.clone(),
             known: Known::of(&bundles),
             fleet: FleetMetrics::register(registry)?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
@@ -60,7 +63,10 @@ impl Own {
     /// A source whose word on names of the catalogue is checked.
     pub fn checked(&self, source: Box<dyn Source>) -> Checked {
         let contradicting = self.fleet.contradicting.member([source.name()]);
-        Checked { source, known: self.known.clone(), contradicting }
+        let recovery =
+            format!("target {}: all metrics have the expected types again", source.name());
+        let condition = registry_condition(&self.registry, Part::Source, recovery);
+        Checked { source, known: self.known.clone(), contradicting, condition }
     }
 
     /// Where changes of the configuration are counted.

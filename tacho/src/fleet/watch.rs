@@ -20,6 +20,7 @@ use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
 use tachometer_input::read_file;
 
+use super::left_out::LeftOut;
 use super::{Following, Shared, dashboard, peers, rules_of, targets};
 
 use crate::terminal;
@@ -78,6 +79,9 @@ struct Watcher {
     unseen: Vec<Bundle>,
     /// Bundles that nothing is recorded of yet, by targets or by the fleet: their rules could only miss it.
     unruled: Vec<Bundle>,
+    /// The scrape interval that the rules are adapted to.
+    rules_interval: Duration,
+    left_out: LeftOut,
     /// Whether each polled target is up, and when that last changed.
     up: BTreeMap<String, bool>,
     changed: Option<Instant>,
@@ -100,6 +104,8 @@ impl Watcher {
             text,
             unseen: catalogue::declarations(),
             unruled: catalogue::declarations(),
+            rules_interval: Duration::ZERO,
+            left_out: LeftOut::default(),
             up: BTreeMap::new(),
             changed: None,
             generation: 0,
@@ -115,6 +121,7 @@ impl Watcher {
         if self.ranked.is_some() {
             // Not at the first look: where the fleet listens is said before.
             self.tell(&status);
+            self.left_out.report(&self.shared.registry, &status);
         }
         self.following.own.show_targets(&status, &self.following.now);
         let polled = status.iter().filter(|one| one.polls > 0);
@@ -212,19 +219,23 @@ impl Watcher {
         }
     }
 
-    /// Evaluates the rules of the bundles that something is recorded of.
+    /// Evaluates the rules of the bundles that something is recorded of, adapted to the longest scrape interval.
     fn rule(&mut self, snapshot: &Snapshot) {
-        let Following { monitor, uses_shipped_rules, .. } = &self.following;
-        let is_needed = *uses_shipped_rules && !self.unruled.is_empty();
-        let Some(manager) = monitor.rules().filter(|_| is_needed) else { return };
-        let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
-        let before = self.unruled.len();
-        self.unruled.retain(|bundle| !is_recorded(bundle, &names));
-        if self.unruled.len() == before {
+        let Following { monitor, uses_shipped_rules, now, .. } = &self.following;
+        let Some(manager) = monitor.rules().filter(|_| *uses_shipped_rules) else { return };
+        let before = (self.unruled.len(), self.rules_interval);
+        if !self.unruled.is_empty() {
+            let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
+            self.unruled.retain(|bundle| !is_recorded(bundle, &names));
+        }
+        let intervals = now.values().filter_map(|target| Some(target.interval?.0));
+        self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
+        if (self.unruled.len(), self.rules_interval) == before {
             return;
         }
         let is_ruled = |bundle: &Bundle| self.unruled.iter().all(|one| one.id() != bundle.id());
-        match rules_of(catalogue::declarations().into_iter().filter(is_ruled)) {
+        match rules_of(catalogue::declarations().into_iter().filter(is_ruled), self.rules_interval)
+        {
             Ok(rules) => manager.replace(rules),
             Err(error) => terminal::note(format_args!("tacho: {error:#}")),
         }

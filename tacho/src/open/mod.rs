@@ -1,32 +1,33 @@
 //! `tacho open`: the history directory of a process that lives, hangs or is dead, shown as if it ran: page, queries, alerts, `tacho top`.
 //!
-//! Directories are read once and never written. An engine on a clock that shows the past goes through the last minutes, so that alerts
-//! are as they were, and stands still at the last generation. `ended` says what the processes recorded of their end, `bundles` what is
-//! shown; `packed` makes one file of a directory, and opens it; `side` shows several directories as one.
+//! Directories are read once and never written. An engine with a manual clock stands still at the last snapshot. `recorded` reads the
+//! alerts and the health that were stored, `ended` names processes that ended early, and `bundles` chooses the panels;
+//! `packed` makes one file of a directory, and opens it; `side` shows several directories as one.
 
 mod bundles;
 mod ended;
 pub mod packed;
 mod progress;
+mod recorded;
 mod side;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
 use clap::Args;
+use serde_json::{Value, json};
 use tachometer::config::ListenerConfig;
-use tachometer::health::Health;
 use tachometer::query::{Answer, InstantSample, Query, Settings, Source};
-use tachometer::rules::{AlertState, RuleManager, Rules};
-use tachometer::{Engine, History, Listener, ManualClock, Registry, generate};
+use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
+use tachometer::{Engine, History, Listener, ManualClock, Registry};
 
 use crate::alerts::{rule_files, told};
 use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
 use progress::Progress;
+use recorded::Recorded;
 use side::Side;
 
 /// Memory that one directory may take.
@@ -34,7 +35,7 @@ const MOST_BYTES: usize = 1 << 30;
 /// Progress is shown for directories of at least this many bytes, and for this many series.
 const LARGE_BYTES: u64 = 16 << 20;
 const MANY_SERIES: usize = 10_000;
-/// So much before the end rules are evaluated from, and how often.
+/// Rules whose results were not stored are evaluated over this much of the end of the data, at this step.
 const REPLAYED: Duration = Duration::from_secs(15 * 60);
 const STEP: Duration = Duration::from_secs(5);
 /// How often the page hears that nothing changed.
@@ -51,7 +52,8 @@ pub struct OpenArgs {
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9464")]
     pub listen: Listen,
 
-    /// Prometheus rule file, or `off`. Can be repeated [default: the rules of all bundles].
+    /// Prometheus rule file to evaluate over the last 15 minutes of the data, or `off`. Can be
+    /// repeated [default: only the stored alerts are shown].
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 }
@@ -133,26 +135,39 @@ impl Opened {
     fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
         let Read { mut said, ends, kept: (from, to), series, source } =
             Read::of(&args.directories)?;
-        let replayed = (to.saturating_sub(REPLAYED).max(from), to);
-        let clock = ManualClock::at(replayed.0);
+        let mut bundles = bundles::known(&source, (from, to))?;
+        let recorded = Recorded::read(&source, &ends, args.directories.len() > 1)?;
+        let given = rule_files(&args.rules)?;
+        let is_off = given.as_ref().is_some_and(Vec::is_empty);
+        let given = given.unwrap_or_default();
+        let health = recorded.health(!given.is_empty());
+        let stored = recorded.rules(&bundles, &given)?;
+        let mut files = Vec::new();
+        if !is_off {
+            files.extend(recorded::missing_series(&source, &bundles, (from, to))?);
+        }
+        if !given.is_empty() {
+            said +=
+                "The alerts of --rules are evaluated now, and may not have fired in the process.\n";
+        }
+        files.extend(given);
+        let start = if files.is_empty() { to } else { to.saturating_sub(REPLAYED).max(from) };
+        files.push(stored);
+        files.extend(ended::rules(&ends, to)?);
+        bundles.extend(bundles::own(&source, &bundles));
+
+        let clock = ManualClock::at(start);
         let engine = Engine::builder().registry(&Registry::new()).own_metrics(false);
         let engine = engine.label("service", whose(&*source, &ends, (from, to))?);
         let engine = engine.manual(&clock).start()?;
-        let health = Health::builder().start(&engine)?;
-        let mut bundles = bundles::known(&source, (from, to))?;
-        let mut files = match rule_files(&args.rules)? {
-            Some(files) => files,
-            None => generate::rules(&bundles)?,
-        };
-        files.push(ended::rules(&source, &ends, replayed, &files)?);
-        bundles.extend(bundles::own(&source, &bundles));
+        let health = health.start(&engine)?;
         let rules = RuleManager::builder().files(files).observer(Arc::new(health.clone()));
         let rules = rules.start_over(&engine, source)?;
         engine.refresh();
-        let (mut progress, total) = (Progress::new("evaluating rules"), to - replayed.0);
+        let (mut progress, total) = (Progress::new("evaluating rules"), to - start);
         loop {
             let left = to.saturating_sub(engine.snapshot().unix_time());
-            if series >= MANY_SERIES {
+            if series >= MANY_SERIES && !total.is_zero() {
                 progress.show(total.saturating_sub(left).as_secs(), total.as_secs());
             }
             if left.is_zero() {
@@ -161,7 +176,12 @@ impl Opened {
             clock.advance(left.min(STEP));
             engine.refresh();
         }
+        health.run_checks();
         said += &rules.read(fired);
+        let issues = health.report().components.into_iter().flat_map(|component| component.issues);
+        for issue in issues.filter(|issue| issue.check.is_some()) {
+            said += &format!("  {}\n", escape(&issue.what));
+        }
         let settings = listen::settings(Some(args.listen.clone()), &ListenerConfig::default());
         let queries = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
         let builder = settings.builder()?.query(rules.source(), queries);
@@ -201,18 +221,26 @@ fn whose(
 /// The alerts that fired in the end, a line each; and what to do where the program's own rules are not known.
 fn fired(rules: &Rules) -> String {
     let firing = rules.alerts().filter(|(_, _, alert)| alert.state == AlertState::Firing);
-    let mut advice = BTreeSet::new();
+    let mut is_rule_unknown = false;
     let mut lines: Vec<String> = firing
-        .map(|(group, rule, alert)| {
-            if group == ended::GROUP {
-                advice.extend(alert.annotations.get("action"));
-            }
+        .map(|(_, rule, alert)| {
+            is_rule_unknown |= alert.annotations.get("action") == Some(recorded::ADVICE);
             format!("  {}\n", escape(&told("firing", rule, alert).to_string()))
         })
         .collect();
     lines.sort();
-    lines.extend(advice.iter().map(|line| format!("{}\n", escape(line))));
+    lines.extend(is_rule_unknown.then(|| format!("{}\n", recorded::ADVICE)));
     lines.concat()
+}
+
+/// Returns a file with one group of `rules`, or `None` if there are none.
+fn rule_file(name: &str, rules: Vec<Value>) -> anyhow::Result<Option<RuleFile>> {
+    if rules.is_empty() {
+        return Ok(None);
+    }
+    // JSON is YAML, and quotes whatever names have in them.
+    let text = json!({ "groups": [{ "name": name, "rules": rules }] }).to_string();
+    Ok(Some(RuleFile::parse(name, &text)?))
 }
 
 /// The threads that held snapshots up in the end, a line each.

@@ -109,6 +109,7 @@ pub struct Component {
     pub name: String,
     #[serde(rename = "state")]
     pub status: String,
+    /// Earlier releases report an unknown component as healthy, with this flag.
     pub no_data: bool,
 }
 

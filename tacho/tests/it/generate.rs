@@ -73,3 +73,21 @@ fn the_command_writes_what_is_asked_for() {
         assert!(!is_right && said.contains(reason), "{line}: {said}");
     }
 }
+
+#[test]
+fn staleness_thresholds_follow_the_interval() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let default = 3 * tachometer::limits::DEFAULT_PUSH_INTERVAL.as_secs();
+    for (line, file, seconds) in [
+        ("rules", "raft.yml", default),
+        ("rules --interval 1m", "raft.yml", 180),
+        ("prometheus --interval 30s", "rules/raft.yml", 90),
+    ] {
+        let (is_right, said) = generate(&format!("{line} --bundle raft"), folder.path());
+        assert!(is_right, "{said}");
+        let rules = fs::read_to_string(folder.path().join(file)).expect("it is written");
+        let (_, rule) = rules.split_once("alert: RaftDataStale\n").expect("the rule");
+        let expression = rule.lines().next().expect("its expression");
+        assert!(expression.ends_with(&format!("> {seconds}'")), "{line}: {expression}");
+    }
+}

@@ -8,9 +8,13 @@ use std::time::{Duration, Instant};
 
 use crate::common::command::{output, tacho};
 use serde_json::Value;
-use tachometer::health::Health;
+use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::config::{Config, SharedConfig};
+use tachometer::health::{CheckOutcome, Health};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
-use tachometer::{Engine, History, ManualClock, Registry, Snapshot, group};
+use tachometer::{
+    Engine, History, ManualClock, Monitor, MonitorBuilder, Registry, Snapshot, group,
+};
 use test_support::loopback::wait_until;
 use test_support::own_process;
 
@@ -69,6 +73,16 @@ fn opened(arguments: &[&str]) -> (Running, String, String) {
 fn get(url: &str) -> Value {
     let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
     serde_json::from_str(&text.expect("text")).expect("JSON")
+}
+
+fn health(url: &str) -> Value {
+    let request = ureq::get(format!("{url}/health")).config().http_status_as_error(false).build();
+    let text = request.call().expect("an answer").body_mut().read_to_string().expect("text");
+    serde_json::from_str(&text).expect("JSON")
+}
+
+fn alerts(url: &str) -> Vec<Value> {
+    get(&format!("{url}/api/v1/alerts"))["data"]["alerts"].as_array().expect("a list").clone()
 }
 
 fn values(url: &str, query: &str) -> Vec<Value> {
@@ -197,15 +211,11 @@ fn a_service_that_died_in_trouble_is_not_well() {
             && said.contains("rules were not stored; load them with --rules"),
         "{said}"
     );
-    let health = || {
-        let mut answer = ureq::get(format!("{url}/health"));
-        answer = answer.config().http_status_as_error(false).build();
-        let text = answer.call().expect("an answer").body_mut().read_to_string().expect("text");
-        serde_json::from_str::<Value>(&text).expect("JSON")
-    };
-    assert_eq!(health()["status"], "critical", "{}", health());
-    let firing = values(&url, "ALERTS{alertname=%22KvSlow%22,recorded=%22true%22}");
-    assert_eq!(firing.len(), 1, "by its name, which is in the history");
+    assert_eq!(health(&url)["status"], "critical", "{}", health(&url));
+    let [alert] = &alerts(&url)[..] else { panic!("{:?}", alerts(&url)) };
+    assert_eq!(alert["labels"]["alertname"], "KvSlow");
+    assert!(alert["activeAt"].to_string().contains("2023-11-14T22:13:21"), "{alert}");
+    assert_eq!(values(&url, "ALERTS").len(), 1);
     // Its own metrics have panels that are seen at once.
     let bundles = get(&format!("{url}/api/v1/bundles"));
     let own = bundles["data"].as_array().expect("a list").iter().find(|one| one["id"] == "kv");
@@ -225,7 +235,7 @@ fn a_service_that_died_in_trouble_is_not_well() {
     let file = folder.path().join("kv.yml");
     std::fs::write(&file, RULES).expect("a file");
     let (_open, url, said) = opened(&[&directory, "--rules", &file.display().to_string()]);
-    assert!(said.contains("alert firing: KvSlow{") && !said.contains("--rules"), "{said}");
+    assert!(said.contains("alert firing: KvSlow{") && !said.contains("not stored"), "{said}");
     let alerts = get(&format!("{url}/api/v1/alerts"));
     let alerts = alerts["data"]["alerts"].as_array().expect("a list");
     assert_eq!(alerts.len(), 1, "{alerts:?}");
@@ -251,4 +261,74 @@ fn the_node_that_died_first_is_named() {
     assert!(said.contains(first) && said.matches("DataEnded").count() == 1, "{said}");
     let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
     assert_eq!((ended.len(), &ended[0]["metric"]["instance"]), (1, &"n2".into()));
+    assert_eq!(said.matches("alert firing: KvSlow{").count(), 3, "{said}");
+}
+
+/// Runs a Raft node whose known leader is `leader` for a minute, stops it, and opens its history.
+fn stopped(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(BEGAN)));
+    let raft = RaftMetrics::register(&registry).expect("its own registry");
+    raft.running.set(1.0);
+    raft.current_leader.set(leader);
+    let text = format!("push.flush_within = '2m'\nhistory.directory = {:?}", folder.path());
+    let builder = builder.config(Config::parse(&text).expect("settings"), SharedConfig::default());
+    let monitor = builder.registry(&registry).manual(&clock).start_without_listener();
+    let monitor = monitor.expect("it starts");
+    for _ in 0..60 {
+        clock.advance(Duration::from_secs(1));
+        monitor.health().run_checks();
+        monitor.engine().refresh();
+    }
+    assert!(monitor.stop());
+    opened(&[&folder.path().display().to_string()])
+}
+
+#[test]
+fn only_alerts_that_fired_are_shown() {
+    for (leader, builder) in
+        [(1.0, Monitor::builder()), (-1.0, Monitor::builder().default_rules([]))]
+    {
+        let (_open, url, said) = stopped(leader, builder);
+        assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &"healthy".into()), "{said}");
+        let derived = values(&url, "raft:leader_changes:increase5m");
+        assert_eq!(derived.len(), 1, "panels have their series, stored or not");
+    }
+    let (_open, url, said) = stopped(-1.0, Monitor::builder());
+    let [alert] = &alerts(&url)[..] else { panic!("{said}") };
+    assert_eq!(alert["labels"]["alertname"], "RaftNoLeader");
+    assert_eq!(alert["value"], "-1e+00");
+    assert!(alert["annotations"]["summary"].is_string() && !said.contains("--rules"), "{said}");
+}
+
+#[test]
+fn a_failed_check_is_shown_in_health_and_not_as_an_alert() {
+    let minute = Duration::from_secs(60);
+    let full = || CheckOutcome::critical("full");
+    let builder = Monitor::builder()
+        .health(move |health| health.check("disk", "space", minute, minute, full));
+    let (_open, url, said) = stopped(1.0, builder);
+    assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &"critical".into()));
+    assert!(said.contains("disk was critical"), "{said}");
+}
+
+#[test]
+fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
+    for (states, status) in [([0.0, 0.0, 3.0], "healthy"), ([0.0, 3.0, 3.0], "failing")] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(BEGAN)));
+        let engine = test_support::by_hand_with(&registry, &clock);
+        let history =
+            History::builder().directory(folder.path()).start(&engine).expect("a history");
+        let metric = registry.metric("tachometer_health_state", "Health.");
+        let gauge = metric.label("component", "metrics").gauge().expect("a gauge");
+        for state in states {
+            gauge.set(state);
+            clock.advance(Duration::from_secs(1));
+            engine.refresh();
+        }
+        history.sync(Duration::from_secs(60)).expect("it is written");
+        let (_open, url, _) = opened(&[&folder.path().display().to_string()]);
+        assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &status.into()));
+    }
 }

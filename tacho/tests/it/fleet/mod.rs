@@ -287,3 +287,74 @@ fn targets_come_and_go_with_the_configuration() {
     });
     fleet.stop();
 }
+
+/// Serves `page` as a scrape target.
+fn target(page: String) -> SocketAddr {
+    server(move |mut stream| {
+        let _ = stream.read(&mut [0; 4_096]);
+        let _ = write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n{page}");
+    })
+}
+
+#[test]
+fn series_that_are_left_out_degrade_health_and_consensus_is_unknown() {
+    let long = "y".repeat(5_000);
+    let page = format!(
+        "long{{statement=\"{long}\"}} 1\n# TYPE process_open_fds counter\nprocess_open_fds 1\n"
+    );
+    let fleet = Fleet::start(&args(&[format!("orders={}", target(page))])).expect("it starts");
+    wait(|| {
+        let health = get(&fleet, "/health").1.to_string();
+        let expected =
+            ["target orders: 1 series left out", "target orders: process_open_fds is left out"];
+        expected.iter().all(|text| health.contains(text)).then_some(()).ok_or(health)
+    });
+    wait_until("consensus is unknown", || {
+        let health = get(&fleet, "/health").1;
+        let mut components = health["components"].as_array().into_iter().flatten();
+        components.any(|one| one["name"] == "consensus" && one["state"] == "unknown")
+    });
+    fleet.stop();
+}
+
+#[test]
+fn shipped_rules_follow_the_scrape_interval() {
+    let node = Node::start();
+    let mut args = args(&[node.target("n1")]);
+    args.interval = std::time::Duration::from_secs(30);
+    let fleet = Fleet::start(&args).expect("it starts");
+    wait(|| {
+        let rules = get(&fleet, "/api/v1/rules?rule_name%5B%5D=RaftDataStale").1.to_string();
+        rules.contains("> 90").then_some(()).ok_or(rules)
+    });
+    fleet.stop();
+}
+
+#[test]
+fn rule_files_of_the_command_line_are_reloaded() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("rules.yml");
+    let write = |name: &str| {
+        let text = format!("groups: [{{name: g, rules: [{{record: {name}, expr: vector(1)}}]}}]");
+        fs::write(&file, text).expect("it can be written");
+    };
+    write("before");
+    let mut args = args(&[format!("n1={}", target("fine 1\n".to_owned()))]);
+    args.rules = vec![file.clone()];
+    let fleet = Fleet::start(&args).expect("it starts");
+    wait_for_number(&fleet, "before", 1.0);
+    write("after");
+    wait_for_number(&fleet, "after", 1.0);
+    fleet.stop();
+}
+
+#[test]
+fn no_series_of_a_monitored_process_is_left_out() {
+    let builder = tachometer::Monitor::builder().registry(&tachometer::Registry::new());
+    let process = builder.listen("127.0.0.1:0").start().expect("it starts");
+    let address = process.listener().expect("it listens").local_addr();
+    let fleet = Fleet::start(&args(&[format!("n1={address}")])).expect("it starts");
+    wait_for_number(&fleet, "count(tachometer_arena_bytes{instance=\"n1\"})", 1.0);
+    assert_eq!(fleet.sources().status()[0].left_out, []);
+    fleet.stop();
+}

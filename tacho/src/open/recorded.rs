@@ -1,0 +1,157 @@
+//! The alerts and the health that processes recorded at the end of their histories.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::json;
+use tachometer::Health;
+use tachometer::declare::Bundle;
+use tachometer::generate;
+use tachometer::health::{CheckOutcome, HealthBuilder, HealthState};
+use tachometer::limits::MAX_HEALTH_COMPONENTS;
+use tachometer::query::{Answer, InstantSample, Labels, MatchOp, Matcher, Query, Settings, Source};
+use tachometer::rules::{AlertState, RuleFile};
+use tachometer_health::probe::state_of_severity;
+use tachometer_rules::status::{StoredAlert, showing, stored_alerts};
+
+use super::{ms, rule_file};
+
+/// The name of the group of stored alerts, and of the checks that show the stored health.
+const NAME: &str = "recorded";
+/// The `action` of an alert whose rule is not known.
+pub(super) const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
+/// The component that tachometer itself belongs to.
+const METRICS: &str = "metrics";
+/// Earlier releases recorded a deliberate stop as a failure of [`METRICS`], in the final snapshot only. So that component's
+/// failure counts only if the snapshot before has it too.
+const HEALTH: &str = "tachometer_health_state{component!=\"metrics\"} \
+    or tachometer_health_state != 3 or tachometer_health_state offset 1ms";
+const FIRING: &str = "tachometer_rule_alerts{alertstate=\"firing\"}";
+
+#[derive(Debug, Default)]
+pub(super) struct Recorded {
+    alerts: Vec<StoredAlert>,
+    /// The worst state of each component, or `None` if it was unknown.
+    health: BTreeMap<String, Option<HealthState>>,
+    /// The number of firing alerts that the processes counted.
+    firing: f64,
+    /// Whether any process evaluated rules or kept its health.
+    is_watched: bool,
+}
+
+impl Recorded {
+    /// Reads what each process in `ends` recorded last. If `has_instances`, its name is the `instance` label of its series.
+    pub(super) fn read(
+        source: &dyn Source,
+        ends: &[(String, Duration)],
+        has_instances: bool,
+    ) -> anyhow::Result<Recorded> {
+        let mut recorded = Recorded::default();
+        for (name, end) in ends {
+            let is_own = |labels: &Labels| !has_instances || labels.get("instance") == Some(name);
+            let read = |query: &str| -> anyhow::Result<Vec<InstantSample>> {
+                let answer =
+                    Query::parse(query)?.instant(source, ms(*end), &Settings::default())?;
+                let Answer::Vector(samples) = answer else { return Ok(Vec::new()) };
+                Ok(samples.into_iter().filter(|sample| is_own(&sample.labels)).collect())
+            };
+            let alerts = stored_alerts(source, ms(*end))?;
+            recorded.alerts.extend(alerts.into_iter().filter(|alert| is_own(&alert.labels)));
+            for sample in read(HEALTH)? {
+                let component = sample.labels.get("component").unwrap_or(METRICS).to_owned();
+                let worst = recorded.health.entry(component).or_default();
+                *worst = sample.value.as_float().and_then(state_of_level).max(*worst);
+            }
+            let counts = read(FIRING)?;
+            recorded.firing += counts.iter().filter_map(|one| one.value.as_float()).sum::<f64>();
+            recorded.is_watched |= !counts.is_empty();
+        }
+        recorded.is_watched |= !recorded.alerts.is_empty() || !recorded.health.is_empty();
+        Ok(recorded)
+    }
+
+    /// Returns rules that show the stored alerts, except those that `replayed` has rules for.
+    pub(super) fn rules(
+        &self,
+        bundles: &[Bundle],
+        replayed: &[RuleFile],
+    ) -> anyhow::Result<RuleFile> {
+        let rules = || replayed.iter().flat_map(RuleFile::groups).flat_map(|group| group.rules());
+        let mut alerts = self.alerts.clone();
+        alerts.retain(|alert| rules().all(|rule| rule.name() != alert.name()));
+        let placeholder = |name: &str| -> anyhow::Result<_> {
+            let expression =
+                format!("ALERTS{{{:?}}}", Matcher::new("alertname", MatchOp::Equal, name)?);
+            Ok(json!({ "alert": name, "expr": expression, "annotations": { "action": ADVICE } }))
+        };
+        let names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
+        let placeholders = names.into_iter().map(placeholder).collect::<anyhow::Result<_>>()?;
+        let mut definitions = generate::rules(bundles)?;
+        definitions.extend(rule_file(NAME, placeholders)?);
+        Ok(showing(NAME, &alerts, &definitions))
+    }
+
+    /// Returns a builder whose checks report what the stored alerts do not explain. `replays_alerts` says whether other rules
+    /// assess the data.
+    pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
+        let mut builder = Health::builder();
+        let mut outcomes = Vec::new();
+        // One place each is reserved for `metrics` and `other`.
+        for (component, state) in self.health.iter().take(MAX_HEALTH_COMPONENTS - 2) {
+            builder = builder.component(component);
+            outcomes
+                .extend(state.map(|state| (component.as_str(), self.outcome(component, state))));
+        }
+        let has_names = self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
+        if self.health.is_empty() && self.firing > 0.0 && !has_names {
+            let what = format!("{} alerts were firing. {ADVICE}", self.firing);
+            outcomes.push((METRICS, CheckOutcome::warning(what)));
+        } else if !self.is_watched && !replays_alerts {
+            let what = "The history has no record of alerts; assess it with --rules FILE";
+            outcomes.push((METRICS, CheckOutcome::warning(what)));
+        }
+        outcomes.into_iter().fold(builder, |builder, (component, outcome)| {
+            // The checks run once, on a clock that stands still.
+            let period = Duration::from_secs(1);
+            builder.check(component, NAME, period, period, move || outcome.clone())
+        })
+    }
+
+    fn outcome(&self, component: &str, state: HealthState) -> CheckOutcome {
+        let explains = |alert: &StoredAlert| {
+            alert.state == AlertState::Firing
+                && alert.labels.get("component").unwrap_or("other") == component
+                && state_of_severity(alert.labels.get("severity")) >= state
+        };
+        let what = format!("{component} was {state}, and no stored alert explains why");
+        match state {
+            _ if self.alerts.iter().any(explains) => CheckOutcome::healthy(),
+            HealthState::Healthy => CheckOutcome::healthy(),
+            HealthState::Warning => CheckOutcome::warning(what),
+            HealthState::Critical => CheckOutcome::critical(what),
+            HealthState::Failing => CheckOutcome::failing(what),
+        }
+    }
+}
+
+/// Returns the recording rules of `bundles` whose results the history lacks. Panels need them.
+pub(super) fn missing_series(
+    source: &dyn Source,
+    bundles: &[Bundle],
+    (from, to): (Duration, Duration),
+) -> anyhow::Result<Option<RuleFile>> {
+    let stored = source.label_values("__name__", &[], ms(from), ms(to))?;
+    let all = bundles.iter().flat_map(Bundle::series);
+    let missing = all.filter(|series| !stored.iter().any(|name| name == series.full_name()));
+    let rules = missing.filter_map(|series| {
+        Some(json!({ "record": series.full_name(), "expr": series.expression()? }))
+    });
+    rule_file("derived", rules.collect())
+}
+
+fn state_of_level(level: f64) -> Option<HealthState> {
+    use HealthState::{Critical, Failing, Healthy, Warning};
+    [Healthy, Warning, Critical, Failing]
+        .into_iter()
+        .find(|state| f64::from(state.level()) == level)
+}
