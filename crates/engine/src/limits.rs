@@ -45,9 +45,9 @@ pub const MIN_INTERVAL: Duration = Duration::from_millis(1);
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 /// How long a jump of the wall clock must last before the engine follows it.
 pub const CLOCK_PATIENCE: Duration = Duration::from_secs(5 * 60);
-/// The largest backward jump that the engine absorbs by running its clock 10 % slower. If the wall
+/// The largest backward jump that the engine absorbs by running its clock 0.1 % slower. If the wall
 /// clock is further behind, the engine's clock steps back.
-pub const CLOCK_SLEW: Duration = Duration::from_secs(2 * 60 * 60);
+pub const CLOCK_SLEW: Duration = Duration::from_secs(30);
 /// The memory that all queries and responses may use together, unless a [`Budget`](crate::Budget)
 /// overrides it.
 pub const DEFAULT_REQUESTS_BYTES: usize = 1 << 30;
