@@ -1,5 +1,6 @@
-//! Any thresholds and any recipes: an error that says what was expected, or rules whose YAML is read back as the same rules.
-//! Thresholds also go through TOML and back.
+//! Fuzzes alert thresholds and recipes. Each input must give an error that names the expected
+//! value, or rules that survive a round trip through YAML. Thresholds also make a round trip
+//! through TOML.
 
 use arbitrary::Arbitrary;
 use std::time::Duration;
@@ -9,12 +10,12 @@ use tachometer::rules::recipes::{
     Anomaly, Bound, BurnRate, BurnWindows, ConsensusKind, Recipe, Severity, Span,
 };
 
-/// One input.
+/// The fuzz input.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Plan {
     thresholds: Thresholds,
     group: String,
-    recipes: Vec<(Named, Kind)>,
+    recipes: Vec<(RecipeOptions, Kind)>,
 }
 
 #[derive(Arbitrary, Clone, Debug)]
@@ -28,7 +29,7 @@ struct Thresholds {
 }
 
 #[derive(Arbitrary, Clone, Debug)]
-struct Named {
+struct RecipeOptions {
     name: Text,
     component: Option<String>,
     label: Option<(String, String)>,
@@ -72,7 +73,8 @@ enum Side {
     AtMost,
 }
 
-/// Often a text that will do.
+/// A name or an expression. Most variants are valid expressions, so that recipes are often
+/// accepted.
 #[derive(Arbitrary, Clone, Debug)]
 enum Text {
     Counter,
@@ -137,7 +139,7 @@ impl Thresholds {
         }
     }
 
-    /// How many are set.
+    /// Returns the number of thresholds that are set.
     fn count(&self) -> usize {
         self.spans.iter().flatten().count()
             + self.numbers.iter().flatten().count()
@@ -145,10 +147,10 @@ impl Thresholds {
     }
 }
 
-fn recipe(named: &Named, kind: &Kind) -> Recipe {
-    let name = match &named.name {
+fn recipe(options: &RecipeOptions, kind: &Kind) -> Recipe {
+    let name = match &options.name {
         Text::Any(name) => name.clone(),
-        // As many names as there are kinds: few recipes are refused for having another's.
+        // Derive the name from the kind, so that few recipes are rejected as duplicates.
         _ => {
             format!("A{}", format!("{kind:?}").bytes().take(5).map(char::from).collect::<String>())
         }
@@ -199,23 +201,24 @@ fn recipe(named: &Named, kind: &Kind) -> Recipe {
         }
         Kind::StaleData(text, age) => Recipe::stale_data(name, text.get(), age.get()),
     };
-    let recipe = recipe.hold(named.hold.get()).keep_firing(named.keep_firing.get());
-    let recipe = named.interval.map_or(recipe.clone(), |interval| recipe.interval(interval.get()));
-    let recipe = match &named.component {
+    let recipe = recipe.hold(options.hold.get()).keep_firing(options.keep_firing.get());
+    let recipe =
+        options.interval.map_or(recipe.clone(), |interval| recipe.interval(interval.get()));
+    let recipe = match &options.component {
         Some(component) => recipe.component(component.replace("{{", "{")),
         None => recipe,
     };
-    let recipe = match &named.label {
+    let recipe = match &options.label {
         Some((name, value)) => recipe.label(name, value),
         None => recipe,
     };
-    match &named.annotation {
+    match &options.annotation {
         Some((name, text)) => recipe.annotation(name, text),
         None => recipe,
     }
 }
 
-/// What is written must be read as the same rules, and written the same again.
+/// Checks that the YAML parses to the same rules and serializes to the same text again.
 fn round_trip(file: &RuleFile) {
     let yaml = file.to_yaml();
     let read = match RuleFile::parse("fuzz.yml", &yaml) {
@@ -234,7 +237,7 @@ pub fn run(plan: &Plan) {
             let rules: usize = file.groups().iter().map(|group| group.rules().len()).sum();
             assert_eq!(rules, plan.thresholds.count(), "one alert for each threshold");
             round_trip(&file);
-            // TOML's whole numbers end at 2^63.
+            // TOML cannot represent integers of 2^63 or more.
             if let Ok(text) = toml::to_string(&config) {
                 assert_eq!(toml::from_str::<AlertConfig>(&text).as_ref(), Ok(&config), "{text}");
             }
@@ -242,14 +245,14 @@ pub fn run(plan: &Plan) {
         Err(error) => assert!(error.reason.len() > 10 && error.recipe == "alerts", "{error}"),
     }
     let recipes: Vec<_> =
-        plan.recipes.iter().take(20).map(|(named, kind)| recipe(named, kind)).collect();
+        plan.recipes.iter().take(20).map(|(options, kind)| recipe(options, kind)).collect();
     for recipe in &recipes {
         if let Err(error) = recipe.rules() {
             assert!(error.reason.len() > 10 && !error.setting.is_empty(), "{error}");
         }
     }
-    let sound: Vec<_> = recipes.into_iter().filter(|recipe| recipe.rules().is_ok()).collect();
-    match RuleFile::of_recipes("fuzz.yml", &plan.group, &sound) {
+    let valid: Vec<_> = recipes.into_iter().filter(|recipe| recipe.rules().is_ok()).collect();
+    match RuleFile::of_recipes("fuzz.yml", &plan.group, &valid) {
         Ok(file) => round_trip(&file),
         Err(error) => {
             let group = error.setting == "group" && plan.group.is_empty();

@@ -1,5 +1,6 @@
-//! Parameters of the query API: any of them, at any endpoint, is answered with JSON that says whether it worked; a form and a
-//! query string are answered alike; and a moment is the same moment in seconds and in RFC 3339.
+//! Fuzzes the parameters of the query API. Every request must get a JSON response with a status, a
+//! form must get the same response as a query string, and a timestamp must mean the same in seconds
+//! and in RFC 3339.
 
 use arbitrary::Arbitrary;
 use serde_json::Value;
@@ -11,28 +12,28 @@ use tachometer::serve::Responder;
 use tachometer::{Engine, History, Listener, ManualClock, Registry};
 use test_support::promql::memory::Memory;
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Input {
     endpoint: u8,
     parameters: Vec<(u8, Text)>,
-    /// Sent as it is, behind the parameters.
-    wild: String,
-    moment: Moment,
+    /// Appended to the parameters without encoding.
+    raw: String,
+    timestamp: Timestamp,
 }
 
 /// A parameter's value.
 #[derive(Arbitrary, Debug)]
 enum Text {
-    Wild(String),
+    Raw(String),
     Known(u8),
     Seconds(f64),
     Units(u16, u8, u16, u8),
 }
 
-/// A time of years 1 to 9999.
+/// A timestamp in the years 1 to 9999.
 #[derive(Arbitrary, Debug)]
-struct Moment {
+struct Timestamp {
     days: u32,
     milliseconds: u32,
     offset_minutes: i16,
@@ -85,7 +86,7 @@ const KNOWN: [&str; 14] = [
     "A",
     "rules.yml",
 ];
-/// By the rules' names: whether they alert.
+/// The name of each rule, and whether it is an alerting rule.
 const RULES: [(&str, bool); 3] = [("A", true), ("x", false), ("0", true)];
 const RULE_FILE: &str = "groups: [{name: a, rules: [{alert: A, expr: vector(1)}, {record: x, expr: vector(1)}]}, {name: x, rules: [{alert: '0', expr: vector(0) > 1}]}]";
 const UNITS: [&str; 8] = ["ms", "s", "m", "h", "d", "w", "y", ""];
@@ -128,7 +129,7 @@ fn encoded(text: &str) -> String {
 
 fn value(text: &Text) -> String {
     match text {
-        Text::Wild(text) => text.clone(),
+        Text::Raw(text) => text.clone(),
         Text::Known(which) => KNOWN[usize::from(*which) % KNOWN.len()].to_owned(),
         Text::Seconds(seconds) => seconds.to_string(),
         Text::Units(a, first, b, second) => {
@@ -138,8 +139,8 @@ fn value(text: &Text) -> String {
     }
 }
 
-/// Status and body of an answer.
-fn ask(method: &str, target: &str, body: Vec<u8>) -> (u16, Vec<u8>) {
+/// Sends a request and returns the status and body of the response.
+fn request(method: &str, target: &str, body: Vec<u8>) -> (u16, Vec<u8>) {
     let form = [("Content-Type", &b"application/x-www-form-urlencoded"[..])];
     let answer = responder().1.respond_with(method, target, form, body);
     (answer.status(), answer.body().to_vec())
@@ -152,10 +153,10 @@ pub fn run(input: &Input) {
         format!("{}={}", encoded(NAMES[usize::from(*name) % NAMES.len()]), encoded(&value(text)))
     };
     let mut form = input.parameters.iter().map(pair).collect::<Vec<_>>().join("&");
-    if !input.wild.is_empty() && !input.wild.contains(['#', '?', ' ']) {
-        form = format!("{form}&{}", input.wild);
+    if !input.raw.is_empty() && !input.raw.contains(['#', '?', ' ']) {
+        form = format!("{form}&{}", input.raw);
     }
-    let (status, body) = ask("GET", &format!("{path}?{form}"), Vec::new());
+    let (status, body) = request("GET", &format!("{path}?{form}"), Vec::new());
     if path.starts_with("/api") || status != 200 {
         let json: Value = serde_json::from_slice(&body).expect("JSON");
         match status {
@@ -166,27 +167,27 @@ pub fn run(input: &Input) {
             _ => panic!("{status}: {json}"),
         }
     }
-    if path.ends_with("/rules") && input.wild.is_empty() {
-        only_those_asked_for(input, status, &body);
+    if path.ends_with("/rules") && input.raw.is_empty() {
+        check_rule_filters(input, status, &body);
     }
     if ["query", "range", "series", "labels"].iter().any(|end| path.ends_with(end)) {
-        let posted = ask("POST", path, form.into_bytes());
-        // How long something takes is not the same twice.
+        let posted = request("POST", path, form.into_bytes());
+        // Either request may time out while the other succeeds.
         let is_same = (posted.0, &posted.1) == (status, &body);
         assert!(is_same || [status, posted.0].contains(&503), "{posted:?}");
     }
-    same_moment(&input.moment);
+    check_timestamp_formats(&input.timestamp);
 }
 
-/// Which rules are shown, by a second reading of what was asked for.
-fn only_those_asked_for(input: &Input, status: u16, body: &[u8]) {
+/// Checks the returned rules against an independent implementation of the filters.
+fn check_rule_filters(input: &Input, status: u16, body: &[u8]) {
     let all = |name: &str| -> Vec<String> {
         let named = |(at, _): &&(u8, Text)| NAMES[usize::from(*at) % NAMES.len()] == name;
         input.parameters.iter().filter(named).map(|(_, text)| value(text)).collect()
     };
     let kind = all("type").first().map(|kind| kind.to_ascii_lowercase()).unwrap_or_default();
     let is_known = ["", "alert", "record"].contains(&kind.as_str());
-    // Too many parameters are refused as well.
+    // A known type can also get a 400, if there are too many parameters.
     assert!(is_known || status == 400);
     if status != 200 {
         return;
@@ -194,7 +195,7 @@ fn only_those_asked_for(input: &Input, status: u16, body: &[u8]) {
     let answer: Value = serde_json::from_slice(body).expect("JSON");
     let groups = answer["data"]["groups"].as_array().expect("groups").iter();
     let rules = groups.flat_map(|group| group["rules"].as_array().expect("rules").clone());
-    let shown: Vec<_> =
+    let returned: Vec<_> =
         rules.map(|rule| rule["name"].as_str().expect("a name").to_owned()).collect();
     let among = |asked: Vec<String>, one: &str| asked.is_empty() || asked.iter().any(|a| a == one);
     let wanted = RULES.iter().filter(|(name, is_alert)| {
@@ -206,21 +207,21 @@ fn only_those_asked_for(input: &Input, status: u16, body: &[u8]) {
     });
     let wanted: Vec<_> = wanted.map(|(name, _)| (*name).to_owned()).collect();
     if all("match[]").is_empty() {
-        assert_eq!(shown, wanted);
+        assert_eq!(returned, wanted);
     } else {
-        // By their labels, too, which none of these has.
-        assert!(shown.iter().all(|name| wanted.contains(name)), "{shown:?} of {wanted:?}");
+        // `match[]` also filters by label, and these rules have no labels.
+        assert!(returned.iter().all(|name| wanted.contains(name)), "{returned:?} of {wanted:?}");
     }
 }
 
-/// Asks what time it is, of a time written in two ways.
-fn same_moment(moment: &Moment) {
-    // From 0002-01-01 on, so that no offset leads before the year 1.
-    let days = i64::from(moment.days % 3_650_000) - 718_797;
-    let milliseconds = i64::from(moment.milliseconds % 86_400_000);
-    let offset = i64::from(moment.offset_minutes) % (24 * 60);
+/// Checks that `time()` is the same for a timestamp in seconds and in RFC 3339.
+fn check_timestamp_formats(timestamp: &Timestamp) {
+    // Start at 0002-01-01, so that no offset gives a date before the year 1.
+    let days = i64::from(timestamp.days % 3_650_000) - 718_797;
+    let milliseconds = i64::from(timestamp.milliseconds % 86_400_000);
+    let offset = i64::from(timestamp.offset_minutes) % (24 * 60);
     let time = days * 86_400_000 + milliseconds;
-    // A day at a time, as a calendar on the wall.
+    // Compute the date by counting off years and months, independently of the parser.
     let local = time + offset * 60_000;
     let (mut day, rest) = (local.div_euclid(86_400_000) + 719_162, local.rem_euclid(86_400_000));
     let mut year = 1 + day / 146_097 * 400;
@@ -247,7 +248,7 @@ fn same_moment(moment: &Moment) {
     let zone = format!("{sign}{:02}:{:02}", offset.abs() / 60, offset.abs() % 60);
     let written = format!("{year:04}-{:02}-{:02}T{clock}{zone}", month + 1, day + 1);
     let at = |time: &str| {
-        ask("GET", &format!("/api/v1/query?query=time()&time={}", encoded(time)), Vec::new())
+        request("GET", &format!("/api/v1/query?query=time()&time={}", encoded(time)), Vec::new())
     };
     let sign = if time < 0 { "-" } else { "" };
     let seconds = format!("{sign}{}.{:03}", time.abs() / 1_000, time.abs() % 1_000);

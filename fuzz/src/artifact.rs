@@ -1,22 +1,23 @@
-//! Any bytes as the artifact of a run, and a sound one with bytes changed: an error that says where, or what is in it.
+//! Fuzzes the run artifact parser with arbitrary bytes and with corrupted copies of a valid file.
+//! It must return the contents, or an error with a location.
 //!
-//! The oracle is a second reader, over a tree of JSON: what the first accepts, the second finds the same.
+//! The oracle reads the same bytes as a JSON tree and must find the same values.
 
 use arbitrary::Arbitrary;
 use serde_json::Value;
 use tachometer::testing::artifact::{Fact, Run};
 use tachometer::{Error, JsonSnapshot};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
-    /// A file, as it is.
+    /// The raw bytes of a file.
     File(Vec<u8>),
-    /// A sound file, with these bytes (place and new value) changed, and its end cut off.
-    Harmed { changes: Vec<(u16, u8)>, cut: u8 },
+    /// A valid file with bytes overwritten (offset and new value) and `cut` bytes truncated.
+    Corrupted { changes: Vec<(u16, u8)>, cut: u8 },
 }
 
-const SOUND: &str = r#"{"format":"tachometer-artifact","version":1,
+const VALID: &str = r#"{"format":"tachometer-artifact","version":1,
 "name":"run","run_id":"r-1","seed":"18446744073709551615","status":"failed","error":"why",
 "started_unix_ns":"1700000000000000000","written_unix_ns":"1700000001000000000","duration_ns":"1000000000",
 "panics":1,"facts":{"a":1.5,"b":"c","d":true},
@@ -31,15 +32,15 @@ const SOUND: &str = r#"{"format":"tachometer-artifact","version":1,
 pub fn run(plan: &Plan) {
     match plan {
         Plan::File(bytes) => check(bytes),
-        Plan::Harmed { changes, cut } => {
-            let mut bytes = SOUND.as_bytes().to_vec();
-            for (place, value) in changes {
-                let place = usize::from(*place) % bytes.len();
-                bytes[place] = *value;
+        Plan::Corrupted { changes, cut } => {
+            let mut bytes = VALID.as_bytes().to_vec();
+            for (offset, value) in changes {
+                let offset = usize::from(*offset) % bytes.len();
+                bytes[offset] = *value;
             }
             bytes.truncate(bytes.len() - usize::from(*cut));
             if changes.is_empty() && *cut <= 1 {
-                assert!(Run::parse(&bytes).is_ok(), "it is sound");
+                assert!(Run::parse(&bytes).is_ok(), "the unchanged file is valid");
             }
             check(&bytes);
         }
@@ -82,11 +83,11 @@ fn check(bytes: &[u8]) {
     let metrics = tree.get("metrics").filter(|metrics| !metrics.is_null());
     let read =
         metrics.map(|page| JsonSnapshot::parse(page.to_string().as_bytes()).expect("as before"));
-    // Printed, so that one NaN is as another.
+    // Compare the debug output, so that NaNs are equal.
     assert_eq!(format!("{read:?}"), format!("{:?}", run.metrics));
 }
 
-/// A number, or a text of its digits.
+/// Reads a JSON number or a string of digits.
 fn number(value: &Value) -> u128 {
     let text = value.as_str().map(|text| text.parse().expect("digits"));
     text.unwrap_or_else(|| value.as_u64().expect("a number").into())

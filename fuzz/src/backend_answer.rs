@@ -1,12 +1,13 @@
-//! Any text as the answer of a query backend: an error that says why, or what is in it.
+//! Fuzzes the parser for query backend responses. It must return the result, or an error with a
+//! reason.
 //!
-//! The oracle is a second reader, over a tree of JSON: where one finds an answer, so does the other, and it is the same.
+//! The oracle reads each accepted response as a JSON tree and must find the same result.
 
 use serde_json::Value;
 use tachometer::backend::parse_answer;
 use tachometer::query::{Answer, Labels, Sample};
 
-/// Labels, times, and the bits of numbers; of histograms how many there are.
+/// Per series: the labels, the time and bits of each float, and the number of histograms.
 type Flat = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 
 pub fn run(text: &str) {
@@ -23,12 +24,12 @@ pub fn run(text: &str) {
             assert_eq!(tree["data"]["resultType"], kind);
             assert_eq!(flat(&answer), naive(&tree["data"]), "{text}");
         }
-        Err(why) => assert!(!why.is_empty()),
+        Err(reason) => assert!(!reason.is_empty()),
     }
 }
 
 fn bits(value: f64) -> u64 {
-    // One NaN is as another.
+    // Treat all NaNs as equal.
     if value.is_nan() { f64::NAN.to_bits() } else { value.to_bits() }
 }
 
@@ -82,12 +83,11 @@ fn naive(data: &Value) -> Flat {
         let labels = Labels::new(one["metric"].as_object().expect("labels").iter().map(pair));
         let is_vector = data["resultType"] == "vector";
         let list = |name: &str| one[name].as_array().cloned().unwrap_or_default();
-        let (floats, histograms) = match is_vector {
-            true => {
-                let given = |name: &str| one.get(name).filter(|value| !value.is_null());
-                (given("value").into_iter().map(point).collect(), given("histogram").iter().count())
-            }
-            false => (list("values").iter().map(point).collect(), list("histograms").len()),
+        let (floats, histograms) = if is_vector {
+            let given = |name: &str| one.get(name).filter(|value| !value.is_null());
+            (given("value").into_iter().map(point).collect(), given("histogram").iter().count())
+        } else {
+            (list("values").iter().map(point).collect(), list("histograms").len())
         };
         (labels, floats, histograms)
     };

@@ -1,14 +1,14 @@
-//! Texts and variables as a configuration: an error that says where, or a configuration that means the same when it is
-//! written out and read again; and never a secret in either. Random text seldom is TOML, so keys are mostly those that
-//! there are, with values that mostly are none.
+//! Fuzzes configuration files and environment variables. Each input must give an error with a
+//! location, or a configuration that survives a round trip. Neither may reveal a secret. Random
+//! text is rarely TOML, so most inputs combine real keys with arbitrary values.
 
 use arbitrary::Arbitrary;
 use tachometer::config::Config;
 
-/// Part of every secret, and of nothing else.
+/// A marker that occurs in every secret and nowhere else.
 const SECRET: &str = "hunter2";
 
-/// Lines of a configuration, and variables.
+/// The lines of a configuration file, and environment variables.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     lines: Vec<Line>,
@@ -17,13 +17,13 @@ pub struct Plan {
 
 #[derive(Arbitrary, Debug)]
 enum Line {
-    /// A table's head.
+    /// A table header.
     Table(u8),
     /// A key and a value.
     Key(u8, Value),
-    /// A key that has secrets, and one.
-    Secret(u8, Wrapping),
-    /// Anything.
+    /// A key that holds secrets, with a secret as its value.
+    Secret(u8, SecretSyntax),
+    /// Arbitrary text.
     Raw(String),
 }
 
@@ -38,9 +38,9 @@ enum Value {
     Raw(String),
 }
 
-/// How a secret is written: rightly, or not.
+/// The syntax around a secret, valid or invalid.
 #[derive(Arbitrary, Debug)]
-enum Wrapping {
+enum SecretSyntax {
     Text,
     List,
     Unquoted,
@@ -126,7 +126,7 @@ const KEYS: &[&str] = &[
     "end_series",
 ];
 
-/// Keys at which, in the tables where they belong or in none, a secret is not out of place.
+/// Keys whose values must be treated as secrets, even in the wrong table.
 const SECRETS: &[&str] =
     &["password", "bearer_token", "token", "bearer_tokens", "headers", "users", "url"];
 
@@ -154,12 +154,12 @@ const CHOICES: &[&str] = &[
     "10.0.0.0/8",
 ];
 
-fn of<'a>(all: &[&'a str], index: u8) -> &'a str {
+fn pick<'a>(all: &[&'a str], index: u8) -> &'a str {
     all[usize::from(index) % all.len()]
 }
 
-/// Text without a secret by accident, and without quotes that swallow the lines that follow.
-fn tame(text: &str) -> String {
+/// Removes the secret marker, and triple quotes that would swallow the following lines.
+fn sanitize(text: &str) -> String {
     text.replace(SECRET, "").replace("\"\"\"", "").replace("'''", "")
 }
 
@@ -168,15 +168,15 @@ impl Value {
         match self {
             Value::Number(number) => number.to_string(),
             Value::Bool(truth) => truth.to_string(),
-            Value::Text(text) => format!("{:?}", tame(text)),
-            Value::Choice(choice) => format!("{:?}", of(CHOICES, *choice)),
+            Value::Text(text) => format!("{:?}", sanitize(text)),
+            Value::Choice(choice) => format!("{:?}", pick(CHOICES, *choice)),
             Value::Time(number, unit) => {
-                format!("\"{number}{}\"", of(&["ns", "us", "ms", "s", "m", "h", "d", ""], *unit))
+                format!("\"{number}{}\"", pick(&["ns", "us", "ms", "s", "m", "h", "d", ""], *unit))
             }
             Value::List(texts) => {
-                format!("{:?}", texts.iter().map(|text| tame(text)).collect::<Vec<_>>())
+                format!("{:?}", texts.iter().map(|text| sanitize(text)).collect::<Vec<_>>())
             }
-            Value::Raw(text) => tame(text).replace('\n', " "),
+            Value::Raw(text) => sanitize(text).replace('\n', " "),
         }
     }
 }
@@ -184,27 +184,27 @@ impl Value {
 impl Line {
     fn written(&self) -> String {
         match self {
-            Line::Table(table) => format!("[{}]", of(TABLES, *table)),
-            Line::Key(key, value) => format!("{} = {}", of(KEYS, *key), value.written()),
-            Line::Secret(key, wrapping) => {
-                format!("{} = {}", of(SECRETS, *key), wrapping.written())
+            Line::Table(table) => format!("[{}]", pick(TABLES, *table)),
+            Line::Key(key, value) => format!("{} = {}", pick(KEYS, *key), value.written()),
+            Line::Secret(key, syntax) => {
+                format!("{} = {}", pick(SECRETS, *key), syntax.written())
             }
-            Line::Raw(text) => tame(text),
+            Line::Raw(text) => sanitize(text),
         }
     }
 }
 
-impl Wrapping {
+impl SecretSyntax {
     fn written(&self) -> String {
         match self {
-            Wrapping::Text => format!("\"{SECRET}\""),
-            Wrapping::List => format!("[\"{SECRET}\"]"),
-            Wrapping::Unquoted => SECRET.to_owned(),
-            Wrapping::Open => format!("\"{SECRET}"),
-            Wrapping::InTable => format!("{{ a = \"{SECRET}\" }}"),
-            Wrapping::UrlQuery => format!("\"http://h/p?t={SECRET}\""),
-            Wrapping::UrlUser => format!("\"http://me:{SECRET}@h/p\""),
-            Wrapping::Escape => format!("\"{SECRET}\\q\""),
+            SecretSyntax::Text => format!("\"{SECRET}\""),
+            SecretSyntax::List => format!("[\"{SECRET}\"]"),
+            SecretSyntax::Unquoted => SECRET.to_owned(),
+            SecretSyntax::Open => format!("\"{SECRET}"),
+            SecretSyntax::InTable => format!("{{ a = \"{SECRET}\" }}"),
+            SecretSyntax::UrlQuery => format!("\"http://h/p?t={SECRET}\""),
+            SecretSyntax::UrlUser => format!("\"http://me:{SECRET}@h/p\""),
+            SecretSyntax::Escape => format!("\"{SECRET}\\q\""),
         }
     }
 }
@@ -213,14 +213,15 @@ impl Variable {
     fn written(&self) -> (String, String) {
         match self {
             Variable::Plain(key, value) => {
-                let table = of(TABLES, *key).replace('.', "_");
+                let table = pick(TABLES, *key).replace('.', "_");
                 (
-                    format!("TACHOMETER_{}_{}", table, of(KEYS, key.rotate_left(4))).to_uppercase(),
-                    tame(value),
+                    format!("TACHOMETER_{}_{}", table, pick(KEYS, key.rotate_left(4)))
+                        .to_uppercase(),
+                    sanitize(value),
                 )
             }
             Variable::Secret(key) => {
-                let name = of(
+                let name = pick(
                     &[
                         "TARGETS_A_PASSWORD",
                         "TARGETS_A_HEADERS",
@@ -237,18 +238,20 @@ impl Variable {
                 );
                 (format!("TACHOMETER_{name}"), SECRET.to_owned())
             }
-            Variable::Raw(name, value) => (format!("TACHOMETER_{}", tame(name)), tame(value)),
+            Variable::Raw(name, value) => {
+                (format!("TACHOMETER_{}", sanitize(name)), sanitize(value))
+            }
         }
     }
 }
 
-/// Asserts that no secret is in what is shown.
-fn hides(shown: &str) {
-    assert!(!shown.contains(SECRET), "{shown}");
+/// Asserts that `output` contains no secret.
+fn assert_no_secret(output: &str) {
+    assert!(!output.contains(SECRET), "{output}");
 }
 
-/// Whether what was meant for a secret became the value of a label.
-fn labelled(config: &Config) -> bool {
+/// Returns whether a secret ended up as a label value.
+fn has_secret_label(config: &Config) -> bool {
     let targets = config.targets.values();
     let of_targets = targets.flat_map(|target| target.grouping.iter().chain(&target.resource));
     config.engine.labels.iter().chain(of_targets).any(|(_, value)| value.contains(SECRET))
@@ -258,16 +261,17 @@ fn labelled(config: &Config) -> bool {
 pub fn run(plan: &Plan) {
     let text: String = plan.lines.iter().map(|line| line.written() + "\n").collect();
     match Config::parse(&text) {
-        // Labels are shown, whatever their names are.
-        Ok(config) if labelled(&config) => return,
+        // Label values are never redacted, whatever the label's name.
+        Ok(config) if has_secret_label(&config) => return,
         Ok(config) => {
             let written = toml::to_string(&config).expect("what was read can be written");
-            for shown in [&written, &config.description(), &format!("{config:?}")] {
-                hides(shown);
+            for output in [&written, &config.description(), &format!("{config:?}")] {
+                assert_no_secret(output);
             }
             let again = Config::parse(&written).expect(&written);
             assert_eq!(toml::to_string(&again).expect("as before"), written);
-            // Secrets are left out, and neither is shown; of URLs, what follows a question mark or stands before an @.
+            // The output omits secrets, including a URL's query and user information. Otherwise the
+            // round trip must lose nothing.
             if !text.contains('?') && !text.contains('@') {
                 assert_eq!(format!("{again:?}"), format!("{config:?}"), "nothing was left out");
             }
@@ -276,16 +280,16 @@ pub fn run(plan: &Plan) {
             let lines = text.split('\n').count();
             assert!(error.place.is_none_or(|(line, _)| (1..=lines).contains(&line)), "{error}");
             assert!(!error.reason.is_empty());
-            hides(&format!("{error} {error:?}"));
+            assert_no_secret(&format!("{error} {error:?}"));
         }
     }
     let variables =
         plan.variables.iter().map(Variable::written).filter(|(name, _)| !name.contains('\0'));
     match Config::parse_with(&text, variables) {
-        Ok((config, _)) => hides(&format!("{config:?}")),
+        Ok((config, _)) => assert_no_secret(&format!("{config:?}")),
         Err(error) => {
             assert!(error.place.is_some() || error.reason.contains("TACHOMETER_"), "{error}");
-            hides(&format!("{error} {error:?}"));
+            assert_no_secret(&format!("{error} {error:?}"));
         }
     }
 }

@@ -1,11 +1,11 @@
-//! Any definitions, labels and values: what must be refused is refused and leaves no trace, and everything else stands on
-//! the page as a strict reader ([`crate::page`]) expects it, to the last digit.
+//! Fuzzes the text format with arbitrary definitions, labels and values. Invalid metrics must be
+//! rejected without a trace. A strict parser ([`crate::page`]) must read back all others exactly.
 //!
-//! What must be refused is decided here a second time, from the documentation: the rules for names of Prometheus, and the
-//! engine's own for units, limits and conflicting definitions.
+//! The model reimplements validation from the documentation: Prometheus's naming rules, and the
+//! engine's rules for units, limits and conflicting definitions.
 
 use crate::histogram::expected_below;
-use crate::naive::{Spread, precision};
+use crate::naive::{NaiveHistogram, precision};
 use crate::openmetrics::ids;
 use crate::operations::Amount;
 use crate::page::{self, Sample};
@@ -18,16 +18,16 @@ use tachometer::{
     Registry, Snapshot, TextEncoder, Unit, UpDownCounter, limits,
 };
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
-    /// Labels of the engine, and of the view of the registry through which everything is registered.
+    /// The engine's constant labels. `scope` has those of the view that registers every metric.
     engine: Vec<(LabelName, Text)>,
     scope: Vec<(LabelName, Text)>,
     metrics: Vec<Metric>,
 }
 
-/// A metric, and what is recorded in it.
+/// A metric and the values to record in it.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Metric {
     name: MetricName,
@@ -47,7 +47,7 @@ enum Type {
     Gauge,
     Callback,
     Histogram,
-    /// A family with a dynamic label, whose values are those of the metric's labels.
+    /// A family with one dynamic label, which takes the values of the metric's labels.
     Family,
 }
 
@@ -65,21 +65,21 @@ const BUCKETS: [(Buckets, bool); 9] = [
     (Buckets::Fixed(&[1.0, f64::INFINITY]), false),
     (Buckets::Fixed(&[1.0, f64::NAN]), false),
 ];
-/// Longer inputs are cut short.
-const MOST_METRICS: usize = 24;
-const MOST_AMOUNTS: usize = 16;
+/// Longer inputs are truncated.
+const MAX_METRICS: usize = 24;
+const MAX_AMOUNTS: usize = 16;
 
 type Labels = Vec<(String, String)>;
 
-/// A series as it must be on the page.
+/// The expected value of a series.
 #[derive(Debug)]
 enum Expected {
     Integer(i128, Unit),
     Float(f64),
-    Histogram(Spread),
+    Histogram(NaiveHistogram),
 }
 
-/// What is registered, by the model.
+/// The model of the registry.
 #[derive(Debug)]
 struct Model {
     scope: Labels,
@@ -94,19 +94,20 @@ struct ModelFamily {
     figures: u8,
     buckets: Buckets,
     series: BTreeMap<Labels, (Type, Expected)>,
-    /// It was registered as a family with the dynamic label.
+    /// Whether it was registered as a family with the dynamic label.
     dynamic: bool,
 }
 
-/// Runs one input; panics if the page is not what the model says.
+/// Runs one input, and panics if the output differs from the model.
 pub fn run(plan: &Plan) {
     let registry = Registry::new();
     let scope = pairs(&plan.scope);
     let view = registry.scope(scope.clone());
     assert_eq!(view.is_ok(), labels_are_valid(&scope, true), "{view:?}");
-    let (scope, view) = view.map_or((Vec::new(), registry.clone()), |view| (filled(scope), view));
+    let (scope, view) =
+        view.map_or((Vec::new(), registry.clone()), |view| (without_empty(scope), view));
     let mut model = Model { scope, families: BTreeMap::new() };
-    for metric in plan.metrics.iter().take(MOST_METRICS) {
+    for metric in plan.metrics.iter().take(MAX_METRICS) {
         let expected = model.accepts(metric);
         let result = metric.register(&view);
         if let Err(error) = &result {
@@ -125,8 +126,8 @@ pub fn run(plan: &Plan) {
     let mut constant = pairs(&plan.engine);
     let mut engine = start(&constant);
     assert_eq!(engine.is_ok(), labels_are_valid(&constant, true), "{engine:?}");
-    constant = filled(constant);
-    // Two series that only a constant label would make the same are the host's mistake.
+    constant = without_empty(constant);
+    // It is the application's mistake if a constant label makes two series identical.
     if engine.is_err() || model.collides(&constant) {
         drop(engine);
         constant.clear();
@@ -137,7 +138,7 @@ pub fn run(plan: &Plan) {
     let mut encoder = TextEncoder::new();
     let text = page(&mut encoder, &first);
     model.check(&text, &constant);
-    // An encoder that remembers another layout writes what a new one does.
+    // An encoder that has cached another layout must produce the same output as a new one.
     registry.gauge("another", "Another.").ok();
     let second = engine.refresh();
     assert_eq!(page(&mut encoder, &second), page(&mut TextEncoder::new(), &second));
@@ -152,13 +153,13 @@ fn page(encoder: &mut TextEncoder, snapshot: &Snapshot) -> Vec<u8> {
 
 fn pairs(labels: &[(LabelName, Text)]) -> Labels {
     let mut pairs: Labels = labels.iter().map(|(k, v)| (k.0.clone(), v.0.clone())).collect();
-    // Duplicates are a case to try, not the usual one.
+    // Keep duplicates possible, but rare.
     pairs.dedup_by(|a, b| a.0 == b.0 && a.1 == b.1);
     pairs
 }
 
-/// The labels that identify a series: an empty value is the same as no label.
-fn filled(mut labels: Labels) -> Labels {
+/// Removes labels with empty values, which do not identify a series.
+fn without_empty(mut labels: Labels) -> Labels {
     labels.retain(|(_, value)| !value.is_empty());
     labels
 }
@@ -172,7 +173,7 @@ fn name_is_valid(name: &str, metric: bool) -> bool {
         && bytes.iter().all(fits)
 }
 
-/// Whether a series may have all of these labels; `le` belongs to histograms.
+/// Returns whether a series may have all of these labels. Histograms reserve `le`.
 fn labels_are_valid(labels: &[(String, String)], histogram: bool) -> bool {
     let mut names: Vec<_> = labels.iter().map(|label| &label.0).collect();
     names.sort();
@@ -213,10 +214,10 @@ impl Metric {
     }
 
     fn amounts(&self) -> &[Amount] {
-        &self.amounts[..self.amounts.len().min(MOST_AMOUNTS)]
+        &self.amounts[..self.amounts.len().min(MAX_AMOUNTS)]
     }
 
-    /// The labels that the metric is registered with; a family's are those of its members.
+    /// The labels to register the metric with. In a family, only the members have labels.
     fn labels(&self) -> Labels {
         if self.kind == Type::Family { Vec::new() } else { pairs(&self.labels) }
     }
@@ -227,12 +228,12 @@ impl Metric {
         values.filter(|value| value.len() <= limits::MAX_LABEL_VALUE_BYTES).take(4)
     }
 
-    /// What the callback of a gauge gives.
+    /// The value that a callback gauge returns.
     fn level(&self) -> f64 {
         self.amounts().last().map_or(0.0, |amount| amount.level().1)
     }
 
-    /// Registers it, and records in it.
+    /// Registers the metric and records its values.
     pub(crate) fn register(&self, registry: &Registry) -> Result<(), Error> {
         let metric = registry.metric(&self.name.0, &self.help.0).unit(self.unit());
         let metric = metric.precision(precision(self.figures())).buckets(self.buckets().0);
@@ -245,15 +246,21 @@ impl Metric {
         match self.kind {
             Type::Counter => {
                 let counter: Counter = metric.counter()?;
-                self.amounts().iter().for_each(|amount| counter.add(amount.count()));
+                for amount in self.amounts() {
+                    counter.add(amount.count());
+                }
             }
             Type::UpDown => {
                 let counter: UpDownCounter = metric.up_down_counter()?;
-                self.amounts().iter().for_each(|amount| counter.add(amount.signed()));
+                for amount in self.amounts() {
+                    counter.add(amount.signed());
+                }
             }
             Type::Gauge => {
                 let gauge: Gauge = metric.gauge()?;
-                self.amounts().iter().for_each(|amount| gauge.set(amount.level().1));
+                for amount in self.amounts() {
+                    gauge.set(amount.level().1);
+                }
             }
             Type::Callback => {
                 let level = self.level();
@@ -264,7 +271,7 @@ impl Metric {
                 for amount in self.amounts() {
                     let (trace, span) = ids(amount.value);
                     match amount.times {
-                        // Some with an exemplar, for the formats that have them.
+                        // Add exemplars to some values, for the formats that support them.
                         1 => histogram.record_with_exemplar(amount.value, trace, span),
                         times => histogram.record_n(amount.value, times.into()),
                     }
@@ -273,9 +280,12 @@ impl Metric {
             Type::Family => {
                 let family: Family<Counter, 1> = metric.family([KEY])?;
                 for value in self.members() {
-                    // Handles, since a look-up would leave a table of this family with the thread for ever.
+                    // Use handles, because a lookup would leak a thread-local table for this
+                    // family.
                     let counter = family.handle([value]);
-                    self.amounts().iter().for_each(|amount| counter.add(amount.count()));
+                    for amount in self.amounts() {
+                        counter.add(amount.count());
+                    }
                 }
             }
         }
@@ -300,24 +310,24 @@ impl Model {
             Unit::Bytes => "_bytes",
             _ => "_ratio",
         };
-        let alone = name_is_valid(name, true)
+        let is_valid = name_is_valid(name, true)
             && metric.help.0.len() <= limits::MAX_HELP_BYTES
             && name.strip_suffix("_total").unwrap_or(name).ends_with(suffix)
             && metric.buckets().1
             && labels_are_valid(&labels, histogram)
             && (metric.kind != Type::Family || self.accepts_family());
-        alone && self.agrees(metric, &filled(labels))
+        is_valid && self.is_compatible(metric, &without_empty(labels))
     }
 
-    /// A family needs names of its own on top of the view's.
+    /// A family needs two label names that the view does not use.
     fn accepts_family(&self) -> bool {
         let mut names = self.scope.iter().map(|label| label.0.as_str());
         names.all(|name| name != KEY && name != "overflow")
             && self.scope.len() + 2 <= limits::MAX_LABELS
     }
 
-    /// Whether the metric goes with what is registered.
-    fn agrees(&self, metric: &Metric, labels: &Labels) -> bool {
+    /// Returns whether the metric is compatible with those already registered.
+    fn is_compatible(&self, metric: &Metric, labels: &Labels) -> bool {
         if let Some(family) = self.families.get(&metric.name.0) {
             let same = family.kind == metric.kind()
                 && family.unit == metric.unit()
@@ -330,15 +340,16 @@ impl Model {
                 .is_some_and(|(kind, _)| metric.kind == Type::Callback || *kind == Type::Callback);
             return same && !taken;
         }
-        let shown = |name: &str, kind: Kind| -> Vec<String> {
+        let sample_names = |name: &str, kind: Kind| -> Vec<String> {
             let suffixes: &[&str] = match kind {
                 Kind::Histogram => &["_bucket", "_count", "_sum"],
                 _ => &[""],
             };
             suffixes.iter().map(|suffix| format!("{name}{suffix}")).collect()
         };
-        let mine = shown(&metric.name.0, metric.kind());
-        let theirs = self.families.iter().flat_map(|(name, family)| shown(name, family.kind));
+        let mine = sample_names(&metric.name.0, metric.kind());
+        let theirs =
+            self.families.iter().flat_map(|(name, family)| sample_names(name, family.kind));
         theirs.into_iter().all(|name| !mine.contains(&name))
     }
 
@@ -367,7 +378,7 @@ impl Model {
             dynamic: false,
         });
         family.dynamic |= metric.kind == Type::Family;
-        for labels in members.into_iter().map(filled) {
+        for labels in members.into_iter().map(without_empty) {
             let zero = || (metric.kind, Expected::zero(metric));
             let (_, series) = family.series.entry(labels).or_insert_with(zero);
             series.record(metric);
@@ -397,7 +408,7 @@ impl Model {
     }
 }
 
-/// A label of the series' own wins over a constant one.
+/// A series' own label overrides a constant label with the same name.
 fn with_constant(labels: &Labels, constant: &Labels) -> Labels {
     let absent = constant.iter().filter(|c| labels.iter().all(|label| label.0 != c.0));
     let mut all: Labels = labels.iter().chain(absent).cloned().collect();
@@ -410,7 +421,7 @@ impl Expected {
         match metric.kind {
             Type::Counter | Type::UpDown | Type::Family => Expected::Integer(0, metric.unit()),
             Type::Gauge | Type::Callback => Expected::Float(0.0),
-            Type::Histogram => Expected::Histogram(Spread::new(metric.figures())),
+            Type::Histogram => Expected::Histogram(NaiveHistogram::new(metric.figures())),
         }
     }
 
@@ -450,7 +461,7 @@ impl ModelFamily {
             _ => "gauge",
         };
         assert_eq!(seen.kind.as_deref(), Some(kind), "{}", seen.name);
-        // A reader takes blanks at its begin for the space before it.
+        // The parser treats leading blanks as part of the separator.
         let help = self.help.trim_start_matches([' ', '\t']);
         assert_eq!(seen.help.as_deref(), Some(help), "{}", seen.name);
         // Constant labels can change the order.

@@ -1,8 +1,8 @@
-//! Any names, labels and units through the facades for the `metrics` crate and for OpenTelemetry: the page is one that a
-//! strict reader ([`crate::page`]) takes, metrics of different names stay apart on it, and what each recorded is there to
-//! the last digit, unless it was refused, which is counted.
+//! Fuzzes the `metrics` and OpenTelemetry adapters with arbitrary names, labels and units. A strict
+//! parser ([`crate::page`]) must accept the output, metrics with different names must stay
+//! separate, and every update must be either exported exactly or counted as refused.
 //!
-//! The names on the page are not worked out a second time: each metric is told by its total, of which no two are alike.
+//! The oracle does not predict the exported names. It identifies each metric by its unique total.
 
 use crate::page;
 use crate::text::{LabelName, MetricName, Text};
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tachometer::facade::{metrics::Recorder, opentelemetry::MeterProvider};
 use tachometer::{Engine, ManualClock, Registry, TextEncoder};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     limit: u8,
@@ -31,20 +31,20 @@ struct Record {
     labels: Vec<(LabelName, Text)>,
 }
 
-/// Whatever a program may call a metric.
+/// A metric name that an application might pass to an adapter.
 #[derive(Arbitrary, Clone, Debug)]
 enum Name {
     Any(String),
     Likely(MetricName),
-    /// One of those that read the same.
-    Near(Near),
+    /// One of several names that collide once they are sanitized.
+    Colliding(Colliding),
 }
 
 #[derive(Arbitrary, Clone, Copy, Debug)]
-enum Near {
+enum Colliding {
     Dot,
     Dash,
-    Line,
+    Underscore,
     Blank,
     Long(u8),
 }
@@ -56,9 +56,9 @@ enum Kind {
     Histogram,
 }
 
-/// Metrics of an input, and records of each: so many that every total is a number of its own.
-const MOST_NAMES: usize = 10;
-const MOST_RECORDS: u32 = 7;
+/// Limits on metrics per input and updates per metric, chosen so that every total is unique.
+const MAX_NAMES: usize = 10;
+const MAX_RECORDS: u32 = 7;
 const UNITS: [(Option<metrics::Unit>, Option<&str>, f64); 5] = [
     (None, None, 1.0),
     (Some(metrics::Unit::Seconds), Some("s"), 1.0),
@@ -73,36 +73,36 @@ impl Name {
         match self {
             Name::Any(text) => text.clone(),
             Name::Likely(name) => name.0.clone(),
-            Name::Near(Near::Dot) => "a.b".to_owned(),
-            Name::Near(Near::Dash) => "a-b".to_owned(),
-            Name::Near(Near::Line) => "a_b".to_owned(),
-            Name::Near(Near::Blank) => "a b".to_owned(),
-            Name::Near(Near::Long(more)) => "n".repeat(240 + usize::from(more % 40)),
+            Name::Colliding(Colliding::Dot) => "a.b".to_owned(),
+            Name::Colliding(Colliding::Dash) => "a-b".to_owned(),
+            Name::Colliding(Colliding::Underscore) => "a_b".to_owned(),
+            Name::Colliding(Colliding::Blank) => "a b".to_owned(),
+            Name::Colliding(Colliding::Long(more)) => "n".repeat(240 + usize::from(more % 40)),
         }
     }
 }
 
-/// What is known of a name.
-struct Known {
+/// The model of one metric.
+struct ModelMetric {
     kind: Kind,
-    /// What one record adds, and how much of the exported unit that is.
+    /// The amount that each update adds. `scale` converts it to the exported unit.
     weight: u64,
     scale: f64,
     records: u32,
 }
 
-/// A way in.
-trait Facade {
+/// An adapter under test.
+trait Adapter {
     fn record(&self, name: &str, record: &Record, kind: Kind, weight: u64);
-    /// Says what a metric is, before its first record.
+    /// Describes a metric before its first update.
     fn describe(&self, _: &str, _: &Record) {}
-    /// What metrics are told apart by.
+    /// The key by which the adapter identifies a metric.
     fn key(&self, name: &str) -> String {
         name.to_owned()
     }
 }
 
-impl Facade for Recorder {
+impl Adapter for Recorder {
     fn record(&self, name: &str, record: &Record, kind: Kind, weight: u64) {
         let labels = record.labels.iter().map(|(k, v)| Label::new(k.0.clone(), v.0.clone()));
         let key = Key::from_parts(name.to_owned(), labels.collect::<Vec<_>>());
@@ -125,7 +125,7 @@ impl Facade for Recorder {
     }
 }
 
-impl Facade for Meter {
+impl Adapter for Meter {
     fn key(&self, name: &str) -> String {
         name.to_ascii_lowercase()
     }
@@ -169,14 +169,14 @@ pub fn run(plan: &Plan) {
     check(plan, &registry, &provider.limit(usize::from(plan.limit)).meter("fuzz"));
 }
 
-fn check(plan: &Plan, registry: &Registry, facade: &dyn Facade) {
-    let mut known: BTreeMap<String, Known> = BTreeMap::new();
+fn check(plan: &Plan, registry: &Registry, facade: &dyn Adapter) {
+    let mut known: BTreeMap<String, ModelMetric> = BTreeMap::new();
     let mut conflicts = 0;
     for record in &plan.records {
         let name = record.name.text();
         let key = facade.key(&name);
         if !known.contains_key(&key) {
-            if known.len() == MOST_NAMES {
+            if known.len() == MAX_NAMES {
                 continue;
             }
             facade.describe(&name, record);
@@ -185,13 +185,13 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Facade) {
                 _ => 1.0,
             };
             let weight = 1 << (3 * known.len());
-            known.insert(key.clone(), Known { kind: record.kind, weight, scale, records: 0 });
+            known.insert(key.clone(), ModelMetric { kind: record.kind, weight, scale, records: 0 });
         }
         let entry = known.get_mut(&key).expect("inserted above");
         if entry.kind != record.kind {
             facade.record(&name, record, record.kind, entry.weight);
             conflicts += 1;
-        } else if entry.records < MOST_RECORDS {
+        } else if entry.records < MAX_RECORDS {
             facade.record(&name, record, record.kind, entry.weight);
             entry.records += 1;
         }
@@ -217,7 +217,7 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Facade) {
         let counts = |sample: &&page::Sample| !is_histogram || sample.name == sum;
         totals.push((family.samples.iter().filter(counts).map(value).sum(), family.name.clone()));
     }
-    // Each metric is on the page by itself, or nowhere, and then all of its records were refused.
+    // Each metric is either exported separately, or absent with all its updates refused.
     for (name, entry) in &known {
         let expected = (entry.weight * u64::from(entry.records)) as f64 * entry.scale;
         let is = |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
@@ -233,7 +233,7 @@ fn check(plan: &Plan, registry: &Registry, facade: &dyn Facade) {
             }
         }
     }
-    assert!(totals.is_empty(), "nobody recorded {totals:?}");
+    assert!(totals.is_empty(), "unexpected totals: {totals:?}");
     assert_eq!(conflicts, refused);
 }
 

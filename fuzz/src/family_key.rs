@@ -1,5 +1,6 @@
-//! Any label values: each set of values has a series of its own, however they run together, until the family is full;
-//! what finds no room is in the overflow series. No family sees another's.
+//! Fuzzes family lookup with arbitrary label values. Each set of values must get its own series,
+//! even if two sets concatenate to the same text. Once a family is full, new sets go to its
+//! overflow series. Families must not affect each other.
 
 use crate::operations::Amount;
 use crate::text::Text;
@@ -11,7 +12,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tachometer::{Counter, Engine, Family, ManualClock, Registry, Value, limits};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Plan {
     limit: u8,
@@ -20,19 +21,19 @@ pub struct Plan {
 
 #[derive(Arbitrary, Clone, Debug)]
 struct Record {
-    /// Which of three families, with one, two and three labels.
+    /// Selects one of three families, which have one, two and three labels.
     family: u8,
     values: [Text; 3],
-    /// Through a kept handle instead of a look-up.
+    /// Whether to record through a handle instead of a lookup.
     by_handle: bool,
     amount: Amount,
 }
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
-/// Longer inputs are cut short.
-const MOST_RECORDS: usize = 256;
-/// Inputs after which the thread is replaced, and with it the tables that it keeps of every family it recorded in.
-const RENEW: usize = 512;
+/// Longer inputs are truncated.
+const MAX_RECORDS: usize = 256;
+/// The thread is replaced after this many inputs, to free its lookup tables for old families.
+const INPUTS_PER_THREAD: usize = 512;
 
 struct Worker {
     plans: Sender<Plan>,
@@ -43,20 +44,22 @@ struct Worker {
 
 static WORKER: Mutex<Option<Worker>> = Mutex::new(None);
 
-/// Runs one input; panics if a record is found where it does not belong.
+/// Runs one input, and panics if an update lands in the wrong series.
 pub fn run(plan: &Plan) {
     let mut worker = WORKER.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(Worker { plans, thread, .. }) = worker.take_if(|worker| worker.inputs >= RENEW) {
+    if let Some(Worker { plans, thread, .. }) =
+        worker.take_if(|worker| worker.inputs >= INPUTS_PER_THREAD)
+    {
         drop(plans);
         thread.join().expect("the worker did not panic");
     }
-    let worker = worker.get_or_insert_with(begin);
+    let worker = worker.get_or_insert_with(spawn_worker);
     worker.inputs += 1;
     worker.plans.send(plan.clone()).expect("the worker is there");
     worker.done.recv().expect("the worker did not panic");
 }
 
-fn begin() -> Worker {
+fn spawn_worker() -> Worker {
     let (plans, inbox) = channel();
     let (outbox, done) = channel();
     let thread = std::thread::spawn(move || {
@@ -105,12 +108,12 @@ fn check(plan: &Plan) {
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("no other");
     let families = Families::register(&registry, limit);
     let mut model: [BTreeMap<Labels, u64>; 3] = Default::default();
-    for record in plan.records.iter().take(MOST_RECORDS) {
+    for record in plan.records.iter().take(MAX_RECORDS) {
         let labels = usize::from(record.family) % 3 + 1;
         let values: Vec<_> = record.values[..labels].iter().map(|text| text.0.as_str()).collect();
         let n = record.amount.count();
         families.record(&values, record.by_handle, n);
-        // The second time by what the thread remembers.
+        // The second lookup hits the thread's cache.
         families.record(&values, record.by_handle, n);
         *series(&mut model[labels - 1], &values, limit) += 2 * n;
     }

@@ -1,6 +1,7 @@
-//! Any operations on float counters, float histograms and summaries: the receiver of each format has what a plain model says
-//! ([`test_support::floats`]), and the strict readers take the text and OpenMetrics pages. Any values in the fields of a JSON
-//! snapshot of version 2: an error, or a histogram that is consistent.
+//! Fuzzes float counters, float histograms and summaries. In every format the receiver must match a
+//! simple model ([`test_support::floats`]), and the strict parsers must accept the text and
+//! OpenMetrics output. Arbitrary fields in a version 2 JSON snapshot must give an error or a
+//! consistent histogram.
 
 use crate::{metrics_page, page};
 use arbitrary::Arbitrary;
@@ -10,7 +11,7 @@ use tachometer::{
 };
 use test_support::floats::{self, BOUNDS, Operation};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     bounds: u8,
@@ -29,8 +30,8 @@ struct Document {
     sum: f64,
 }
 
-/// Longer inputs are cut short.
-const MOST_OPERATIONS: usize = 48;
+/// Longer inputs are truncated.
+const MAX_OPERATIONS: usize = 48;
 
 /// Runs one input.
 pub fn run(plan: &Plan) {
@@ -41,7 +42,7 @@ pub fn run(plan: &Plan) {
         5 => Operation::Remove(key),
         _ => Operation::Send(value >= 0),
     };
-    let operations = Vec::from_iter(plan.operations.iter().take(MOST_OPERATIONS).map(operation));
+    let operations = Vec::from_iter(plan.operations.iter().take(MAX_OPERATIONS).map(operation));
     let (mut text, mut openmetrics) = (TextEncoder::new(), OpenMetricsEncoder::new());
     floats::run(BOUNDS[usize::from(plan.bounds) % BOUNDS.len()], &operations, |snapshot| {
         page::read(&text.to_vec(snapshot)).expect("valid text");

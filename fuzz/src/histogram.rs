@@ -1,7 +1,8 @@
-//! Any values, against the `hdrhistogram` crate: every bucket, quantiles, exact sum and extremes; merging, subtracting and
-//! converting; and the cumulative counts on the text page.
+//! Checks histograms of arbitrary values against the `hdrhistogram` crate: buckets, quantiles, the
+//! exact sum and extremes, merging, subtraction, conversion, and the text format's cumulative
+//! counts.
 
-use crate::naive::{Spread, bucket, hdr, precision};
+use crate::naive::{NaiveHistogram, bucket, hdr, precision};
 use crate::operations::Amount;
 use crate::page;
 use arbitrary::Arbitrary;
@@ -11,13 +12,13 @@ use tachometer::{
     TextEncoder, Unit,
 };
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     figures: u8,
     bounds: u8,
     nanoseconds: bool,
-    /// Recorded before the first of two generations.
+    /// Values recorded before the first of two snapshots.
     first: Vec<Entry>,
     second: Vec<Entry>,
     quantiles: Vec<u16>,
@@ -36,7 +37,7 @@ impl Entry {
     }
 }
 
-/// Bounds for a page, by number of `Plan::bounds`; recorded values are integers, bounds need not be.
+/// Export bounds, selected by `Plan::bounds`. Values are integers, but bounds need not be.
 const BOUNDS: [Buckets; 6] = [
     Buckets::Auto,
     Buckets::Fixed(&[]),
@@ -48,12 +49,10 @@ const BOUNDS: [Buckets; 6] = [
 
 /// Runs one input; panics if the engine and the oracle disagree.
 pub fn run(plan: &Plan) {
-    // Three figures have so many buckets that one input takes as long as ten others.
+    // Choose three figures rarely: they need so many buckets that an input takes ten times as long.
     let figures = [1, 2, 1, 2, 1, 2, 1, 3][usize::from(plan.figures) % 8];
-    let (all, name) = match plan.nanoseconds {
-        true => (Unit::Nanoseconds, "all_seconds"),
-        false => (Unit::None, "all"),
-    };
+    let (all, name) =
+        if plan.nanoseconds { (Unit::Nanoseconds, "all_seconds") } else { (Unit::None, "all") };
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("no other");
@@ -83,25 +82,31 @@ fn find(snapshot: &Snapshot, name: &str) -> HistogramSnapshot {
     (*snapshot.histogram(name).expect("registered")).clone()
 }
 
-fn record(entries: &[Entry], into: [&Histogram; 2], figures: u8) -> Spread {
-    let mut spread = Spread::new(figures);
+fn record(entries: &[Entry], into: [&Histogram; 2], figures: u8) -> NaiveHistogram {
+    let mut spread = NaiveHistogram::new(figures);
     for entry in entries {
         spread.record(entry.amount.value, entry.times());
-        into.iter().for_each(|histogram| histogram.record_n(entry.amount.value, entry.times()));
+        for histogram in into {
+            histogram.record_n(entry.amount.value, entry.times());
+        }
     }
     spread
 }
 
-/// The sum is promised for what each generation added, not for all at once.
-fn check_total(total: &Spread, generations: [&Spread; 2], seen: &HistogramSnapshot) {
+/// The sum is exact if each snapshot's increment is exact, even when their total would not be.
+fn check_total(
+    total: &NaiveHistogram,
+    generations: [&NaiveHistogram; 2],
+    seen: &HistogramSnapshot,
+) {
     total.check(seen);
     if generations.iter().all(|generation| generation.is_sum_exact()) {
         assert_eq!(seen.sum(), total.sum(), "sum over two generations");
     }
 }
 
-/// Merging what was recorded apart is recording it together.
-fn check_parts(snapshot: &Snapshot, name: &str, spreads: [&Spread; 2]) {
+/// Merging two histograms must equal recording all their values in one.
+fn check_parts(snapshot: &Snapshot, name: &str, spreads: [&NaiveHistogram; 2]) {
     let [first, second] = ["first", "second"].map(|name| find(snapshot, name));
     spreads[0].check(&first);
     spreads[1].check(&second);
@@ -115,8 +120,8 @@ fn check_parts(snapshot: &Snapshot, name: &str, spreads: [&Spread; 2]) {
     }
 }
 
-/// Subtracting what was there before leaves what came since.
-fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &Spread) {
+/// Subtracting the earlier snapshot must leave the values recorded after it.
+fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &NaiveHistogram) {
     let whole = find(late, name);
     let difference = whole.since(&find(early, name)).expect("of one precision");
     let second = find(late, "second");
@@ -125,7 +130,7 @@ fn check_since(early: &Snapshot, late: &Snapshot, name: &str, since: &Spread) {
     if since.is_sum_exact() {
         assert_eq!(difference.sum(), since.sum(), "the difference's sum");
     }
-    // Its extremes are known to the bucket.
+    // The extremes of a difference are only accurate to a bucket.
     let extremes = |histogram: &HistogramSnapshot| histogram.min().zip(histogram.max());
     match (extremes(&difference), extremes(&second)) {
         (None, None) => {}
@@ -171,7 +176,8 @@ fn check_conversions(seen: &HistogramSnapshot, plan: &Plan, figures: u8) {
     check_quantiles(seen, &direct, &plan.quantiles);
 }
 
-/// The upper end of the bucket that `hdrhistogram` names, or the exact extreme where that is closer.
+/// A quantile is the upper end of the bucket that `hdrhistogram` returns, clamped to the exact
+/// extremes.
 fn check_quantiles(
     seen: &HistogramSnapshot,
     hdr: &hdrhistogram::Histogram<u64>,
@@ -190,8 +196,8 @@ fn check_quantiles(
     }
 }
 
-/// A page counts the values in the buckets up to the one that holds the bound.
-fn check_page(snapshot: &Snapshot, name: &str, total: &Spread, nanoseconds: bool) {
+/// Each exported bucket counts all HDR buckets up to the one that contains its bound.
+fn check_page(snapshot: &Snapshot, name: &str, total: &NaiveHistogram, nanoseconds: bool) {
     let mut text = Vec::new();
     TextEncoder::new().encode(snapshot, &mut text);
     let families = page::read(&text).expect("a valid page");
@@ -206,12 +212,12 @@ fn check_page(snapshot: &Snapshot, name: &str, total: &Spread, nanoseconds: bool
     }
 }
 
-/// How many values a bound counts: those up to the end of the bucket of the largest integer at or below it.
-pub fn expected_below(total: &Spread, bound: f64, unit: u64) -> u64 {
+/// Returns the number of values up to the end of the bucket that contains `bound`, rounded down.
+pub fn expected_below(total: &NaiveHistogram, bound: f64, unit: u64) -> u64 {
     if bound == f64::INFINITY {
         return total.count;
     }
-    // As it is printed: in decimal digits, of which those below the recorded unit are left out.
+    // Use the bound's decimal representation, and drop digits below the recorded unit.
     let printed = format!("{bound}");
     let (whole, part) = printed.split_once('.').unwrap_or((&printed, ""));
     let places = unit.ilog10() as usize;

@@ -1,5 +1,5 @@
-//! Any bytes as segments of a history on disk, any rows in sound ones, and a sound log that was harmed: whatever is given
-//! back of the last is what was recorded, and what is skipped is told.
+//! Fuzzes the persisted history with arbitrary segments, arbitrary rows in valid segments, and a
+//! corrupted valid log. The corrupted log must return only recorded values and report any damage.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -12,56 +12,56 @@ use tachometer_history::formats;
 const START: u64 = 1_700_000_000;
 /// Steps and spans, in milliseconds.
 const TIERS: [(i64, i64); 2] = [(1_000, 60_000), (5_000, 3_600_000)];
-/// The history's bound, in bytes.
-const BOUND: usize = 128 << 10;
+/// The history's memory limit, in bytes.
+const MEMORY_LIMIT: usize = 128 << 10;
 
-/// Segments.
+/// The segments to read.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
-    /// Whatever.
+    /// Arbitrary bytes.
     Raw(Vec<Vec<u8>>),
-    /// Whatever rows, with checksums that are right; and whether it is the finest tier.
+    /// Arbitrary rows with valid checksums. The flag selects the finest tier.
     Sealed(Vec<(bool, Vec<Vec<u8>>)>),
-    /// A sound log whose rows were changed by somebody who knows how to make checksums.
+    /// A valid log with modified rows and recomputed checksums.
     Forged(Vec<Forgery>),
-    /// A sound log, of which something was harmed.
-    Harmed(u8, Harm),
+    /// A valid log with one corrupted segment.
+    Corrupted(u8, Corruption),
 }
 
-/// A byte of a row.
+/// A change to one byte of a row.
 #[derive(Arbitrary, Debug)]
 pub struct Forgery {
     segment: u8,
     row: u8,
     at: u16,
     flip: u8,
-    /// Whether bytes are put in there instead.
+    /// Bytes to insert at that offset.
     more: Vec<u8>,
 }
 
 #[derive(Arbitrary, Debug)]
-pub enum Harm {
+pub enum Corruption {
     Cut(u16),
     Flip(u16, u8),
     Grow(Vec<u8>),
-    Gone,
-    /// It is there a second time.
-    Twice,
+    Missing,
+    /// The segment appears twice.
+    Duplicated,
 }
 
-/// What was recorded at a second.
+/// The counter and gauge values recorded at each time, in milliseconds.
 type Truth = BTreeMap<i64, (f64, f64)>;
 
-/// A sound log of two lives, and what they recorded.
-fn sound() -> &'static (Vec<Vec<u8>>, Truth) {
-    static SOUND: OnceLock<(Vec<Vec<u8>>, Truth)> = OnceLock::new();
-    SOUND.get_or_init(|| {
+/// Returns a valid log written by two consecutive engines, and the values they recorded.
+fn valid_log() -> &'static (Vec<Vec<u8>>, Truth) {
+    static VALID_LOG: OnceLock<(Vec<Vec<u8>>, Truth)> = OnceLock::new();
+    VALID_LOG.get_or_init(|| {
         let folder = std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&folder);
         let mut truth = Truth::new();
-        for life in 0..2 {
+        for restart in 0..2 {
             let registry = Registry::new();
-            let clock = ManualClock::at(Duration::from_secs(START + 100 * life));
+            let clock = ManualClock::at(Duration::from_secs(START + 100 * restart));
             let engine = Engine::builder().registry(&registry).manual(&clock).start();
             let engine = engine.expect("a registry of its own");
             let tier = |(step, span): (i64, i64)| {
@@ -93,7 +93,7 @@ fn sound() -> &'static (Vec<Vec<u8>>, Truth) {
                 keys.at([["a", "b", "c"][generation as usize / 4 % 3]]).inc();
                 clock.advance(Duration::from_secs(1));
                 engine.refresh();
-                let second = (START + 100 * life + generation) as i64 * 1_000;
+                let second = (START + 100 * restart + generation) as i64 * 1_000;
                 let counted = (generation * (generation + 1) / 2) as f64;
                 truth.insert(second, (counted, generation as f64 / 4.0));
             }
@@ -110,10 +110,10 @@ fn sound() -> &'static (Vec<Vec<u8>>, Truth) {
 
 fn read(segments: &[Vec<u8>]) -> (History, usize) {
     let segments: Vec<&[u8]> = segments.iter().map(|segment| &segment[..]).collect();
-    formats::history(&TIERS, BOUND, &segments)
+    formats::history(&TIERS, MEMORY_LIMIT, &segments)
 }
 
-/// All series with all that they have.
+/// Formats every series with its samples, for comparison.
 fn all(history: &History) -> Vec<String> {
     let select = |matchers: &[Matcher]| {
         history.select(matchers, i64::MIN / 4, i64::MAX / 4).expect("it is in memory")
@@ -134,60 +134,61 @@ fn all(history: &History) -> Vec<String> {
     all
 }
 
-/// Reads segments that may say anything.
-fn anything(segments: &[Vec<u8>]) {
+/// Checks that arbitrary segments load deterministically and within the memory limit.
+fn check_arbitrary(segments: &[Vec<u8>]) {
     let (history, damaged) = read(segments);
-    assert!(history.bytes() <= BOUND, "{} bytes", history.bytes());
+    assert!(history.bytes() <= MEMORY_LIMIT, "{} bytes", history.bytes());
     let (again, still) = read(segments);
     assert_eq!((all(&history), damaged), (all(&again), still));
 }
 
-/// Whether a segment's end is that of one of its rows.
+/// Returns whether a segment ends at a row boundary.
 fn is_whole(segment: &[u8]) -> bool {
     let rows = formats::payloads(segment);
     segment.len() >= 53 && 53 + rows.iter().map(|row| 8 + row.len()).sum::<usize>() == segment.len()
 }
 
-/// Reads the sound log with one segment harmed.
-fn harmed(at: u8, harm: &Harm) {
-    let (sound, truth) = sound();
-    let at = usize::from(at) % sound.len();
-    let mut segments = sound.clone();
-    let mut told = None;
+/// Reads the valid log with one segment corrupted.
+fn check_corrupted(at: u8, corruption: &Corruption) {
+    let (valid_log, truth) = valid_log();
+    let at = usize::from(at) % valid_log.len();
+    let mut segments = valid_log.clone();
+    let mut expect_damage = None;
     let length = segments[at].len();
-    match harm {
-        Harm::Cut(to) => {
+    match corruption {
+        Corruption::Cut(to) => {
             segments[at].truncate(usize::from(*to) % length);
-            told = Some(!is_whole(&segments[at]));
+            expect_damage = Some(!is_whole(&segments[at]));
         }
-        Harm::Flip(byte, flip) => {
+        Corruption::Flip(byte, flip) => {
             segments[at][usize::from(*byte) % length] ^= flip;
-            told = Some(*flip != 0);
+            expect_damage = Some(*flip != 0);
         }
-        Harm::Grow(more) => {
+        Corruption::Grow(more) => {
             segments[at].extend_from_slice(more);
-            told = Some(!is_whole(&segments[at]));
+            expect_damage = Some(!is_whole(&segments[at]));
         }
-        Harm::Gone => drop(segments.remove(at)),
-        Harm::Twice => {
+        Corruption::Missing => drop(segments.remove(at)),
+        Corruption::Duplicated => {
             let twice = segments[at].clone();
             segments.push(twice);
         }
     }
     let (history, damaged) = read(&segments);
-    if let Some(told) = told {
-        assert_eq!(damaged > 0, told, "{harm:?} of segment {at}");
+    if let Some(expect_damage) = expect_damage {
+        assert_eq!(damaged > 0, expect_damage, "{corruption:?} of segment {at}");
     }
     for (name, value) in [("work_total", 0), ("level", 1), ("spent_total", 1)] {
         let from_to = (Duration::ZERO, Duration::from_secs(2 * START));
         let Ok(window) = history.between(name, &[], from_to.0, from_to.1) else { continue };
         let points = window.series().next().expect("it has one").points();
-        for (time, shown) in points.into_iter().filter_map(|(time, shown)| Some((time, shown?))) {
+        for (time, actual) in points.into_iter().filter_map(|(time, actual)| Some((time, actual?)))
+        {
             let truth = truth.get(&(time.as_millis() as i64)).expect("a generation was made then");
-            assert_eq!(shown, if value == 0 { truth.0 } else { truth.1 }, "{name} at {time:?}");
+            assert_eq!(actual, if value == 0 { truth.0 } else { truth.1 }, "{name} at {time:?}");
         }
         if value == 0 {
-            // Twelve generations twice, of which each counts once.
+            // Two runs of twelve snapshots, none of which may be counted twice.
             assert!(window.increase().expect("a counter") <= 2 * 78);
         }
     }
@@ -209,16 +210,16 @@ fn harmed(at: u8, harm: &Harm) {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     match plan {
-        Plan::Raw(segments) => anything(segments),
+        Plan::Raw(segments) => check_arbitrary(segments),
         Plan::Sealed(tiers) => {
             let segments = tiers.iter().zip(1..).map(|((finest, rows), number)| {
                 let rows: Vec<_> = rows.iter().filter(|row| !row.is_empty()).cloned().collect();
                 formats::segment(if *finest { 1_000 } else { 5_000 }, *finest, number, &rows)
             });
-            anything(&segments.collect::<Vec<_>>());
+            check_arbitrary(&segments.collect::<Vec<_>>());
         }
         Plan::Forged(forgeries) => {
-            let mut logs: Vec<_> = sound().0.iter().map(|one| formats::payloads(one)).collect();
+            let mut logs: Vec<_> = valid_log().0.iter().map(|one| formats::payloads(one)).collect();
             for Forgery { segment, row, at, flip, more } in forgeries {
                 let count = logs.len();
                 let rows = &mut logs[usize::from(*segment) % count];
@@ -228,13 +229,14 @@ pub fn run(plan: &Plan) {
                 row[at] ^= flip;
                 row.splice(at..at, more.iter().copied());
             }
-            let segments = logs.iter().zip(&sound().0).zip(1..).map(|((rows, sound), number)| {
-                let finest = sound[32] == 1;
-                formats::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
-            });
-            anything(&segments.collect::<Vec<_>>());
+            let segments =
+                logs.iter().zip(&valid_log().0).zip(1..).map(|((rows, original), number)| {
+                    let finest = original[32] == 1;
+                    formats::segment(if finest { 1_000 } else { 5_000 }, finest, number, rows)
+                });
+            check_arbitrary(&segments.collect::<Vec<_>>());
         }
-        Plan::Harmed(at, harm) => harmed(*at, harm),
+        Plan::Corrupted(at, corruption) => check_corrupted(*at, corruption),
     }
 }
 

@@ -1,5 +1,5 @@
-//! Histograms and numbers as the history packs them, both ways: what was put in comes out. Any bytes, and packed ones with
-//! a byte changed: rows in order, and no panic.
+//! Fuzzes the history's compression. Histograms and numbers must survive a round trip. Arbitrary or
+//! corrupted bytes must decode to ordered rows without a panic.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -8,19 +8,19 @@ use tachometer_history::formats::{self, Part};
 
 /// Buckets with counts, and a sum.
 #[derive(Arbitrary, Debug)]
-pub struct Gained {
+pub struct Increment {
     near: Vec<(u8, u8)>,
     far: Option<(u32, u64)>,
     sum: u128,
 }
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
     Histograms {
         figures: u8,
-        base: Option<Gained>,
-        rows: Vec<(u8, Gained)>,
+        base: Option<Increment>,
+        rows: Vec<(u8, Increment)>,
         dense: bool,
         damage: Option<(u16, u8)>,
     },
@@ -42,7 +42,7 @@ pub enum Plan {
 pub fn run(plan: &Plan) {
     match plan {
         Plan::Histograms { figures, base, rows, dense, damage } => {
-            let part = |gained: &Gained| part(*figures, gained);
+            let part = |gained: &Increment| part(*figures, gained);
             let (base, mut next) = (base.as_ref().filter(|_| *dense).map(part), 0);
             let mut placed = Vec::new();
             for (gap, gained) in rows {
@@ -60,12 +60,12 @@ pub fn run(plan: &Plan) {
                 return;
             };
             if *dense {
-                // A window's edges anywhere: as many different ones as there are inputs.
+                // Derive the window edges from the input, so that they vary.
                 let edge = |row: Option<&(u32, Part)>| row.map_or(0, |row| row.0);
                 let (lo, hi) = (edge(placed.first()), edge(placed.get(placed.len() / 2)));
                 for rows in [lo..hi, hi..HISTORY_BLOCK_ROWS as u32, lo + 1..hi + 1] {
                     let within = placed.iter().filter(|row| rows.contains(&row.0));
-                    assert_eq!(formats::gained(*figures, &bytes, rows.clone()), added(within));
+                    assert_eq!(formats::gained(*figures, &bytes, rows.clone()), sum_rows(within));
                 }
             }
             assert_eq!(formats::unpack(*figures, &bytes, *dense), (base, placed));
@@ -91,28 +91,30 @@ pub fn run(plan: &Plan) {
     }
 }
 
-/// What rows add up to.
-fn added<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
+/// Returns the sum of the rows.
+fn sum_rows<'a>(rows: impl Iterator<Item = &'a (u32, Part)>) -> Part {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows {
-        part.0.iter().for_each(|(at, count)| *buckets.entry(*at).or_insert(0) += count);
+        for (at, count) in &part.0 {
+            *buckets.entry(*at).or_insert(0) += count;
+        }
         sum = sum.wrapping_add(part.1);
     }
     (buckets.into_iter().collect(), sum)
 }
 
-fn part(figures: u8, gained: &Gained) -> Part {
+fn part(figures: u8, gained: &Increment) -> Part {
     let near = gained.near.iter().map(|&(at, count)| (u32::from(at) * 2, u64::from(count)));
     let all: BTreeMap<u32, u64> = near.chain(gained.far).collect();
     let buckets = formats::buckets(figures);
-    let there = all.into_iter().filter(|&(at, count)| at < buckets && count > 0);
-    (there.collect(), gained.sum)
+    let valid = all.into_iter().filter(|&(at, count)| at < buckets && count > 0);
+    (valid.collect(), gained.sum)
 }
 
 fn read(figures: u8, bytes: &[u8]) {
     let (_, rows) = formats::unpack(figures, bytes, true);
     assert!(rows.iter().all(|row| (row.0 as usize) < HISTORY_BLOCK_ROWS));
     assert!(rows.is_sorted_by_key(|row| row.0));
-    // Of bytes that nobody packed, segments need not add up: they only must not end in a panic.
+    // The result for arbitrary bytes is unspecified, but the call must not panic.
     formats::gained(figures, bytes, 7..HISTORY_BLOCK_ROWS as u32 - 100);
 }

@@ -1,5 +1,5 @@
-//! Requests from outside: nothing panics, and what is answered is what a second, naive reading asks for: which series, in
-//! which format, packed or not. Networks contain what a comparison bit by bit says.
+//! Fuzzes HTTP requests. None may panic, and a naive implementation checks the response's series,
+//! format and compression. Network membership is checked against a bitwise comparison.
 
 use arbitrary::Arbitrary;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -8,19 +8,19 @@ use tachometer::rules::RuleManager;
 use tachometer::serve::{Answer, Network, Responder};
 use tachometer::{Encoder, Engine, History, Listener, ManualClock, Registry, Sink, Snapshot};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Input {
-    wild: Wild,
+    raw: RawRequest,
     filter: Filter,
     ranges: Vec<Range>,
     codings: Vec<(u8, u16)>,
     networks: Vec<(bool, u128, u8, u128)>,
 }
 
-/// A request that nobody says makes sense.
+/// An arbitrary request, which may be malformed.
 #[derive(Arbitrary, Debug)]
-struct Wild {
+struct RawRequest {
     method: u8,
     path: u8,
     query: String,
@@ -28,35 +28,35 @@ struct Wild {
     network: String,
 }
 
-/// Series to choose.
+/// A series filter.
 #[derive(Arbitrary, Debug)]
 struct Filter {
     names: Vec<u8>,
     labels: Vec<(u8, u8)>,
-    /// Which bytes are percent-encoded although they need not be.
+    /// A bit mask of the bytes to percent-encode unnecessarily.
     encoded: u64,
 }
 
 /// A media range, and its weight in thousandths.
 #[derive(Arbitrary, Debug)]
 struct Range {
-    what: u8,
+    index: u8,
     weight: u16,
 }
 
 const NAMES: [&str; 4] = ["a_total", "b_total", "ab_total", "none"];
 const KEYS: [&str; 3] = ["peer", "zone", "none"];
 const VALUES: [&str; 4] = ["", "a b", "ü&=+%", "x"];
-const OWN: &str = "application/x-own";
+const CUSTOM_TYPE: &str = "application/x-own";
 const CODINGS: [&str; 5] = ["identity", "gzip", "zstd", "br", "*"];
 
-/// Each series on a line, as no format of the crate's does it.
+/// A custom encoder with one series per line, unlike any built-in format.
 #[derive(Debug)]
 struct Plain;
 
 impl Encoder for Plain {
     fn content_type(&self) -> &str {
-        OWN
+        CUSTOM_TYPE
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> std::io::Result<()> {
@@ -68,9 +68,9 @@ impl Encoder for Plain {
     }
 }
 
-fn stand() -> &'static (Registry, Engine, Responder, RuleManager) {
-    static STAND: OnceLock<(Registry, Engine, Responder, RuleManager)> = OnceLock::new();
-    STAND.get_or_init(|| {
+fn fixture() -> &'static (Registry, Engine, Responder, RuleManager) {
+    static FIXTURE: OnceLock<(Registry, Engine, Responder, RuleManager)> = OnceLock::new();
+    FIXTURE.get_or_init(|| {
         let registry = Registry::new();
         for name in &NAMES[..3] {
             for peer in VALUES {
@@ -85,7 +85,7 @@ fn stand() -> &'static (Registry, Engine, Responder, RuleManager) {
         let engine = engine.start().expect("a registry of its own");
         let history = History::builder().start(&engine).expect("a history");
         let manager = RuleManager::builder().start(&engine, &history).expect("rules");
-        let builder = Listener::builder().format(OWN, || Box::new(Plain)).rules(&manager);
+        let builder = Listener::builder().format(CUSTOM_TYPE, || Box::new(Plain)).rules(&manager);
         let responder = builder.responder(&engine).expect("settings that are right");
         (registry, engine, responder, manager)
     })
@@ -93,35 +93,37 @@ fn stand() -> &'static (Registry, Engine, Responder, RuleManager) {
 
 /// Runs an input against the oracle.
 pub fn run(input: &Input) {
-    wild(&input.wild);
-    filtered(&input.filter);
-    chosen(&input.ranges);
-    packed(&input.codings);
-    input.networks.iter().for_each(network);
+    check_raw_request(&input.raw);
+    check_filter(&input.filter);
+    check_content_type(&input.ranges);
+    check_content_encoding(&input.codings);
+    for network in &input.networks {
+        check_network(network);
+    }
 }
 
-fn ask(target: &str, headers: &[(&str, &[u8])]) -> Answer {
-    stand().2.respond("GET", target, headers.iter().copied())
+fn get(target: &str, headers: &[(&str, &[u8])]) -> Answer {
+    fixture().2.respond("GET", target, headers.iter().copied())
 }
 
-fn wild(wild: &Wild) {
-    let method = ["GET", "HEAD", "POST", ""][usize::from(wild.method % 4)];
+fn check_raw_request(raw: &RawRequest) {
+    let method = ["GET", "HEAD", "POST", ""][usize::from(raw.method % 4)];
     let path =
         ["/metrics", "/", "/health", "/stats", "", "http://h/metrics", "//", "*", "/api/v1/events"];
-    let path = path[usize::from(wild.path % 9)];
+    let path = path[usize::from(raw.path % 9)];
     let names = ["Accept", "accept-encoding", "Authorization", "Last-Event-ID"];
-    let headers = wild.headers.iter().map(|(name, value)| (names[usize::from(name % 4)], &**value));
-    let answer = stand().2.respond(method, &format!("{path}?{}", wild.query), headers);
+    let headers = raw.headers.iter().map(|(name, value)| (names[usize::from(name % 4)], &**value));
+    let answer = fixture().2.respond(method, &format!("{path}?{}", raw.query), headers);
     assert!([200, 400, 404, 405, 406, 501].contains(&answer.status()), "{}", answer.status());
-    // A stream is for whoever keeps connections.
+    // Event streams need a server that keeps connections open.
     assert!(answer.status() != 501 || path == "/api/v1/events");
     assert!(answer.headers().all(|(_, value)| !value.contains(['\r', '\n'])));
-    if let Ok(network) = wild.network.parse::<Network>() {
+    if let Ok(network) = raw.network.parse::<Network>() {
         assert_eq!(network.to_string().parse(), Ok(network));
     }
 }
 
-fn filtered(filter: &Filter) {
+fn check_filter(filter: &Filter) {
     let mut byte = 0;
     let mut encoded = |text: &str| -> String {
         let encode = |char: u8| {
@@ -146,14 +148,14 @@ fn filtered(filter: &Filter) {
     for (key, value) in &labels {
         query += &format!("&{}={}", encoded(&format!("label[{key}]")), encoded(value));
     }
-    let answer = ask(&format!("/metrics?{query}"), &[("accept", OWN.as_bytes())]);
+    let answer = get(&format!("/metrics?{query}"), &[("accept", CUSTOM_TYPE.as_bytes())]);
     assert_eq!(answer.status(), 200, "{query}");
     let good = |key: &str, has: Option<&str>| {
         let mut wanted = labels.iter().filter(|(wanted, _)| *wanted == key).peekable();
         wanted.peek().is_none() || wanted.any(|(_, value)| *value == has.unwrap_or_default())
     };
     let mut page = String::new();
-    for series in stand().1.snapshot().series() {
+    for series in fixture().1.snapshot().series() {
         let (name, labels) = (&*series.definition.name, series.labels);
         let named = names.is_empty() || names.contains(&name);
         if named && KEYS.iter().all(|key| good(key, series.label(key))) {
@@ -168,74 +170,78 @@ fn weight_text(weight: u16) -> (u16, String) {
     (weight, format!("{}.{:03}", weight / 1_000, weight % 1_000))
 }
 
-/// The page is in the text format or in ours: the one that weighs more, by the closest range.
-fn chosen(ranges: &[Range]) {
+/// The response must use whichever of the text and custom formats has the higher weight in its most
+/// specific media range.
+fn check_content_type(ranges: &[Range]) {
     const RANGES: [&str; 6] =
-        ["text/plain", OWN, "text/*", "application/*", "*/*", "text/plain;version=1"];
+        ["text/plain", CUSTOM_TYPE, "text/*", "application/*", "*/*", "text/plain;version=1"];
     let mut accept = Vec::new();
-    // By format: how close, and how heavy.
+    // Per format: the specificity and weight of the best matching range.
     let mut best = [(-1, 0); 2];
     for range in ranges.iter().take(20) {
-        let what = usize::from(range.what % 6);
+        let index = usize::from(range.index % 6);
         let (weight, text) = weight_text(range.weight);
-        accept.push(format!("{};q={text}", RANGES[what]));
+        accept.push(format!("{};q={text}", RANGES[index]));
         for (format, best) in best.iter_mut().enumerate() {
-            let closeness = match (what, format) {
+            let specificity = match (index, format) {
                 (0, 0) | (1, 1) => 2,
                 (2, 0) | (3, 1) => 1,
                 (4, _) => 0,
                 _ => continue,
             };
-            *best = (*best).max((closeness, weight));
+            *best = (*best).max((specificity, weight));
         }
     }
-    // Other formats may be what `*` means as well.
-    let answer = ask("/metrics?refresh=0", &[("Accept", accept.join(", ").as_bytes())]);
+    // A wildcard can also select one of the other formats.
+    let answer = get("/metrics?refresh=0", &[("Accept", accept.join(", ").as_bytes())]);
     let got = answer.headers().find(|(name, _)| *name == "Content-Type").expect("one").1;
     let weights = best.map(|(_, weight)| weight);
     match got {
-        OWN => assert!(weights[1] > 0 && weights[1] >= weights[0], "{accept:?}"),
+        CUSTOM_TYPE => assert!(weights[1] > 0 && weights[1] >= weights[0], "{accept:?}"),
         text if text.starts_with("text/plain") => assert!(weights[0] >= weights[1], "{accept:?}"),
         _ => {}
     }
 }
 
-/// The page is packed in the way that weighs most, or 406 says that none is accepted.
-fn packed(codings: &[(u8, u16)]) {
+/// The response must use the encoding with the highest weight, or be a 406 if none is acceptable.
+fn check_content_encoding(codings: &[(u8, u16)]) {
     let mut accept = Vec::new();
     let mut weights = [None; CODINGS.len()];
-    for (what, weight) in codings.iter().take(8) {
-        let what = usize::from(*what) % CODINGS.len();
+    for (index, weight) in codings.iter().take(8) {
+        let index = usize::from(*index) % CODINGS.len();
         let (weight, text) = weight_text(*weight);
-        accept.push(format!("{};q={text}", CODINGS[what]));
-        // The first counts.
-        weights[what].get_or_insert(weight);
+        accept.push(format!("{};q={text}", CODINGS[index]));
+        // The first occurrence wins.
+        weights[index].get_or_insert(weight);
     }
-    let answer = ask("/metrics?refresh=0", &[("accept-encoding", accept.join(",").as_bytes())]);
+    let answer = get("/metrics?refresh=0", &[("accept-encoding", accept.join(",").as_bytes())]);
     let [identity, gzip, zstd, _, others] = weights;
-    // What nobody names is refused, but for the plain page, which is the last resort.
-    let packed = [gzip, zstd].map(|weight| weight.or(others).unwrap_or(0));
-    let best = packed.into_iter().max().unwrap_or(0);
+    // Unlisted encodings are unacceptable, except for `identity`, which is the fallback.
+    let compressed = [gzip, zstd].map(|weight| weight.or(others).unwrap_or(0));
+    let best = compressed.into_iter().max().unwrap_or(0);
     let plain = identity.or(others);
     let coding = answer.headers().find(|(name, _)| *name == "Content-Encoding");
     let right = match (answer.status(), coding.map(|header| header.1)) {
         (406, _) => best == 0 && plain == Some(0),
         (200, None) => plain != Some(0) && plain.unwrap_or(0) >= best,
-        (200, Some("gzip")) => packed[0] > 0 && packed[0] >= best.max(plain.unwrap_or(0)),
-        (200, Some("zstd")) => packed[1] > 0 && packed[1] >= best.max(plain.unwrap_or(0)),
+        (200, Some("gzip")) => compressed[0] > 0 && compressed[0] >= best.max(plain.unwrap_or(0)),
+        (200, Some("zstd")) => compressed[1] > 0 && compressed[1] >= best.max(plain.unwrap_or(0)),
         _ => false,
     };
     assert!(right, "{} {coding:?} for {accept:?}", answer.status());
 }
 
-fn network(&(six, address, prefix, probe): &(bool, u128, u8, u128)) {
-    let ip = |bits: u128| match six {
-        true => IpAddr::from(Ipv6Addr::from(bits)),
-        false => IpAddr::from(Ipv4Addr::from(bits as u32)),
+fn check_network(&(is_ipv6, address, prefix, probe): &(bool, u128, u8, u128)) {
+    let ip = |bits: u128| {
+        if is_ipv6 {
+            IpAddr::from(Ipv6Addr::from(bits))
+        } else {
+            IpAddr::from(Ipv4Addr::from(bits as u32))
+        }
     };
-    let width = if six { 128 } else { 32 };
+    let width = if is_ipv6 { 128 } else { 32 };
     let (address, probe) = (ip(address), ip(probe));
-    // IPv4 in the clothes of IPv6 is another matter.
+    // Skip IPv4-mapped IPv6 addresses, which follow different rules.
     if address != address.to_canonical() || probe != probe.to_canonical() {
         return;
     }
@@ -249,7 +255,7 @@ fn network(&(six, address, prefix, probe): &(bool, u128, u8, u128)) {
     let prefix = usize::from(prefix) % (width + 1);
     let parsed = format!("{address}/{prefix}").parse::<Network>();
     if bits(address)[prefix..].contains(&true) {
-        // The error says the network that was meant.
+        // The error suggests the intended network.
         let error = parsed.expect_err("bits behind the prefix").to_string();
         let meant = error.rsplit(' ').next().expect("a word").parse::<Network>();
         let contained = meant.expect("what the error says").contains(address);

@@ -1,5 +1,6 @@
-//! What another process sends: a JSON page, and histograms in the compressed V2 form. Whatever the bytes, nothing panics; what
-//! is accepted is what the `hdrhistogram` crate reads, and comes back as it went out.
+//! Fuzzes JSON snapshots and compressed V2 histograms, as received from another process. No input
+//! may panic. An accepted histogram must match the `hdrhistogram` crate's result and survive a
+//! round trip.
 
 use arbitrary::Arbitrary;
 use flate2::{Compression, write::ZlibEncoder};
@@ -7,20 +8,20 @@ use hdrhistogram::serialization::Deserializer;
 use std::io::Write as _;
 use tachometer::{HistogramSnapshot, JsonSnapshot, JsonValue, Unit};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
-    /// A page, as it is.
+    /// The raw bytes of a JSON snapshot.
     Page(Vec<u8>),
-    /// A page of one histogram, with this in the place of its fields' values.
+    /// A snapshot of one histogram with these field values.
     Fields(Fields),
-    /// A histogram, as it is.
-    Packed(Vec<u8>),
-    /// What is packed: header and counts.
+    /// The raw bytes of a compressed histogram.
+    Compressed(Vec<u8>),
+    /// The header and counts of a histogram, to be compressed.
     Payload(Payload),
 }
 
-/// The fields of a histogram on a page.
+/// The fields of a histogram in a JSON snapshot.
 #[derive(Arbitrary, Debug)]
 pub struct Fields {
     count: Option<u64>,
@@ -31,7 +32,7 @@ pub struct Fields {
     payload: Payload,
 }
 
-/// A histogram before it is packed.
+/// A histogram before compression.
 #[derive(Arbitrary, Debug)]
 pub struct Payload {
     odd_header: Option<[u32; 4]>,
@@ -41,7 +42,7 @@ pub struct Payload {
 }
 
 impl Payload {
-    fn packed(&self) -> Vec<u8> {
+    fn compressed(&self) -> Vec<u8> {
         let length = self.counts.len() as u32;
         let header = [0x1C84_9313, length, 0, u32::from(self.figures % 5)];
         let header = self.odd_header.unwrap_or(header).map(u32::to_be_bytes).concat();
@@ -60,11 +61,11 @@ impl Payload {
 pub fn run(plan: &Plan) {
     match plan {
         Plan::Page(page) => check_page(page),
-        Plan::Packed(bytes) => check_histogram(bytes),
-        Plan::Payload(payload) => check_histogram(&payload.packed()),
+        Plan::Compressed(bytes) => check_histogram(bytes),
+        Plan::Payload(payload) => check_histogram(&payload.compressed()),
         Plan::Fields(fields) => {
-            let packed = fields.payload.packed();
-            let known = HistogramSnapshot::from_hdr_v2(&packed, Unit::None).ok();
+            let compressed = fields.payload.compressed();
+            let known = HistogramSnapshot::from_hdr_v2(&compressed, Unit::None).ok();
             let count = fields.count.or(known.map(|known| known.count())).unwrap_or(0);
             let number = |value: Option<u64>| value.map_or("null".to_owned(), |v| v.to_string());
             let (min, max) = (number(fields.min), number(fields.max));
@@ -73,7 +74,7 @@ pub fn run(plan: &Plan) {
                 .as_ref()
                 .map(|sums| format!("{:?}", sums.iter().map(u128::to_string).collect::<Vec<_>>()));
             let (sum, sums) = (fields.sum, sums.unwrap_or("null".to_owned()));
-            let hdr = base64(&packed);
+            let hdr = base64(&compressed);
             check_page(
                 format!(
                     "{{\"format\":\"tachometer\",\"version\":1,\"generation\":1,\"unix_time_ns\":\"5\",\
@@ -108,15 +109,15 @@ fn check_page(page: &[u8]) {
         Ok(snapshot) => {
             for series in snapshot.families.iter().flat_map(|family| &family.series) {
                 if let JsonValue::Histogram(histogram) = &series.value {
-                    check_use(histogram);
+                    check_operations(histogram);
                 }
             }
         }
     }
 }
 
-/// What one does with a histogram.
-fn check_use(histogram: &HistogramSnapshot) {
+/// Checks that merging, subtraction and quantiles are consistent.
+fn check_operations(histogram: &HistogramSnapshot) {
     let mut twice = histogram.clone();
     twice.merge(histogram).expect("the same precision");
     assert_eq!((twice.count(), twice.sum()), (2 * histogram.count(), 2 * histogram.sum()));
@@ -130,7 +131,7 @@ fn check_use(histogram: &HistogramSnapshot) {
 
 fn check_histogram(bytes: &[u8]) {
     let Ok(read) = HistogramSnapshot::from_hdr_v2(bytes, Unit::None) else { return };
-    check_use(&read);
+    check_operations(&read);
     let again = HistogramSnapshot::from_hdr_v2(&read.to_hdr_v2(), Unit::None).expect("ours");
     assert_eq!(again, read);
     let theirs = Deserializer::new().deserialize::<u64, _>(&mut &read.to_hdr_v2()[..]);

@@ -1,8 +1,9 @@
-//! What an input has reached, told to libFuzzer beside the code that it covered.
+//! Extra coverage feedback for libFuzzer, based on the order of events.
 //!
-//! Most of what can go wrong with a series lies not in code that is rarely run but in an order of things that rarely
-//! happens: recorded, expired, recorded again before the next cut. So the last few events of each series are a feature of
-//! their own, and an input that brings a new order about is kept.
+//! Most bugs in a series' life cycle need a rare order of events rather than rarely executed code:
+//! for example recorded, expired, and recorded again before the next cut. The last few events of
+//! each series therefore count as a coverage feature, so libFuzzer keeps inputs that produce a new
+//! order.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -14,16 +15,16 @@ const COUNTERS: usize = 1 << 14;
 #[cfg_attr(target_os = "linux", unsafe(link_section = "__libfuzzer_extra_counters"))]
 static REACHED: [AtomicU8; COUNTERS] = [const { AtomicU8::new(0) }; COUNTERS];
 
-/// What happens to a series.
+/// An event in the life of a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     Recorded = 1,
     RecordedInGroup,
     Taken,
-    LetGo,
+    Released,
     Cut,
     IncompleteCut,
-    Gone,
+    Expired,
     EngineRestarted,
     ThreadEnded,
 }

@@ -1,5 +1,5 @@
-//! Any definitions, labels and values, in the formats by line and in JSON: each page is read by a reader written here from the
-//! format's documentation, no two series are alike on it, and every number is there.
+//! Fuzzes the line-based formats and JSON with arbitrary definitions, labels and values. Parsers
+//! written from each format's documentation must find every number, and no duplicate series.
 
 use crate::naive::precision;
 use crate::operations::Amount;
@@ -13,7 +13,7 @@ use tachometer::{
     Value, limits,
 };
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     metrics: Vec<Metric>,
@@ -32,47 +32,55 @@ struct Metric {
 }
 
 const UNITS: [Unit; 5] = [Unit::None, Unit::Nanoseconds, Unit::Seconds, Unit::Bytes, Unit::Ratio];
-/// Longer inputs are cut short.
-const MOST_METRICS: usize = 24;
-const MOST_AMOUNTS: usize = 16;
+/// Longer inputs are truncated.
+const MAX_METRICS: usize = 24;
+const MAX_AMOUNTS: usize = 16;
 
 /// Name and value of each number, ascending.
 type Numbers = Vec<(String, f64)>;
 
 impl Metric {
-    /// Registers it if it is valid, and records in it. What is not is another target's matter.
+    /// Registers the metric and records its values. The `exposition` target checks rejections.
     fn register(&self, registry: &Registry) -> Result<(), Error> {
         let unit = UNITS[usize::from(self.unit) % UNITS.len()];
         let metric = registry.metric(&self.name.0, &self.help.0).unit(unit);
         let metric = metric.precision(precision(self.figures % 3 + 1));
         let metric = self.labels.iter().fold(metric, |m, (k, v)| m.label(&k.0, &v.0));
-        let amounts = self.amounts.iter().take(MOST_AMOUNTS);
+        let amounts = self.amounts.iter().take(MAX_AMOUNTS);
         match self.kind % 4 {
             0 => {
                 let counter = metric.counter()?;
-                amounts.for_each(|amount| counter.add(amount.count()));
+                for amount in amounts {
+                    counter.add(amount.count());
+                }
             }
             1 => {
                 let counter = metric.up_down_counter()?;
-                amounts.for_each(|amount| counter.add(amount.signed()));
+                for amount in amounts {
+                    counter.add(amount.signed());
+                }
             }
             2 => {
                 let gauge = metric.gauge()?;
-                amounts.for_each(|amount| gauge.set(amount.level().1));
+                for amount in amounts {
+                    gauge.set(amount.level().1);
+                }
             }
             _ => {
                 let histogram = metric.histogram()?;
-                amounts.for_each(|amount| histogram.record_n(amount.value, amount.times.into()));
+                for amount in amounts {
+                    histogram.record_n(amount.value, amount.times.into());
+                }
             }
         }
         Ok(())
     }
 }
 
-/// Runs one input; panics if a page is not what the snapshot says.
+/// Runs one input, and panics if any output differs from the snapshot.
 pub fn run(plan: &Plan) {
     let registry = Registry::new();
-    for metric in plan.metrics.iter().take(MOST_METRICS) {
+    for metric in plan.metrics.iter().take(MAX_METRICS) {
         let _ = metric.register(&registry);
     }
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
@@ -98,7 +106,7 @@ fn scalar(value: Value<'_>, unit: Unit) -> Option<f64> {
     Some(value / unit.divisor() as f64)
 }
 
-/// The numbers that a histogram becomes.
+/// The statistics that are exported for a histogram.
 fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
     let divisor = histogram.unit().divisor() as f64;
     let mut all = vec![("count", histogram.count() as f64), ("sum", histogram.sum_exported())];
@@ -112,7 +120,7 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
     all
 }
 
-/// Every number that a page must have: scalars as `name.value`, statistics as `name.count` and so on.
+/// The expected numbers: scalars as `name.value`, and statistics as `name.count` and so on.
 fn numbers(snapshot: &Snapshot, finite: bool) -> Numbers {
     let mut all = Numbers::new();
     for series in snapshot.series() {
@@ -133,7 +141,7 @@ fn numbers(snapshot: &Snapshot, finite: bool) -> Numbers {
     all
 }
 
-fn same(mut found: Numbers, mut wanted: Numbers, page: &[u8]) {
+fn assert_same_numbers(mut found: Numbers, mut wanted: Numbers, page: &[u8]) {
     let sort = |all: &mut Numbers| all.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
     sort(&mut found);
     sort(&mut wanted);
@@ -150,7 +158,7 @@ fn text(page: &[u8]) -> &str {
     text
 }
 
-/// Splits at `separator` where no backslash stands before it.
+/// Splits at each `separator` that no backslash precedes.
 fn split(text: &str, separator: char) -> Vec<&str> {
     let (mut parts, mut from, mut escaped) = (Vec::new(), 0, false);
     for (at, c) in text.char_indices() {
@@ -186,14 +194,14 @@ fn check_influx(snapshot: &Snapshot) {
             }
         }
     }
-    same(found, numbers(snapshot, true), &page);
+    assert_same_numbers(found, numbers(snapshot, true), &page);
 }
 
 fn check_graphite(snapshot: &Snapshot) {
     let page = GraphiteEncoder::new().to_vec(snapshot);
     let (mut found, mut paths) = (Numbers::new(), BTreeSet::new());
     for line in text(&page).split_terminator('\n') {
-        // As carbon splits, at any blank.
+        // Split at any whitespace, as Carbon does.
         let parts: Vec<_> = line.split_whitespace().collect();
         let [path, value, "1700000000"] = parts[..] else { panic!("{line:?}") };
         assert!(path.is_ascii() && paths.insert(path), "{path} is there twice");
@@ -201,20 +209,20 @@ fn check_graphite(snapshot: &Snapshot) {
         let name = parts.next().expect("a name");
         for (label, value) in parts.map(|part| part.split_once('=').expect("a tag")) {
             assert!(!label.is_empty() && label != "name" && !value.is_empty(), "{line:?}");
-            assert!(!value.starts_with('~') && percent_is_whole(value), "{line:?}");
+            assert!(!value.starts_with('~') && has_valid_escapes(value), "{line:?}");
         }
         let name = if name.contains('.') { name.to_owned() } else { format!("{name}.value") };
         found.push((name, value.parse().expect("a number")));
     }
-    same(found, numbers(snapshot, true), &page);
+    assert_same_numbers(found, numbers(snapshot, true), &page);
 }
 
-fn percent_is_whole(value: &str) -> bool {
+fn has_valid_escapes(value: &str) -> bool {
     let hex = |part: &str| part.len() >= 2 && part.bytes().take(2).all(|b| b.is_ascii_hexdigit());
     value.split('%').skip(1).all(hex)
 }
 
-/// The fields of a page, as RFC 4180 has them.
+/// Parses CSV records according to RFC 4180.
 fn records(page: &str) -> Vec<Vec<String>> {
     let (mut rows, mut row, mut field) = (Vec::new(), Vec::new(), String::new());
     let (mut chars, mut quoted) = (page.chars().peekable(), false);
@@ -245,7 +253,7 @@ fn check_csv(snapshot: &Snapshot) {
         assert!(keys.insert(&row[1..6]), "{row:?} is there twice");
         found.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
     }
-    same(found, numbers(snapshot, false), &page);
+    assert_same_numbers(found, numbers(snapshot, false), &page);
 }
 
 fn check_json(snapshot: &Snapshot) {
@@ -328,8 +336,8 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, limit: usize) {
     }
     let unnamed =
         |values: Vec<f64>| values.into_iter().map(|value| (String::new(), value)).collect();
-    same(unnamed(counters.into_values().collect()), unnamed(wanted), &page);
-    same(unnamed(gauges.into_values().collect()), unnamed(wanted_gauges), &page);
+    assert_same_numbers(unnamed(counters.into_values().collect()), unnamed(wanted), &page);
+    assert_same_numbers(unnamed(gauges.into_values().collect()), unnamed(wanted_gauges), &page);
     assert!(histograms.values().all(|(_, lines)| *lines <= limits::MAX_STATSD_LINES));
     let mut counts: Vec<_> = histograms.into_values().map(|(count, _)| count).collect();
     counts.sort();

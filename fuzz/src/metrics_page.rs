@@ -1,5 +1,5 @@
-//! A strict reader of OpenMetrics 1.0 text, written from its specification
-//! (<https://prometheus.io/docs/specs/om/open_metrics_spec/>) and sharing nothing with the writer.
+//! A strict OpenMetrics 1.0 text parser, written from the specification
+//! (<https://prometheus.io/docs/specs/om/open_metrics_spec/>). It shares no code with the encoder.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ pub struct Exemplar {
     pub time: f64,
 }
 
-/// Reads a page.
+/// Parses and validates a scrape response.
 pub fn read(page: &[u8]) -> Result<Vec<Family>> {
     let page = std::str::from_utf8(page).map_err(|error| error.to_string())?;
     let lines = page.strip_suffix("# EOF\n").ok_or("no # EOF at the end")?;
@@ -62,26 +62,27 @@ fn read_line(line: &str, families: &mut Vec<Family>) -> Result<()> {
     if !family.samples.is_empty() {
         return Err("metadata behind samples".to_owned());
     }
-    let again = match keyword {
+    let is_duplicate = match keyword {
         "TYPE" => !std::mem::replace(&mut family.kind, text.to_owned()).is_empty(),
         "UNIT" => family.unit.replace(text.to_owned()).is_some(),
         "HELP" => family.help.replace(unescape(text, None)?.0).is_some(),
         _ => return Err("an unknown keyword".to_owned()),
     };
-    if again { Err(format!("a second {keyword}")) } else { Ok(()) }
+    if is_duplicate { Err(format!("a second {keyword}")) } else { Ok(()) }
 }
 
 fn check_name(name: &str, also: &str) -> Result<()> {
     let fits = |(i, c): (usize, char)| {
         c == '_' || c.is_ascii_alphabetic() || also.contains(c) || i > 0 && c.is_ascii_digit()
     };
-    match !name.is_empty() && name.char_indices().all(fits) {
-        true => Ok(()),
-        false => Err(format!("name {name:?}")),
+    if !name.is_empty() && name.char_indices().all(fits) {
+        Ok(())
+    } else {
+        Err(format!("name {name:?}"))
     }
 }
 
-/// The text up to an unescaped `end` (or all of it), and what stands behind.
+/// Returns the text up to an unescaped `end` (or all of it), and the remainder.
 fn unescape(text: &str, end: Option<char>) -> Result<(String, &str)> {
     let (mut out, mut chars) = (String::new(), text.chars());
     while let Some(c) = chars.next() {
@@ -99,19 +100,19 @@ fn unescape(text: &str, end: Option<char>) -> Result<(String, &str)> {
     if end.is_none() { Ok((out, "")) } else { Err("a text does not end".to_owned()) }
 }
 
-/// Labels from behind `{` on, and what stands behind `}`.
+/// Parses the labels that follow `{`, and returns them with the text after `}`.
 fn labels(mut rest: &str) -> Result<(Labels, &str)> {
     let mut labels = Labels::new();
     loop {
-        let (name, behind) = rest.split_once("=\"").ok_or("no label")?;
+        let (name, after) = rest.split_once("=\"").ok_or("no label")?;
         check_name(name, "")?;
-        let (value, behind) = unescape(behind, Some('"'))?;
+        let (value, after) = unescape(after, Some('"'))?;
         if labels.insert(name.to_owned(), value).is_some() {
             return Err(format!("label {name} twice"));
         }
-        match behind.strip_prefix(',') {
+        match after.strip_prefix(',') {
             Some(next) => rest = next,
-            None => return Ok((labels, behind.strip_prefix('}').ok_or("no end of labels")?)),
+            None => return Ok((labels, after.strip_prefix('}').ok_or("no end of labels")?)),
         }
     }
 }
@@ -150,9 +151,10 @@ fn read_exemplar(rest: &str) -> Result<Exemplar> {
         .and_then(|rest| rest.split_once(' '))
         .ok_or("an exemplar without value or time")?;
     let length: usize = labels.iter().map(|(k, v)| k.chars().count() + v.chars().count()).sum();
-    match length <= 128 {
-        true => Ok(Exemplar { labels, value: number(value)?, time: number(time)? }),
-        false => Err(format!("an exemplar's labels of {length} characters")),
+    if length <= 128 {
+        Ok(Exemplar { labels, value: number(value)?, time: number(time)? })
+    } else {
+        Err(format!("an exemplar's labels of {length} characters"))
     }
 }
 
@@ -209,9 +211,10 @@ fn check_value(family: &Family, suffix: &str, sample: &Sample) -> Result<()> {
         _ => true,
     };
     let may_have_exemplar = ["_bucket", "_total"].contains(&suffix);
-    match fits && (may_have_exemplar || sample.exemplar.is_none()) {
-        true => Ok(()),
-        false => Err(format!("{sample:?}")),
+    if fits && (may_have_exemplar || sample.exemplar.is_none()) {
+        Ok(())
+    } else {
+        Err(format!("{sample:?}"))
     }
 }
 
@@ -226,7 +229,7 @@ fn check_histograms(family: &Family) -> Result<()> {
                 if !is_canonical || le < 0.0 || le <= from || sample.value < below {
                     return Err(format!("bucket {:?} of {} values", sample.labels, sample.value));
                 }
-                // Both are rounded to floats on the way here.
+                // Both the bound and the exemplar were rounded to floats.
                 let near = |bound: f64| bound.abs() * 1e-9;
                 if let Some(exemplar) = &sample.exemplar
                     && (exemplar.value > le + near(le) || exemplar.value < from - near(from))

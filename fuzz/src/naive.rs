@@ -1,6 +1,6 @@
-//! A histogram as one would write it without a thought for speed: what the engine's must agree with.
+//! A simple, slow histogram that is the oracle for the engine's.
 //!
-//! Which values share a bucket is asked of the `hdrhistogram` crate.
+//! Bucket boundaries come from the `hdrhistogram` crate.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -8,7 +8,7 @@ use tachometer::{HistogramSnapshot, Precision};
 
 type Hdr = hdrhistogram::Histogram<u64>;
 
-/// A precision by its significant figures.
+/// Returns the precision with this many significant figures.
 pub fn precision(figures: u8) -> Precision {
     match figures {
         1 => Precision::One,
@@ -31,17 +31,18 @@ pub fn bucket(figures: u8, value: u64) -> (u64, u64) {
     (low, low + (rule.equivalent_range(value) - 1))
 }
 
-/// Values, counted.
+/// A reference histogram.
 #[derive(Clone, Debug)]
-pub struct Spread {
+pub struct NaiveHistogram {
     figures: u8,
     /// Counts by the smallest value of the bucket.
     buckets: BTreeMap<u64, u64>,
     pub count: u64,
     sum: u128,
     extremes: Option<(u64, u64)>,
-    /// What the values exceed their buckets' smallest by, in all: below 2⁶⁴ the engine's sum is exact.
-    blur: u128,
+    /// The total by which values exceed their buckets' lower bounds. The engine's sum is exact
+    /// while this is below 2⁶⁴.
+    residual_sum: u128,
     /// The extremes since [`Spread::end_generation`].
     fresh: Option<(u64, u64)>,
 }
@@ -50,22 +51,22 @@ fn widened(extremes: Option<(u64, u64)>, (min, max): (u64, u64)) -> Option<(u64,
     Some(extremes.map_or((min, max), |(low, high)| (low.min(min), high.max(max))))
 }
 
-impl Spread {
+impl NaiveHistogram {
     pub fn new(figures: u8) -> Self {
-        Spread {
+        NaiveHistogram {
             figures,
             buckets: BTreeMap::new(),
             count: 0,
             sum: 0,
             extremes: None,
-            blur: 0,
+            residual_sum: 0,
             fresh: None,
         }
     }
 
-    /// One of the same precision, without values.
+    /// Returns an empty histogram with the same precision.
     pub fn emptied(&self) -> Self {
-        Spread::new(self.figures)
+        NaiveHistogram::new(self.figures)
     }
 
     /// Records `value` `times` times.
@@ -77,19 +78,19 @@ impl Spread {
         *self.buckets.entry(low).or_default() += times;
         self.count += times;
         self.sum += u128::from(value) * u128::from(times);
-        self.blur += u128::from(value - low) * u128::from(times);
+        self.residual_sum += u128::from(value - low) * u128::from(times);
         self.extremes = widened(self.extremes, (value, value));
         self.fresh = widened(self.fresh, (value, value));
     }
 
-    /// Adds another one's values.
-    pub fn add(&mut self, other: &Spread) {
+    /// Merges `other` into this histogram.
+    pub fn add(&mut self, other: &NaiveHistogram) {
         for (low, count) in &other.buckets {
             *self.buckets.entry(*low).or_default() += count;
         }
         self.count += other.count;
         self.sum += other.sum;
-        self.blur += other.blur;
+        self.residual_sum += other.residual_sum;
         if let Some(extremes) = other.extremes {
             self.extremes = widened(self.extremes, extremes);
             self.fresh = widened(self.fresh, extremes);
@@ -100,7 +101,7 @@ impl Spread {
         self.fresh = None;
     }
 
-    /// Extremes of the values since the last generation.
+    /// The extremes of the values since the last snapshot.
     pub fn fresh(&self) -> Option<(u64, u64)> {
         self.fresh
     }
@@ -115,9 +116,9 @@ impl Spread {
         self.sum
     }
 
-    /// Whether the engine promises the sum to the last digit.
+    /// Whether the engine guarantees an exact sum.
     pub fn is_sum_exact(&self) -> bool {
-        self.blur < 1 << 64
+        self.residual_sum < 1 << 64
     }
 
     /// Panics unless `seen` has exactly these values.
@@ -145,7 +146,7 @@ impl Spread {
     }
 
     /// Panics unless `seen` has at least these values and at most those of `all`.
-    pub fn check_between(&self, all: &Spread, seen: &HistogramSnapshot) {
+    pub fn check_between(&self, all: &NaiveHistogram, seen: &HistogramSnapshot) {
         assert!((self.count..=all.count).contains(&seen.count()), "count between");
         let mut total = 0;
         for (low, _, count) in seen.buckets() {
@@ -155,8 +156,9 @@ impl Spread {
             total += count;
         }
         assert_eq!(total, seen.count(), "count and buckets belong together");
-        // An incomplete snapshot takes the upper half of the range for a sum that lags behind its buckets.
-        if all.blur < 1 << 63 {
+        // In an incomplete snapshot, the upper half of the range denotes a sum that lags behind its
+        // buckets.
+        if all.residual_sum < 1 << 63 {
             assert!((self.sum..=all.sum).contains(&seen.sum()), "sum between");
         }
         let bounds = seen.min().zip(seen.max()).zip(all.extremes);

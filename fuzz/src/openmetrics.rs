@@ -1,5 +1,6 @@
-//! Any definitions, labels, values and exemplars: the OpenMetrics page is one that a strict reader ([`crate::metrics_page`])
-//! takes, whatever the names do to each other, and it has every series with its value, and exemplars that were recorded.
+//! Fuzzes OpenMetrics with arbitrary definitions, labels, values and exemplars. A strict parser
+//! ([`crate::metrics_page`]) must accept the output even if names collide. It must find every
+//! series with its value, and only exemplars that were recorded.
 
 use crate::metrics_page::{self, Family, Labels, Sample};
 use crate::text::{LabelName, MetricName, Text};
@@ -11,11 +12,11 @@ use tachometer::{
     SeriesView, Snapshot, StateSet, Unit, Value, labels,
 };
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     metrics: Vec<Metric>,
-    /// Generations between which the metrics record.
+    /// Selects how many times to record and take a snapshot.
     rounds: u8,
     created: bool,
 }
@@ -50,11 +51,11 @@ const BUCKETS: [Buckets; 4] = [
     Buckets::Fixed(&[0.0, 1e-9, 0.1, 0.3, 2.5, 1e9, 1e300]),
     Buckets::Fixed(&[1.0 / 3.0, 123456.789, f64::MAX]),
 ];
-/// Longer inputs are cut short.
-const MOST_METRICS: usize = 24;
-const MOST_VALUES: usize = 16;
+/// Longer inputs are truncated.
+const MAX_METRICS: usize = 24;
+const MAX_VALUES: usize = 16;
 
-/// Runs one input; panics if the page is not what it must be.
+/// Runs one input, and panics if the output is invalid or differs from the snapshot.
 pub fn run(plan: &Plan) {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_nanos(1_700_000_000_123_456_789));
@@ -62,8 +63,8 @@ pub fn run(plan: &Plan) {
     let engine = engine.expect("a fresh registry");
     let mut encoder = OpenMetricsEncoder::new().created(plan.created);
     for _ in 0..=plan.rounds % 3 {
-        for metric in plan.metrics.iter().take(MOST_METRICS) {
-            // What is refused is the business of `exposition`.
+        for metric in plan.metrics.iter().take(MAX_METRICS) {
+            // The `exposition` target checks rejections.
             let _ = metric.record(&registry);
         }
         clock.advance(Duration::from_millis(1_500));
@@ -73,12 +74,12 @@ pub fn run(plan: &Plan) {
             panic!("{error}, on the page {}", String::from_utf8_lossy(&page));
         });
         check(&now, &families, plan.created);
-        // An encoder that remembers an older layout writes what a new one does.
+        // An encoder that has cached an older layout must produce the same output as a new one.
         assert_eq!(OpenMetricsEncoder::new().created(plan.created).to_vec(&now), page);
     }
 }
 
-/// The trace and span of a value's exemplar.
+/// Derives an exemplar's trace and span IDs from its value.
 pub(crate) fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
     ((u128::from(value) << 64 | 1).to_be_bytes(), (!value).to_be_bytes())
 }
@@ -89,33 +90,41 @@ impl Metric {
         let buckets = BUCKETS[usize::from(self.buckets) % BUCKETS.len()];
         let metric = registry.metric(&self.name.0, &self.help.0).unit(unit).buckets(buckets);
         let metric = self.labels.iter().fold(metric, |m, (k, v)| m.label(&k.0, &v.0));
-        let values = self.values.iter().take(MOST_VALUES).copied();
+        let values = self.values.iter().take(MAX_VALUES).copied();
         match self.kind {
-            Type::Counter => values.for_each({
+            Type::Counter => {
                 let counter = metric.counter()?;
-                move |value| counter.add(value >> 20)
-            }),
-            Type::UpDown => values.for_each({
-                let counter = metric.up_down_counter()?;
-                move |value| counter.add(value as i64 >> 20)
-            }),
-            Type::Gauge => values.for_each({
-                let gauge = metric.gauge()?;
-                move |value| gauge.set(f64::from_bits(value))
-            }),
-            Type::Histogram => values.for_each({
-                let histogram = metric.histogram()?;
-                move |value| match value % 3 {
-                    0 => histogram.record(value),
-                    _ => histogram.record_with_exemplar(value, ids(value).0, ids(value).1),
+                for value in values {
+                    counter.add(value >> 20);
                 }
-            }),
+            }
+            Type::UpDown => {
+                let counter = metric.up_down_counter()?;
+                for value in values {
+                    counter.add(value as i64 >> 20);
+                }
+            }
+            Type::Gauge => {
+                let gauge = metric.gauge()?;
+                for value in values {
+                    gauge.set(f64::from_bits(value));
+                }
+            }
+            Type::Histogram => {
+                let histogram = metric.histogram()?;
+                for value in values {
+                    match value % 3 {
+                        0 => histogram.record(value),
+                        _ => histogram.record_with_exemplar(value, ids(value).0, ids(value).1),
+                    }
+                }
+            }
             Type::Info => metric.info()?,
             Type::States => {
                 let states: StateSet<State> = metric.state_set()?;
-                values.for_each(|value| {
+                for value in values {
                     states.set([State::First, State::Odd, State::Empty][value as usize % 3]);
-                });
+                }
             }
         }
         Ok(())
@@ -123,18 +132,18 @@ impl Metric {
 }
 
 fn check(now: &Snapshot, families: &[Family], created: bool) {
-    // Families are in the order of the names that were registered, whatever they are called on the page.
-    let mut shown = families.iter();
+    // Families are ordered by their registered names, which may differ from the exported ones.
+    let mut exported = families.iter();
     let mut all = now.series().peekable();
     while let Some(definition) = all.peek().map(|series| series.definition) {
         let series = std::iter::from_fn(|| all.next_if(|it| it.definition.name == definition.name));
         let series = Vec::from_iter(series);
-        let first = shown.next().expect("a family for each definition");
+        let first = exported.next().expect("a family for each definition");
         assert_eq!(first.help.as_deref().unwrap_or(""), definition.help);
         let mut samples = first.samples.clone();
         if definition.kind == Kind::Histogram && first.kind == "unknown" {
-            // Its counts and its sums are families of their own.
-            samples.extend(shown.by_ref().take(2).flat_map(|family| family.samples.clone()));
+            // An untyped histogram exports its counts and sums as separate families.
+            samples.extend(exported.by_ref().take(2).flat_map(|family| family.samples.clone()));
         }
         check_type(definition, first, families);
         let name = sample_name(definition, first);
@@ -147,10 +156,11 @@ fn check(now: &Snapshot, families: &[Family], created: bool) {
             check_series(&samples, &name, series, first.kind == "histogram");
         }
     }
-    assert!(shown.next().is_none(), "families that nobody registered");
+    assert!(exported.next().is_none(), "unregistered families were exported");
 }
 
-/// The sample that has the value of a series, or its count. Only a typed info metric can get a suffix that it was not given.
+/// The name of the sample with a series' value or count. Only a typed info metric can gain a
+/// suffix.
 fn sample_name(definition: &Definition, family: &Family) -> String {
     match definition.kind {
         Kind::Histogram => format!("{}_count", definition.name),
@@ -159,7 +169,7 @@ fn sample_name(definition: &Definition, family: &Family) -> String {
     }
 }
 
-/// What the names of a family's samples can end in.
+/// The possible suffixes of a family's sample names.
 fn suffixes(kind: &str) -> &'static [&'static str] {
     match kind {
         "counter" => &["", "_total", "_created"],
@@ -173,7 +183,8 @@ fn names(name: &str, kind: &str) -> BTreeSet<String> {
     suffixes(kind).iter().map(|suffix| format!("{name}{suffix}")).collect()
 }
 
-/// A family has its type unless it is a counter without `_total`, or the type needs a name of another family.
+/// A family must keep its type, unless it is a counter without `_total` or the type reserves a name
+/// that another family uses.
 fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
     let name = definition.name.as_str();
     let stem = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty()).unwrap_or(name);
@@ -196,7 +207,7 @@ fn check_type(definition: &Definition, family: &Family, all: &[Family]) {
     let others = all.iter().filter(|other| !own.contains(&other.name));
     let mut taken: BTreeSet<String> =
         others.flat_map(|other| names(&other.name, &other.kind)).collect();
-    // Of the engine's own, there or not.
+    // The engine reserves this name even when it does not export it.
     taken.extend(names("tachometer_rejected_records", "counter"));
     let is_free = names(natural.0, natural.1).is_disjoint(&taken);
     assert!(!is_free, "{definition} has no type for no reason");
@@ -222,10 +233,10 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
                 labels.remove("le");
                 labels == sample.labels
             };
-            let shown: Vec<_> =
+            let exported: Vec<_> =
                 samples.iter().filter(mine).filter_map(|s| s.exemplar.as_ref()).collect();
-            assert_eq!(shown.is_empty(), series.exemplars().is_empty() || !has_exemplars);
-            for exemplar in shown {
+            assert_eq!(exported.is_empty(), series.exemplars().is_empty() || !has_exemplars);
+            for exemplar in exported {
                 check_exemplar(series, exemplar, divisor);
             }
         }
@@ -233,17 +244,17 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
     }
 }
 
-fn check_exemplar(series: &SeriesView<'_>, shown: &metrics_page::Exemplar, divisor: f64) {
+fn check_exemplar(series: &SeriesView<'_>, exported: &metrics_page::Exemplar, divisor: f64) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let found = series.exemplars().iter().any(|known| {
         let (trace, span) = ids(known.value);
         (known.trace_id, known.span_id) == (trace, span)
-            && shown.labels["trace_id"] == hex(&trace)
-            && shown.labels["span_id"] == hex(&span)
-            && (shown.value - known.value as f64 / divisor).abs() <= 1e-12 * shown.value
-            && (shown.time - known.unix_time.as_secs_f64()).abs() < 1e-6
+            && exported.labels["trace_id"] == hex(&trace)
+            && exported.labels["span_id"] == hex(&span)
+            && (exported.value - known.value as f64 / divisor).abs() <= 1e-12 * exported.value
+            && (exported.time - known.unix_time.as_secs_f64()).abs() < 1e-6
     });
-    assert!(found, "{shown:?} is none of {:?}", series.exemplars());
+    assert!(found, "{exported:?} is none of {:?}", series.exemplars());
 }
 
 #[cfg(test)]
@@ -252,7 +263,7 @@ mod tests {
     use arbitrary::Unstructured;
 
     #[test]
-    fn some_thousand_inputs() {
+    fn random_inputs_agree_with_their_oracles() {
         let mut state = 0x9E37_79B9_7F4A_7C15u64;
         for _ in 0..3_000 {
             let bytes: Vec<u8> = (0..1_500)

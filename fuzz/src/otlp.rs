@@ -1,5 +1,6 @@
-//! Any metrics, values, exemplars, series that come and go, requests that are lost and requests that arrive: what a receiver has ([`test_support::otlp::oracle`], which decodes
-//! with `opentelemetry-proto`) is what the snapshot says, in protobuf and in JSON, cumulative and delta.
+//! Fuzzes OTLP with arbitrary metrics, values and exemplars, series that are added and removed, and
+//! lost requests. The receiver ([`test_support::otlp::oracle`], which decodes with
+//! `opentelemetry-proto`) must match the snapshot in protobuf and JSON, with both temporalities.
 
 use crate::naive::precision;
 use crate::operations::Amount;
@@ -12,7 +13,7 @@ use tachometer::{
 };
 use test_support::otlp::oracle::{Receiver, decode};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     delta: bool,
@@ -31,26 +32,26 @@ struct Metric {
     labels: Vec<(LabelName, Text)>,
 }
 
-/// What happens between two requests, and what becomes of the second.
+/// The changes before a request, and that request's outcome.
 #[derive(Arbitrary, Debug)]
 struct Round {
     milliseconds: u16,
     records: Vec<(u8, Amount, Option<u8>)>,
-    /// One more series: the layout changes.
+    /// Whether to add a series, which changes the layout.
     late: bool,
-    /// Every which series is not there.
-    gone: u16,
-    fate: Fate,
+    /// A bit mask of the series to omit.
+    omitted: u16,
+    outcome: Outcome,
 }
 
 #[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum Outcome {
     Arrives,
     IsLost,
     IsRolledBack,
 }
 
-/// What is registered of a metric.
+/// The handle of a registered metric.
 enum Handle {
     Counter(Counter),
     UpDown(UpDownCounter),
@@ -65,22 +66,22 @@ const UNITS: [(Unit, &str); 5] = [
     (Unit::Bytes, "_bytes"),
     (Unit::Ratio, "_ratio"),
 ];
-/// Longer inputs are cut short.
-const MOST_METRICS: usize = 12;
-const MOST_ROUNDS: usize = 8;
-const MOST_RECORDS: usize = 32;
+/// Longer inputs are truncated.
+const MAX_METRICS: usize = 12;
+const MAX_ROUNDS: usize = 8;
+const MAX_RECORDS: usize = 32;
 
-/// Runs one input; panics if a receiver is told anything but what was recorded.
+/// Runs one input, and panics if the receiver's state differs from the recorded values.
 pub fn run(plan: &Plan) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
-    let metrics = plan.metrics.iter().take(MOST_METRICS).enumerate();
+    let metrics = plan.metrics.iter().take(MAX_METRICS).enumerate();
     let handles: Vec<Handle> =
         metrics.filter_map(|(index, metric)| metric.register(&registry, index)).collect();
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("fresh");
     let temporality = if plan.delta { Temporality::Delta } else { Temporality::Cumulative };
     let buckets = usize::from(plan.max_buckets).max(limits::MIN_OTLP_BUCKETS);
     let mut attributes = vec![("service.name", "fuzz")];
-    // One more, where it is one; `tests/otlp.rs` looks at those that are refused.
+    // Add the extra attribute only if it is valid. The OTLP tests cover invalid ones.
     attributes.extend(plan.resource.iter().map(|(key, value)| (&*key.0, &*value.0)).filter(
         |(key, value)| {
             (1..=limits::MAX_NAME_BYTES).contains(&key.len())
@@ -95,9 +96,9 @@ pub fn run(plan: &Plan) {
             .fold(encoder, |encoder, (key, value)| encoder.resource(key, value).expect("it fits"));
         (encoder, Receiver::new(temporality, buckets, &attributes))
     });
-    for (index, round) in plan.rounds.iter().take(MOST_ROUNDS).enumerate() {
+    for (index, round) in plan.rounds.iter().take(MAX_ROUNDS).enumerate() {
         clock.advance(Duration::from_millis(round.milliseconds.into()));
-        for &(at, amount, trace) in round.records.iter().take(MOST_RECORDS) {
+        for &(at, amount, trace) in round.records.iter().take(MAX_RECORDS) {
             if !handles.is_empty() {
                 handles[usize::from(at) % handles.len()].record(amount, trace);
             }
@@ -107,22 +108,23 @@ pub fn run(plan: &Plan) {
         }
         let whole = engine.refresh();
         let mut series = 0..;
-        let mut is_there = || round.gone >> (series.next().unwrap_or(0) % 16) & 1 == 0;
-        let some = (round.gone != 0).then(|| whole.filtered(|_, _| is_there()));
+        let mut is_included = || round.omitted >> (series.next().unwrap_or(0) % 16) & 1 == 0;
+        let some = (round.omitted != 0).then(|| whole.filtered(|_, _| is_included()));
         let snapshot = some.as_ref().unwrap_or(&whole);
         for (encoder, receiver) in &mut pairs {
             let body = encoder.to_vec(snapshot);
             let mut next = receiver.clone();
             next.receive(&decode(encoder.content_type(), &body), snapshot);
-            match round.fate {
-                Fate::Arrives => {
+            match round.outcome {
+                Outcome::Arrives => {
                     encoder.commit();
                     *receiver = next;
                 }
-                Fate::IsLost if plan.delta => {}
-                // Where nobody acknowledges, what is lost must be told: else an end is not said again.
-                Fate::IsLost => encoder.rollback(),
-                Fate::IsRolledBack => {
+                Outcome::IsLost if plan.delta => {}
+                // Without acknowledgements, a loss needs a rollback, or the end of a series is not
+                // resent.
+                Outcome::IsLost => encoder.rollback(),
+                Outcome::IsRolledBack => {
                     encoder.rollback();
                     encoder.commit();
                 }
@@ -132,7 +134,7 @@ pub fn run(plan: &Plan) {
 }
 
 impl Metric {
-    /// `None` where the registry refuses it: that is not what this target is about.
+    /// Returns `None` if the registry rejects the metric, which this target does not check.
     fn register(&self, registry: &Registry, index: usize) -> Option<Handle> {
         let (unit, suffix) = UNITS[usize::from(self.unit) % UNITS.len()];
         let metric = registry.metric(format!("metric{index}{suffix}"), &self.help.0).unit(unit);
@@ -155,7 +157,7 @@ impl Handle {
             Handle::UpDown(counter) => counter.add(amount.signed()),
             Handle::Gauge(gauge) => gauge.set(amount.level().1),
             Handle::Histogram(histogram) => match trace {
-                // A trace of zeros, or a span, is none.
+                // An all-zero trace or span ID counts as absent.
                 Some(id) => {
                     histogram.record_with_exemplar(amount.value, [id; 16], [id.min(1); 8]);
                 }

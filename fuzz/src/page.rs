@@ -1,10 +1,10 @@
-//! A strict reader of the Prometheus text format 0.0.4, written from its description
-//! (<https://prometheus.io/docs/instrumenting/exposition_formats/#text-format-details>) and sharing nothing with the
-//! writer. What the description leaves undefined is an error here.
+//! A strict parser for the Prometheus text format 0.0.4, written from its description
+//! (<https://prometheus.io/docs/instrumenting/exposition_formats/#text-format-details>). It shares
+//! no code with the encoder, and rejects anything that the description leaves undefined.
 
 use std::collections::HashSet;
 
-/// One metric: its lines stand together.
+/// One metric, whose lines must be contiguous.
 #[derive(Debug, Default, PartialEq)]
 pub struct Family {
     pub name: String,
@@ -17,16 +17,16 @@ pub struct Family {
 pub struct Sample {
     pub name: String,
     pub labels: Vec<(String, String)>,
-    /// As it stands on the page.
+    /// The unparsed text of the value.
     pub value: String,
 }
 
 type Result<T> = std::result::Result<T, String>;
 
-/// What is left of a line.
+/// The unparsed remainder of a line.
 struct Line<'a>(&'a str);
 
-/// Reads a page.
+/// Parses and validates a scrape response.
 pub fn read(page: &[u8]) -> Result<Vec<Family>> {
     let page = std::str::from_utf8(page).map_err(|error| error.to_string())?;
     let mut families: Vec<Family> = Vec::new();
@@ -112,7 +112,7 @@ fn read_sample(mut line: Line<'_>) -> Result<Sample> {
     Ok(Sample { name, labels, value })
 }
 
-/// A number as Go's `ParseFloat` takes it, in the spellings of the format's description.
+/// Accepts the numbers of Go's `ParseFloat`, in the spellings that the format describes.
 fn check_number(text: &str) -> Result<()> {
     let digits = text.trim_start_matches(['+', '-']);
     let plain = digits.starts_with(|c: char| c.is_ascii_digit())
@@ -133,7 +133,7 @@ impl<'a> Line<'a> {
         self.0 = self.0.trim_start_matches(is_blank);
     }
 
-    /// At least one blank.
+    /// Consumes one or more blanks.
     fn blanks(&mut self) -> Result<()> {
         if !self.0.starts_with(is_blank) {
             return Err(format!("no blank before {:?}", self.0));
@@ -154,7 +154,7 @@ impl<'a> Line<'a> {
         token
     }
 
-    /// A metric's name (`also` is a colon), or a label's.
+    /// Parses a metric name (if `also` is a colon) or a label name.
     fn name(&mut self, also: char) -> Result<String> {
         let fits = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == also;
         let (name, rest) = self.0.split_at(self.0.find(|c| !fits(c)).unwrap_or(self.0.len()));
@@ -169,10 +169,7 @@ impl<'a> Line<'a> {
         let kind = self.token();
         self.skip_blanks();
         let known = ["counter", "gauge", "histogram", "summary", "untyped"].contains(&kind);
-        match known && self.0.is_empty() {
-            true => Ok(kind.to_owned()),
-            false => Err("no type".to_owned()),
-        }
+        if known && self.0.is_empty() { Ok(kind.to_owned()) } else { Err("no type".to_owned()) }
     }
 
     /// The text up to `end`, or all of it.
@@ -260,7 +257,7 @@ fn check_unique(families: &[Family]) -> Result<()> {
     Ok(())
 }
 
-/// One histogram: what is on the page of one set of labels.
+/// The samples of a histogram with one label set.
 #[derive(Debug, Default)]
 pub struct Histogram {
     pub labels: Vec<(String, String)>,
@@ -286,7 +283,7 @@ fn check_histogram(family: &Family) -> Result<()> {
     Ok(())
 }
 
-/// The histograms of a family, in page order: each is its buckets, its sum and its count.
+/// Returns the histograms of a family, in output order.
 pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
     let whole = |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
     let mut all: Vec<Histogram> = Vec::new();
@@ -311,13 +308,15 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
             _ => return Err(format!("{name}{labels:?} is no line of a histogram")),
         }
     }
-    match has_sum.len() == all.len() && has_count.len() == all.len() {
-        true => Ok(all),
-        false => Err("a histogram lacks its sum or its count".to_owned()),
+    if has_sum.len() == all.len() && has_count.len() == all.len() {
+        Ok(all)
+    } else {
+        Err("a histogram lacks its sum or its count".to_owned())
     }
 }
 
-/// A decimal number times `unit` (a power of ten), which must be an integer.
+/// Multiplies a decimal number by `unit`, a power of ten. Returns `None` unless the result is an
+/// integer.
 pub fn in_units(text: &str, unit: u64) -> Option<i128> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
@@ -332,7 +331,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_example_of_the_description_is_read() {
+    fn parses_the_documented_example() {
         let page = r#"# HELP http_requests_total The total number of HTTP requests.
 # TYPE http_requests_total counter
 http_requests_total{method="post",code="200"} 1027 1395066363000
@@ -365,7 +364,7 @@ http_request_duration_seconds_count 144320
     }
 
     #[test]
-    fn what_is_wrong_is_refused() {
+    fn rejects_invalid_input() {
         for page in [
             "a 1",
             "a{b=\"\\x\"} 1\n",
@@ -391,7 +390,7 @@ http_request_duration_seconds_count 144320
     }
 
     #[test]
-    fn decimals_are_read_to_the_last_digit() {
+    fn decimals_are_parsed_exactly() {
         assert_eq!(in_units("1.5", 1_000_000_000), Some(1_500_000_000));
         assert_eq!(in_units("-0.000000001", 1_000_000_000), Some(-1));
         assert_eq!(in_units("7", 1), Some(7));

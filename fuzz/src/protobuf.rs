@@ -1,6 +1,6 @@
-//! Any definitions, labels and values: what an independent decoder reads on the protobuf page, and in remote write requests
-//! of both versions, however they are split, is what the snapshot has; and a series that another snapshot has not is ended
-//! there, once.
+//! Fuzzes the protobuf scrape format and both remote write versions. An independent decoder must
+//! read back the snapshot, however the requests are split. A series that is missing from the next
+//! snapshot must get exactly one stale marker.
 
 use crate::exposition::Metric;
 use crate::openmetrics::ids;
@@ -14,31 +14,31 @@ use tachometer::{
 use tachometer_export::remote_write::older;
 use test_support::protobuf::{self, Request, Series};
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     metrics: Vec<Metric>,
-    /// Bit by bit, which of them the second snapshot has too.
-    stay: u32,
+    /// A bit mask of the metrics that remain in the second snapshot.
+    retained_mask: u32,
     unix_ms: u32,
     max_series: u8,
     max_bytes: u16,
 }
 
-/// Longer inputs are cut short.
-const MOST_METRICS: usize = 24;
+/// Longer inputs are truncated.
+const MAX_METRICS: usize = 24;
 const STALE: u64 = 0x7ff0_0000_0000_0002;
 
 type Labels = Vec<(String, String)>;
 
-/// Runs one input; panics if what is decoded is not what the snapshots have.
+/// Runs one input, and panics if the decoded data differs from the snapshots.
 pub fn run(plan: &Plan) {
     let clock = ManualClock::at(Duration::from_millis(plan.unix_ms.into()));
-    let metrics = || plan.metrics.iter().take(MOST_METRICS);
+    let metrics = || plan.metrics.iter().take(MAX_METRICS);
     let first = snapshot(metrics(), &clock);
     clock.advance(Duration::from_secs(1));
-    let stays = |(at, metric)| (plan.stay >> at & 1 == 1).then_some(metric);
-    let second = snapshot(metrics().enumerate().filter_map(stays), &clock);
+    let if_retained = |(at, metric)| (plan.retained_mask >> at & 1 == 1).then_some(metric);
+    let second = snapshot(metrics().enumerate().filter_map(if_retained), &clock);
     let mut page = ProtobufEncoder::new();
     for snapshot in [&first, &second, &first] {
         check_page(&page.to_vec(snapshot), snapshot);
@@ -50,7 +50,7 @@ pub fn run(plan: &Plan) {
     }
 }
 
-/// What is refused is another target's concern.
+/// Ignores rejected metrics, which the `exposition` target checks.
 fn snapshot<'a>(
     metrics: impl Iterator<Item = &'a Metric>,
     clock: &ManualClock,
@@ -73,7 +73,7 @@ fn scalar(series: &SeriesView<'_>) -> Option<f64> {
     }
 }
 
-fn same(seen: f64, wanted: f64) {
+fn assert_same(seen: f64, wanted: f64) {
     assert!(seen == wanted || seen.is_nan() && wanted.is_nan(), "{seen}, not {wanted}");
     assert_ne!(seen.to_bits(), STALE);
 }
@@ -104,14 +104,16 @@ fn check_page(page: &[u8], snapshot: &Snapshot) {
                 }
                 assert!(classic.is_sorted_by(|a, b| a.0 < b.0), "one a bucket: {classic:?}");
             }
-            (_, Kind::Counter) => same(metric.counter.expect("one"), scalar(&series).expect("one")),
-            _ => same(metric.gauge.expect("one"), scalar(&series).expect("one")),
+            (_, Kind::Counter) => {
+                assert_same(metric.counter.expect("one"), scalar(&series).expect("one"))
+            }
+            _ => assert_same(metric.gauge.expect("one"), scalar(&series).expect("one")),
         }
     }
     assert!(metrics.next().is_none());
 }
 
-/// These are the exemplars of a series, by value, at these times.
+/// Checks that `seen`, sorted by value, are the series' exemplars with the given timestamps.
 fn check_exemplars(
     seen: &[protobuf::Exemplar],
     series: &SeriesView<'_>,
@@ -132,14 +134,14 @@ fn check_exemplars(
 }
 
 fn check_bound(bound: f64, value: f64) {
-    // Both are rounded on the way here.
+    // Both numbers were rounded during encoding.
     assert!(value <= bound * (1.0 + 1e-9), "{value} up to {bound}");
 }
 
-/// Everything is counted, once, and no value more than a bucket away from where it belongs.
+/// Every value must be counted once, within one bucket of its true position.
 fn check_histogram(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(seen.count, values.count());
-    same(seen.sum, values.sum_exported());
+    assert_same(seen.sum, values.sum_exported());
     let counted: u64 = seen.native.iter().map(|bucket| bucket.1).sum();
     assert_eq!(counted + seen.zero_count, seen.count);
     assert!(seen.native.is_sorted_by(|a, b| a.0 < b.0));
@@ -168,7 +170,7 @@ fn check_histogram(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert!(current.is_none_or(|(_, left)| left == 0) && native.next().is_none());
 }
 
-/// The labels of a series as Prometheus has them.
+/// The labels of a series as Prometheus stores them.
 fn wire(series: &SeriesView<'_>, suffix: &str, le: Option<f64>) -> Labels {
     let name = format!("{}{suffix}", series.definition.name);
     let mut labels = vec![("__name__".to_owned(), name)];
@@ -188,7 +190,8 @@ fn with_plain_bound(labels: &[(String, String)]) -> Labels {
     labels.iter().map(plain).collect()
 }
 
-/// The series that a snapshot is sent as, those of samples with their value. Of the same series the first counts.
+/// The series expected for a snapshot, with their values where known. Among duplicates, the first
+/// wins.
 fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Option<f64>> {
     let mut all = BTreeMap::new();
     for series in snapshot.series() {
@@ -211,7 +214,7 @@ fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Opti
     all
 }
 
-/// A request of 2.0 says the same as one of 1.0.
+/// Checks that a 2.0 request keeps its contents when converted to 1.0.
 fn check_older(newer: &Request, body: &[u8]) {
     let older = older::body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&older).expect("snappy");
@@ -229,7 +232,7 @@ fn check_older(newer: &Request, body: &[u8]) {
         };
         assert_eq!(histograms(older), histograms(newer));
     }
-    // What families are is there once for each.
+    // Each family's metadata appears once.
     let names: BTreeSet<&String> = older.metadata.iter().map(|family| &family.0).collect();
     assert_eq!(names.len(), older.metadata.len());
 }
@@ -252,7 +255,7 @@ fn check_remote_write(
         });
         let mut wanted = expected(snapshot, classic);
         let now: BTreeSet<_> = wanted.keys().cloned().collect();
-        // The same snapshot a second time says the same.
+        // Encoding the same snapshot again must give the same series.
         let mut again: Vec<Series> = Vec::new();
         for body in encoder.encode(snapshot) {
             let message = snap::raw::Decoder::new().decompress_vec(body).expect("snappy");
@@ -274,7 +277,7 @@ fn check_remote_write(
             assert!(times.clone().is_sorted_by(|a, b| a < b), "no time twice");
             match (samples, histograms) {
                 ([], [end]) if end.sum.to_bits() != STALE => {
-                    // Another registry each time: none was sent before.
+                    // Each snapshot comes from a new registry, so no exemplar was sent before.
                     let series = &histograms_by_labels[&one.labels];
                     let mut by_value = one.exemplars.clone();
                     by_value.sort_by(|a, b| a.value.total_cmp(&b.value));
@@ -284,18 +287,23 @@ fn check_remote_write(
                     let times = by_value.iter().map(|exemplar| exemplar.time);
                     check_exemplars(&by_value, series, times);
                 }
-                _ => one.exemplars.iter().for_each(|exemplar| {
-                    let le = one.label("le").expect("only buckets have them");
-                    let bound = if le == "+Inf" { f64::INFINITY } else { le.parse().expect("one") };
-                    check_bound(bound, exemplar.value);
-                }),
+                _ => {
+                    for exemplar in &one.exemplars {
+                        let le = one.label("le").expect("only buckets have them");
+                        let bound =
+                            if le == "+Inf" { f64::INFINITY } else { le.parse().expect("one") };
+                        check_bound(bound, exemplar.value);
+                    }
+                }
             }
             match (samples, histograms) {
                 ([(value, ..)], []) if value.to_bits() == STALE => assert!(ended.remove(&key)),
                 ([], [end]) if end.sum.to_bits() == STALE => assert!(ended.remove(&key)),
                 ([(value, ..)], []) => {
                     let wanted = wanted.remove(&key).expect("a series, once");
-                    wanted.into_iter().for_each(|wanted| same(*value, wanted));
+                    if let Some(wanted) = wanted {
+                        assert_same(*value, wanted);
+                    }
                 }
                 ([], [_]) => assert!(wanted.remove(&key).is_some()),
                 other => panic!("{other:?}"),

@@ -1,4 +1,4 @@
-//! What the pusher reads from outside: URLs and its spool's file.
+//! Fuzzes the pusher's external inputs: URLs and the spool file.
 
 use arbitrary::Arbitrary;
 use std::collections::BTreeMap;
@@ -6,15 +6,15 @@ use tachometer::push::Payload;
 use tachometer_net::url::Url;
 use test_support::spool;
 
-/// A text, or the parts of a URL.
+/// Arbitrary text, or the parts of a URL.
 #[derive(Arbitrary, Debug)]
 pub enum Link {
-    /// Whatever.
+    /// Arbitrary text.
     Raw(String),
-    /// Whatever, behind what a URL begins with.
-    Behind(String),
-    /// Whether encrypted, host, port, path and query.
-    Made(bool, u8, u16, Vec<u8>, Option<Vec<u8>>),
+    /// Arbitrary text after `http://`.
+    AfterScheme(String),
+    /// A valid URL: whether it uses TLS, and its host, port, path and query.
+    Parts(bool, u8, u16, Vec<u8>, Option<Vec<u8>>),
 }
 
 const HOSTS: [&str; 5] = ["a", "store.example.com", "10.0.0.1", "[::1]", "[2001:db8::5:6]"];
@@ -25,15 +25,15 @@ fn normalized(text: &str) -> Result<String, String> {
     Url::parse(text).map(|url| url.to_string())
 }
 
-/// Reads a URL, and what came of it again.
+/// Parses a URL, and checks that its normalized form is safe to send and parses to itself.
 pub fn url(plan: &Link) {
     let letters = |bytes: &[u8]| -> String {
         bytes.iter().map(|at| char::from(LETTERS[usize::from(*at) % LETTERS.len()])).collect()
     };
-    let (text, must) = match plan {
+    let (text, is_valid) = match plan {
         Link::Raw(text) => (text.clone(), false),
-        Link::Behind(text) => (format!("http://{text}"), false),
-        Link::Made(encrypted, host, port, path, query) => {
+        Link::AfterScheme(text) => (format!("http://{text}"), false),
+        Link::Parts(encrypted, host, port, path, query) => {
             let scheme = if *encrypted { "https" } else { "http" };
             let host = HOSTS[usize::from(*host) % HOSTS.len()];
             let query =
@@ -42,24 +42,24 @@ pub fn url(plan: &Link) {
         }
     };
     let read = normalized(&text);
-    if must {
+    if is_valid {
         assert_eq!(read.as_ref(), Ok(&text));
     }
-    let Ok(shown) = read else { return };
-    assert!(shown.bytes().all(|byte| byte.is_ascii_graphic()), "{shown:?}");
-    let rest = shown.strip_prefix("https://").or_else(|| shown.strip_prefix("http://"));
+    let Ok(output) = read else { return };
+    assert!(output.bytes().all(|byte| byte.is_ascii_graphic()), "{output:?}");
+    let rest = output.strip_prefix("https://").or_else(|| output.strip_prefix("http://"));
     let rest = rest.expect("one of two schemes");
     let (authority, path) = rest.split_once('/').expect("a path");
-    assert!(!authority.contains(['@', '?', '#']) && !path.contains('#'), "{shown}");
-    assert_eq!(normalized(&shown).as_ref(), Ok(&shown));
+    assert!(!authority.contains(['@', '?', '#']) && !path.contains('#'), "{output}");
+    assert_eq!(normalized(&output).as_ref(), Ok(&output));
 }
 
-/// Payloads, which of them are settled, and what happens to the file.
+/// The payloads in a spool, the numbers of those that are settled, and the damage to its file.
 #[derive(Arbitrary, Debug)]
 pub struct Spool {
     payloads: Vec<Waiting>,
     settled: Vec<u8>,
-    harm: Harm,
+    corruption: Corruption,
 }
 
 #[derive(Arbitrary, Debug)]
@@ -70,16 +70,16 @@ struct Waiting {
 }
 
 #[derive(Arbitrary, Debug)]
-enum Harm {
+enum Corruption {
     None,
     Cut(u16),
     Flip(u16, u8),
     Grown(Vec<u8>),
-    /// Nothing but this.
+    /// Replaces the whole file.
     Raw(Vec<u8>),
 }
 
-/// Reads a spool's file that something happened to.
+/// Checks that a damaged spool file yields the records before the damage.
 pub fn spool(plan: &Spool) {
     let payloads: Vec<(u64, Payload)> = (1..)
         .zip(&plan.payloads)
@@ -92,7 +92,7 @@ pub fn spool(plan: &Spool) {
         .collect();
     let settled: Vec<u64> = plan.settled.iter().map(|number| u64::from(*number)).collect();
     let whole = spool::write(&payloads, &settled);
-    // Where each record ends, and what waits there.
+    // The end offset of each record, with the payloads pending at that point.
     let mut model: BTreeMap<u64, Payload> = BTreeMap::new();
     let mut states = vec![(spool::write(&[], &[]).len(), model.clone())];
     for (at, (number, payload)) in payloads.iter().enumerate() {
@@ -104,41 +104,41 @@ pub fn spool(plan: &Spool) {
         states.push((spool::write(&payloads, &settled[..=at]).len(), model.clone()));
     }
     let mut bytes = whole.clone();
-    // Up to where the file is as it was.
-    let sound = match &plan.harm {
-        Harm::None => whole.len(),
-        Harm::Cut(at) => {
+    // The length of the undamaged prefix.
+    let valid_len = match &plan.corruption {
+        Corruption::None => whole.len(),
+        Corruption::Cut(at) => {
             bytes.truncate(usize::from(*at));
             bytes.len()
         }
-        Harm::Flip(at, bits) if *bits != 0 && usize::from(*at) < bytes.len() => {
+        Corruption::Flip(at, bits) if *bits != 0 && usize::from(*at) < bytes.len() => {
             bytes[usize::from(*at)] ^= bits;
             usize::from(*at)
         }
-        Harm::Flip(..) => whole.len(),
-        // Records cannot be told from what was written on purpose, so only that nothing breaks is asked.
-        Harm::Grown(more) => {
+        Corruption::Flip(..) => whole.len(),
+        // Appended bytes may form valid records, so only check that the file still opens.
+        Corruption::Grown(more) => {
             bytes.extend_from_slice(more);
             let (_, end) = spool::read(&bytes).expect("a spool's file");
             assert!((whole.len()..=bytes.len()).contains(&end));
             return;
         }
-        Harm::Raw(raw) => {
+        Corruption::Raw(raw) => {
             if let Some((waiting, end)) = spool::read(raw) {
                 assert_eq!(spool::read(&raw[..end]), Some((waiting, end)));
             }
             return;
         }
     };
-    let state = states.iter().rev().find(|(end, _)| *end <= sound);
+    let state = states.iter().rev().find(|(end, _)| *end <= valid_len);
     let read = spool::read(&bytes);
     match (state, read) {
-        (Some((end, waiting)), Some((seen, sound))) => {
-            assert_eq!((&seen.into_iter().collect::<BTreeMap<_, _>>(), sound), (waiting, *end));
+        (Some((end, waiting)), Some((seen, valid_len))) => {
+            assert_eq!((&seen.into_iter().collect::<BTreeMap<_, _>>(), valid_len), (waiting, *end));
         }
-        // Torn while it was made, or not a spool's file any more.
-        (None, Some((seen, sound))) => assert!(seen.is_empty() && sound == 0),
-        (None, None) => assert!(matches!(plan.harm, Harm::Flip(..))),
+        // The header was truncated, or its magic number was damaged.
+        (None, Some((seen, valid_len))) => assert!(seen.is_empty() && valid_len == 0),
+        (None, None) => assert!(matches!(plan.corruption, Corruption::Flip(..))),
         (Some(_), None) => panic!("the magic number is whole"),
     }
 }
@@ -148,8 +148,8 @@ mod tests {
     use super::*;
     use arbitrary::Unstructured;
 
-    /// A few thousand inputs of a generator's making, for those who have no libFuzzer.
-    fn many<T: for<'a> Arbitrary<'a>>(run: impl Fn(&T)) {
+    /// Runs a few thousand pseudo-random inputs, which needs no libFuzzer.
+    fn run_random_inputs<T: for<'a> Arbitrary<'a>>(run: impl Fn(&T)) {
         let mut random = 0x9E37_79B9_7F4A_7C15_u64;
         for round in 0..3_000 {
             let bytes: Vec<u8> = (0..round % 300)
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn random_inputs_agree_with_their_oracles() {
-        many(url);
-        many(spool);
+        run_random_inputs(url);
+        run_random_inputs(spool);
     }
 }

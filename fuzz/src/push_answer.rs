@@ -1,5 +1,5 @@
-//! What OTLP receivers answer, and remote write requests that an older version of a receiver is to have: bytes from outside, and
-//! from a file.
+//! Fuzzes the parser for OTLP responses, and the conversion of spooled remote write requests from
+//! 2.0 to 1.0.
 
 use arbitrary::Arbitrary;
 use opentelemetry_proto::tonic::collector::metrics::v1::{
@@ -9,38 +9,39 @@ use prost::Message as _;
 use tachometer_export::remote_write::older;
 use tachometer_push::response;
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Answer {
-    /// Whatever, as protobuf or JSON.
+    /// Arbitrary bytes as a response. The flag selects JSON instead of protobuf.
     Raw(bool, Vec<u8>),
-    Sound {
+    Valid {
         json: bool,
         partial: Option<(i64, String)>,
     },
-    /// Whatever, as a request.
+    /// Arbitrary bytes as a remote write request.
     Request(Vec<u8>),
 }
 
-/// Reads it; panics if what is read is not what was put in.
+/// Runs one input, and panics if a valid response does not survive a round trip.
 pub fn run(plan: &Answer) {
     match plan {
         Answer::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
         Answer::Request(bytes) => {
             let _ = older::body(bytes);
-            let packed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
-            if let Some(older) = older::body(&packed) {
+            let compressed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
+            if let Some(older) = older::body(&compressed) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&older).is_ok());
             }
         }
-        Answer::Sound { json, partial } => {
+        Answer::Valid { json, partial } => {
             let success = partial.clone().map(|(rejected_data_points, error_message)| {
                 ExportMetricsPartialSuccess { rejected_data_points, error_message }
             });
             let answer = ExportMetricsServiceResponse { partial_success: success };
-            let bytes = match json {
-                true => serde_json::to_vec(&answer).expect("no map with odd keys"),
-                false => answer.encode_to_vec(),
+            let bytes = if *json {
+                serde_json::to_vec(&answer).expect("no map with odd keys")
+            } else {
+                answer.encode_to_vec()
             };
             let wanted =
                 partial.clone().map(|(rejected, message)| (rejected.max(0) as u64, message));

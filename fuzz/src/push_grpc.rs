@@ -1,4 +1,5 @@
-//! What a gRPC server answers beside HTTP/2 itself: a message behind its length, a text, and how long to wait.
+//! Fuzzes the parts of a gRPC response above HTTP/2: the length-prefixed message, the status text
+//! and the retry delay.
 
 use arbitrary::Arbitrary;
 use base64::Engine as _;
@@ -9,19 +10,19 @@ use tachometer_push::response;
 
 #[derive(Arbitrary, Debug)]
 pub enum Answer {
-    /// Whatever.
+    /// Arbitrary bytes.
     Raw(Vec<u8>),
-    Message(Vec<u8>, Harm),
+    Message(Vec<u8>, Corruption),
     Text(String, u8),
     Details(Details),
 }
 
 #[derive(Arbitrary, Debug)]
-pub enum Harm {
+pub enum Corruption {
     None,
     Cut(u8),
     Grown(Vec<u8>),
-    Packed(u8),
+    Compressed(u8),
 }
 
 #[derive(Arbitrary, Debug)]
@@ -69,12 +70,12 @@ struct Span {
 
 const KIND: &str = "type.googleapis.com/google.rpc.RetryInfo";
 
-/// Reads an answer.
+/// Runs one input.
 pub fn run(plan: &Answer) {
     match plan {
         Answer::Raw(bytes) => raw(bytes),
-        Answer::Message(message, harm) => framed(message, harm),
-        Answer::Text(text, most) => percent_encoded(text, usize::from(*most)),
+        Answer::Message(message, corruption) => framed(message, corruption),
+        Answer::Text(text, max_chars) => percent_encoded(text, usize::from(*max_chars)),
         Answer::Details(details) => retry_delay(details),
     }
 }
@@ -94,37 +95,37 @@ fn raw(bytes: &[u8]) {
     }
 }
 
-fn framed(message: &[u8], harm: &Harm) {
+fn framed(message: &[u8], corruption: &Corruption) {
     let len = u32::try_from(message.len()).expect("short").to_be_bytes();
     let mut bytes = [&[0][..], &len, message].concat();
-    match harm {
-        Harm::None => assert_eq!(response::grpc_message(&bytes), Some(message)),
-        Harm::Cut(at) => {
+    match corruption {
+        Corruption::None => assert_eq!(response::grpc_message(&bytes), Some(message)),
+        Corruption::Cut(at) => {
             bytes.truncate(usize::from(*at).min(bytes.len() - 1));
             assert_eq!(response::grpc_message(&bytes), None);
         }
-        Harm::Grown(more) if more.is_empty() => {}
-        Harm::Grown(more) => {
+        Corruption::Grown(more) if more.is_empty() => {}
+        Corruption::Grown(more) => {
             bytes.extend_from_slice(more);
             assert_eq!(response::grpc_message(&bytes), None);
         }
-        Harm::Packed(flag) => {
+        Corruption::Compressed(flag) => {
             bytes[0] = *flag;
             assert_eq!(response::grpc_message(&bytes).is_some(), *flag == 0);
         }
     }
 }
 
-/// As gRPC has it: what is not printable ASCII, and the percent sign.
-fn percent_encoded(text: &str, most: usize) {
+/// gRPC percent-encodes the percent sign and every byte that is not printable ASCII.
+fn percent_encoded(text: &str, max_chars: usize) {
     let byte = |byte: u8| match byte {
         b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),
     };
     let encoded: String = text.bytes().map(byte).collect();
-    let shown: String = text.chars().take(most).collect();
+    let shown: String = text.chars().take(max_chars).collect();
     let wanted = shown.escape_debug().to_string();
-    assert_eq!(response::grpc_text(encoded.as_bytes(), most), wanted);
+    assert_eq!(response::grpc_text(encoded.as_bytes(), max_chars), wanted);
     assert_eq!(response::grpc_text(encoded.to_lowercase().as_bytes(), 0), "");
 }
 
@@ -152,7 +153,7 @@ fn retry_delay(plan: &Details) {
         let nanos = nanos.clamp(0, 999_999_999).unsigned_abs();
         Duration::new(seconds.max(0).unsigned_abs(), nanos)
     });
-    // It is the last of all, so nothing of it is read if anything is cut off.
+    // The delay is the last field, so any truncation removes it.
     assert_eq!(read, wanted);
 }
 
@@ -161,7 +162,7 @@ mod tests {
     use super::*;
     use arbitrary::Unstructured;
 
-    /// A few thousand inputs of a generator's making, for those who have no libFuzzer.
+    /// Runs a few thousand pseudo-random inputs, which needs no libFuzzer.
     #[test]
     fn random_inputs_agree_with_their_oracles() {
         let mut random = 0x9E37_79B9_7F4A_7C15_u64;

@@ -1,6 +1,7 @@
-//! Any text as a PromQL query, over a small fixed source: an error that says why, or an answer, in time.
+//! Runs arbitrary text as a PromQL query over a small fixed source. It must return a result or a
+//! descriptive error within the timeout.
 //!
-//! The oracle is the evaluator itself, asked in another way: a range query of one step has what an instant query has.
+//! The evaluator is its own oracle: a range query with one step must match an instant query.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -74,9 +75,9 @@ pub fn run(text: &str) {
     let settings = settings();
     let instant = query.instant(memory(), END, &settings);
     let range = query.range(memory(), (END, END), 1_000, &settings);
-    // `@ start()` and subqueries are the same for both; so is everything else at one step.
+    // With a single step, even `@ start()` and subqueries must agree.
     if let (Ok(Answer::Vector(samples)), Ok(Answer::Matrix(ranges))) = (&instant, &range) {
-        // A range query knows no order, and so does not leave histograms out that cannot be sorted.
+        // Range queries ignore sorting, so they keep the histograms that a sort would drop.
         if !text.contains("sort") {
             assert_eq!(samples.len(), ranges.len(), "{text}");
         }
@@ -88,6 +89,6 @@ pub fn run(text: &str) {
             assert!(all.len() == 1 && same(&all[0], &sample.value), "{text}: {all:?}, {sample:?}");
         }
     }
-    // Over some steps, on and off the samples.
+    // Evaluate several steps, some of which fall between samples.
     let _ = query.range(memory(), (END - 600_000, END), 13_000, &settings);
 }

@@ -1,5 +1,5 @@
-//! Runs, without libFuzzer, what it left behind in artifacts/, and inputs that are kept: by name in seeds/, and in kept/ those that
-//! together take every branch that it has found.
+//! Replays saved inputs without libFuzzer: failures in `artifacts/`, named inputs in `seeds/`, and
+//! the corpus in `kept/`, which covers every branch found so far.
 
 use crate::{
     alert_config, api_parameters, artifact, backend_answer, config, exposition, facade_names,
@@ -15,7 +15,7 @@ use std::path::Path;
 /// Runs each input of a target, and returns its name.
 fn replay<P: for<'a> Arbitrary<'a>>(target: &str, run: impl Fn(&P)) -> String {
     let run = |name: &dyn std::fmt::Display, bytes: &[u8]| {
-        // As libFuzzer's glue does it.
+        // Decode the input in the same way as libFuzzer's harness.
         if let Ok(plan) = P::arbitrary_take_rest(Unstructured::new(bytes)) {
             eprintln!("{name}");
             run(&plan);

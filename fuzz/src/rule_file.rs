@@ -1,7 +1,7 @@
-//! Any text as a rule file, and as a template in one: an error that names its line, or rules that can be evaluated.
+//! Fuzzes rule files and their templates with arbitrary text. Each input must give an error with a
+//! line number, or rules that can be evaluated.
 //!
-//! The oracle is the engine itself: rules that take up a state that was saved have the same alerts as those that it is
-//! of.
+//! The rule engine is its own oracle: restoring a saved state must reproduce the same alerts.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -67,7 +67,7 @@ fn file(text: &str) {
 /// Runs one input.
 pub fn run(text: &str) {
     file(text);
-    // As a template, whatever is in it: in YAML's single quotes.
+    // Also use the text as a template, escaped for YAML's single quotes.
     let quoted = text.replace('\'', "''").replace(['\0', '\r'], " ");
     file(&format!(
         "groups: [{{name: g, rules: [{{alert: A, expr: up, labels: {{l: '{quoted}'}}, annotations: {{a: '{quoted}'}}}}]}}]"

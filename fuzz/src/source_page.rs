@@ -1,7 +1,7 @@
-//! Any bytes as what a source reads: a page in each format, and JSON with a mapping.
+//! Fuzzes the parsers of sources: every scrape format, and JSON with a mapping.
 //!
-//! The oracles: what is read of a page, written down again by a naive writer, is read the same; what a mapping finds, a naive
-//! walk over the tree of JSON finds, too.
+//! Parsed samples must survive a round trip through a naive encoder. A mapping must find the same
+//! values as a naive walk over the JSON tree.
 
 use arbitrary::{Arbitrary, Result, Unstructured};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use tachometer::source::{Mapping, MetricMapping, PageFormat, SampleKind, SampleValue, Samples};
 
-/// The input as it stands: its first byte says which format the rest is.
+/// The raw input. Its first byte selects the format of the rest.
 #[derive(Debug)]
 pub struct Plan(Vec<u8>);
 
@@ -24,7 +24,7 @@ impl<'a> Arbitrary<'a> for Plan {
     }
 }
 
-/// Numbers by name and labels; one NaN is as another.
+/// The bits of each value, by name and labels. NaNs are normalized.
 type Flat = BTreeMap<(String, Vec<(String, String)>), Vec<u64>>;
 
 pub fn run(plan: &Plan) {
@@ -34,13 +34,13 @@ pub fn run(plan: &Plan) {
         1 => PageFormat::OpenMetrics,
         2 => PageFormat::Protobuf,
         3 => PageFormat::Json,
-        _ => return mapped(bytes),
+        _ => return check_mapping(bytes),
     };
     match Samples::parse(format, bytes) {
         Ok(samples) => {
             assert!(samples.weight() >= samples.len());
             let numbers = flat(&samples);
-            let page = written(&samples);
+            let page = encode_text(&samples);
             let again = Samples::parse(PageFormat::Text, page.as_bytes())
                 .unwrap_or_else(|error| panic!("{error}\n{page}"));
             assert_eq!(flat(&again), numbers, "{page}");
@@ -49,7 +49,7 @@ pub fn run(plan: &Plan) {
     }
 }
 
-/// Those that a page of text can have: with names.
+/// The numeric samples that the text format can represent: those without empty names.
 fn numbers(samples: &Samples) -> impl Iterator<Item = (&str, &[(String, String)], f64)> {
     fn named(labels: &[(String, String)]) -> bool {
         labels.iter().all(|label| !label.0.is_empty())
@@ -68,7 +68,7 @@ fn numbers(samples: &Samples) -> impl Iterator<Item = (&str, &[(String, String)]
 fn flat(samples: &Samples) -> Flat {
     let mut flat = Flat::new();
     for (name, labels, value) in numbers(samples) {
-        // An empty label is as good as none.
+        // An empty label value is equivalent to no label.
         let labels = labels.iter().filter(|(_, value)| !value.is_empty()).cloned().collect();
         let bits = if value.is_nan() { f64::NAN.to_bits() } else { value.to_bits() };
         flat.entry((name.to_owned(), labels)).or_default().push(bits);
@@ -80,8 +80,8 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
 }
 
-/// All names in quotes, no types.
-fn written(samples: &Samples) -> String {
+/// Encodes the samples as text, with quoted names and no type lines.
+fn encode_text(samples: &Samples) -> String {
     let mut page = String::new();
     for (name, labels, value) in numbers(samples) {
         let _ = write!(page, "{{{}", quoted(name));
@@ -93,7 +93,7 @@ fn written(samples: &Samples) -> String {
     page
 }
 
-fn mapped(bytes: &[u8]) {
+fn check_mapping(bytes: &[u8]) {
     let metric = |name: &str, kind, path: &str| MetricMapping::new(name, kind, path).optional(true);
     let numbers = metric("numbers", SampleKind::Gauge, "a[*].b").label_path("of", "a[*].id");
     let mapping = Mapping::new([
@@ -103,17 +103,17 @@ fn mapped(bytes: &[u8]) {
     ])
     .expect("a mapping");
     let Ok(samples) = mapping.read(bytes) else { return };
-    // Sources read UTF-16 and byte order marks, too.
+    // Sources also accept UTF-16 and byte order marks, which `serde_json` rejects.
     let Ok(tree) = serde_json::from_slice::<Value>(bytes) else { return };
     let elements: Vec<&Value> = match &tree["a"] {
         Value::Array(all) => all.iter().collect(),
         Value::Object(all) => all.values().collect(),
         _ => Vec::new(),
     };
-    let there = elements.iter().filter(|one| one.get("b").is_some_and(|value| !value.is_null()));
+    let present = elements.iter().filter(|one| one.get("b").is_some_and(|value| !value.is_null()));
     let found = &samples.families[0].series;
-    assert_eq!(found.len(), there.clone().count());
-    for (one, element) in found.iter().zip(there) {
+    assert_eq!(found.len(), present.clone().count());
+    for (one, element) in found.iter().zip(present) {
         if let (Some(number), SampleValue::Number(value)) = (element["b"].as_f64(), &one.value) {
             assert_eq!(number, *value);
         }

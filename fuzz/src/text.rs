@@ -1,8 +1,9 @@
-//! Texts that a page has to escape, names that nearly collide, and the limits' both sides.
+//! Generators for text that needs escaping, names that nearly collide, and lengths around the
+//! limits.
 
 use arbitrary::{Arbitrary, Result, Unstructured};
 
-/// What texts are made of, beside whatever the fuzzer thinks of.
+/// Fragments from which most texts are built.
 const PIECES: [&str; 24] = [
     "\"",
     "\\",

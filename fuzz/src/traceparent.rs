@@ -1,23 +1,24 @@
-//! Any bytes as a `traceparent` header: what a second reading, field by field as the recommendation's grammar has them
-//! (<https://www.w3.org/TR/trace-context/#traceparent-header>), gives; and what was put into a sound one.
+//! Fuzzes the `traceparent` header parser against a naive implementation of the W3C grammar
+//! (<https://www.w3.org/TR/trace-context/#traceparent-header>). A valid header must also survive a
+//! round trip.
 
 use arbitrary::Arbitrary;
 use http::{HeaderMap, HeaderValue};
 use tachometer::facade::TraceContext;
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub enum Plan {
     Bytes(Vec<u8>),
-    Made { version: u8, trace: u128, span: u64, flags: u8, tail: Option<String>, change: Change },
+    Fields { version: u8, trace: u128, span: u64, flags: u8, tail: Option<String>, change: Change },
 }
 
 #[derive(Arbitrary, Debug)]
 pub enum Change {
     None,
-    /// A byte in the place of another.
+    /// Overwrites one byte: its offset and new value.
     Byte(u8, u8),
-    Capitals,
+    Uppercase,
     CutAt(u8),
 }
 
@@ -25,23 +26,23 @@ pub enum Change {
 pub fn run(plan: &Plan) {
     let header = match plan {
         Plan::Bytes(bytes) => bytes.clone(),
-        Plan::Made { version, trace, span, flags, tail, change } => {
+        Plan::Fields { version, trace, span, flags, tail, change } => {
             let mut text = format!("{version:02x}-{trace:032x}-{span:016x}-{flags:02x}");
-            tail.iter().for_each(|tail| {
+            if let Some(tail) = tail {
                 text.push('-');
                 text.push_str(tail);
-            });
+            }
             let mut header = text.into_bytes();
             match *change {
                 Change::None => {
-                    let sound = *trace != 0
+                    let is_valid = *trace != 0
                         && *span != 0
                         && match version {
                             0 => tail.is_none(),
                             255 => false,
                             _ => true,
                         };
-                    let expected = sound.then(|| TraceContext {
+                    let expected = is_valid.then(|| TraceContext {
                         trace_id: trace.to_be_bytes(),
                         span_id: span.to_be_bytes(),
                         sampled: flags % 2 == 1,
@@ -52,7 +53,7 @@ pub fn run(plan: &Plan) {
                     let at = usize::from(at) % header.len();
                     header[at] = byte;
                 }
-                Change::Capitals => header.make_ascii_uppercase(),
+                Change::Uppercase => header.make_ascii_uppercase(),
                 Change::CutAt(at) => header.truncate(usize::from(at)),
             }
             header
@@ -60,7 +61,7 @@ pub fn run(plan: &Plan) {
     };
     let read = TraceContext::from_traceparent(&header);
     assert_eq!(read, naive(&header));
-    // As the layer for HTTP reads it.
+    // The HTTP layer must give the same result.
     if let Ok(value) = HeaderValue::from_bytes(&header) {
         let mut headers = HeaderMap::new();
         headers.append("traceparent", value.clone());
@@ -69,11 +70,11 @@ pub fn run(plan: &Plan) {
         };
         assert_eq!(of(&headers), read);
         headers.append("traceparent", value);
-        assert_eq!(of(&headers), None, "of two, neither");
+        assert_eq!(of(&headers), None, "duplicate headers are ignored");
     }
 }
 
-/// The header by its fields.
+/// Parses the header field by field.
 fn naive(header: &[u8]) -> Option<TraceContext> {
     let mut fields = header.splitn(5, |&byte| byte == b'-');
     let mut field = |length: usize| {

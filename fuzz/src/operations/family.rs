@@ -1,8 +1,8 @@
-//! The members of a family with dynamic labels, by the rules that its documentation states.
+//! A model of the members of a family with dynamic labels, following the documented rules.
 //!
-//! A member joins when it is first asked for, if there is room. It is idle when a generation finds it as the last did, and
-//! nobody holds a handle. Idle for long enough, it is leaving: to ask for it brings it back, and if nobody has until the
-//! next cut, it is gone after that.
+//! A member joins on its first lookup, if the family has capacity. It is idle while its value is
+//! unchanged between snapshots and no handle to it exists. After the expiry time it is marked as
+//! leaving. A lookup then revives it; otherwise it is removed after the next cut.
 
 use super::metrics::FamilyRule;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,25 +15,25 @@ pub struct FamilyModel {
     limit: usize,
     expire_after: Option<Duration>,
     members: BTreeMap<Labels, Member>,
-    /// Series registered by themselves, with the handle kept: so they are in use for ever.
+    /// Individually registered series. Their handles are kept, so they never expire.
     singles: BTreeSet<Labels>,
 }
 
 #[derive(Debug, Default)]
 struct Member {
     handles: usize,
-    /// Times it was looked up, which is what tells whether a gauge is in use.
+    /// The number of lookups, which is the only sign that a gauge is in use.
     touched: u64,
-    /// What the last generation saw of it.
+    /// Its activity value in the last snapshot.
     seen: u64,
-    /// When a generation last found it active; none before the first.
+    /// When a snapshot last found it active, or `None` before the first snapshot.
     active: Option<Duration>,
     leaving: bool,
 }
 
-/// Where an asker is sent.
+/// The series that a lookup resolves to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Joined {
+pub enum Lookup {
     Member,
     Overflow,
 }
@@ -44,20 +44,20 @@ impl FamilyModel {
         FamilyModel { limit, expire_after, members: BTreeMap::new(), singles: BTreeSet::new() }
     }
 
-    /// Somebody asks for the series of `values`.
-    pub fn ask(&mut self, values: &Labels) -> Joined {
+    /// Looks up the series for `values`, and adds it if there is capacity.
+    pub fn look_up(&mut self, values: &Labels) -> Lookup {
         if let Some(member) = self.members.get_mut(values) {
             member.leaving = false;
-            return Joined::Member;
+            return Lookup::Member;
         }
         if self.members.len() >= self.limit {
-            return Joined::Overflow;
+            return Lookup::Overflow;
         }
         self.members.insert(values.clone(), Member::default());
-        Joined::Member
+        Lookup::Member
     }
 
-    /// Somebody registers the series of `values` by itself.
+    /// Registers the series for `values` individually.
     pub fn register(&mut self, values: Labels) {
         self.singles.insert(values);
     }
@@ -70,28 +70,28 @@ impl FamilyModel {
         self.members.get_mut(values).expect("asked for just now").handles += 1;
     }
 
-    pub fn let_go(&mut self, values: &Labels) {
+    pub fn release(&mut self, values: &Labels) {
         self.members.get_mut(values).expect("held until now").handles -= 1;
     }
 
-    /// After a generation at `now`; `activity` says what it saw of a member, `None` for a gauge. Returns those that are
-    /// gone.
+    /// Updates the members after a snapshot at `now`, and returns those that expired. `activity`
+    /// returns a member's value in the snapshot, or `None` for a gauge.
     pub fn expire(
         &mut self,
         now: Duration,
         activity: impl Fn(&Labels) -> Option<u64>,
     ) -> Vec<Labels> {
         let Some(idle) = self.expire_after else { return Vec::new() };
-        // A moment that is not the "none" of the beginning.
+        // Avoid time zero, which stands for "never".
         let now = now.max(Duration::from_nanos(1));
-        let mut gone = Vec::new();
+        let mut expired = Vec::new();
         for (values, member) in &mut self.members {
             let seen = activity(values).unwrap_or(member.touched);
             let held = member.handles > 0 || self.singles.contains(values);
             match member.active {
                 Some(active) if seen == member.seen && !held => {
                     if member.leaving {
-                        gone.push(values.clone());
+                        expired.push(values.clone());
                     } else if now.saturating_sub(active) >= idle {
                         member.leaving = true;
                     }
@@ -99,7 +99,7 @@ impl FamilyModel {
                 _ => *member = Member { seen, active: Some(now), leaving: false, ..*member },
             }
         }
-        self.members.retain(|values, _| !gone.contains(values));
-        gone
+        self.members.retain(|values, _| !expired.contains(values));
+        expired
     }
 }

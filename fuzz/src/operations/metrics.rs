@@ -1,4 +1,4 @@
-//! The metrics of one registry: every type, every way to record in them.
+//! The metrics of one registry, covering every type and every way to record.
 
 use super::plan::{Amount, Metric};
 use crate::naive::precision;
@@ -19,7 +19,7 @@ pub const COUNTERS: [&str; 3] = ["c0_total", "c1_total", "c2_total"];
 pub const UPDOWNS: [&str; 2] = ["u0", "u1"];
 pub const GAUGES: [&str; 2] = ["g0", "g1"];
 pub const HISTOGRAMS: [&str; 3] = ["h1", "h2", "h3"];
-/// Values of dynamic labels. The first is long for a label, not too long.
+/// Values of dynamic labels. The first is long, but within the limit.
 pub const PEERS: [&str; 4] = ["node-a/with a \"long\" name\n", "", "a", "ab"];
 /// A family with dynamic labels.
 pub struct FamilyRule {
@@ -42,7 +42,8 @@ const fn rule(
     FamilyRule { name, keys, limit, expire_after }
 }
 
-/// Counters, counters, up-down counters, gauges, histograms, counters.
+/// By index, the families hold counters, counters, up-down counters, gauges, histograms and
+/// counters.
 pub const FAMILIES: [FamilyRule; 6] = [
     rule("f0_total", &["peer"], 3, 0),
     rule("f1_total", &["peer"], 3, 10),
@@ -70,7 +71,7 @@ enum Dynamic {
     Histogram(Family<Histogram, 1>),
 }
 
-/// The metrics of one registry; each is registered when it is first asked for.
+/// The metrics of one registry. Each is registered on first use.
 #[derive(Debug)]
 pub struct Metrics {
     pub registry: Registry,
@@ -86,22 +87,23 @@ pub struct Metrics {
     singles: BTreeMap<Single, Handle>,
 }
 
-/// A family that singles can be of, and the values of its labels.
+/// An individually registered series: the index of its family, and its label values.
 pub type Single = (usize, Vec<&'static str>);
 
-/// Which series [`Metric::Single`] means. Gauges have none: the model lacks members that never expire.
+/// Resolves a [`Metric::Single`]. Gauges are excluded, because the model has no members that never
+/// expire.
 pub fn single(family: u8, a: u8, b: u8) -> Single {
     let family = *pick(&[0, 1, 2, 4], family);
     let values = [word(&PEERS, a), word(&PEERS, b)];
     (family, values[..FAMILIES[family].keys.len()].to_vec())
 }
 
-/// One of a short list, by any index.
+/// Picks an element, wrapping the index around.
 pub fn pick<T>(list: &[T], index: u8) -> &T {
     &list[usize::from(index) % list.len()]
 }
 
-/// As [`pick`], for words.
+/// Like [`pick`], for strings.
 pub fn word(list: &[&'static str], index: u8) -> &'static str {
     list[usize::from(index) % list.len()]
 }
@@ -152,7 +154,9 @@ impl Handle {
             Handle::UpDown(counter) => group.add_signed(counter, amount.signed()),
             Handle::Gauge(gauge) => set(gauge, amount),
             Handle::Histogram(histogram) => {
-                (0..amount.times % 4).for_each(|_| group.record(histogram, amount.value));
+                for _ in 0..amount.times % 4 {
+                    group.record(histogram, amount.value);
+                }
             }
         }
     }
@@ -216,7 +220,7 @@ impl Metrics {
         }
     }
 
-    /// Registers `metric`: for the first time, or once more, which must find it.
+    /// Registers `metric`. Registering it again must return the existing one.
     pub fn register(&mut self, metric: Metric) {
         let registry = &self.registry;
         match metric {
@@ -301,47 +305,49 @@ impl Metrics {
         }
     }
 
-    /// Records by the way that the metric itself offers; it is registered.
+    /// Records through the metric's own methods. It must already be registered.
     pub fn record(&self, metric: Metric, amount: Amount) {
-        const THERE: &str = "registered";
+        const REGISTERED: &str = "registered";
         match metric {
-            Metric::Counter(2) => self.counters[2].as_ref().expect(THERE).add(amount.value),
+            Metric::Counter(2) => self.counters[2].as_ref().expect(REGISTERED).add(amount.value),
             Metric::Counter(i) => {
-                pick(&self.counters, i).as_ref().expect(THERE).add(amount.count())
+                pick(&self.counters, i).as_ref().expect(REGISTERED).add(amount.count())
             }
-            Metric::UpDown(i) => pick(&self.updowns, i).as_ref().expect(THERE).add(amount.signed()),
-            Metric::Gauge(i) => set(pick(&self.gauges, i).as_ref().expect(THERE), amount),
+            Metric::UpDown(i) => {
+                pick(&self.updowns, i).as_ref().expect(REGISTERED).add(amount.signed())
+            }
+            Metric::Gauge(i) => set(pick(&self.gauges, i).as_ref().expect(REGISTERED), amount),
             Metric::Histogram(i) => {
-                record(pick(&self.histograms, i).as_ref().expect(THERE), amount);
+                record(pick(&self.histograms, i).as_ref().expect(REGISTERED), amount);
             }
             Metric::EnumCounter(a, b) => {
-                let family = self.enum_counter.as_ref().expect(THERE);
+                let family = self.enum_counter.as_ref().expect(REGISTERED);
                 family.at((*pick(&OUTCOMES, a), *pick(&STAGES, b))).add(amount.count());
             }
             Metric::EnumUpDown(a) => {
-                let family = self.enum_updown.as_ref().expect(THERE);
+                let family = self.enum_updown.as_ref().expect(REGISTERED);
                 family.at(*pick(&STAGES, a)).add(amount.signed());
             }
             Metric::EnumGauge(a) => {
-                let gauge = self.enum_gauge.as_ref().expect(THERE).at(*pick(&STAGES, a));
+                let gauge = self.enum_gauge.as_ref().expect(REGISTERED).at(*pick(&STAGES, a));
                 match amount.level() {
                     (true, value) => gauge.set(value),
                     (false, value) => gauge.add(value),
                 }
             }
             Metric::EnumHistogram(a) => {
-                let family = self.enum_histogram.as_ref().expect(THERE);
+                let family = self.enum_histogram.as_ref().expect(REGISTERED);
                 family.at(*pick(&OUTCOMES, a)).record_n(amount.value, amount.times.into());
             }
             Metric::Family(i, a, b) => {
-                let family = pick(&self.families, i).as_ref().expect(THERE);
+                let family = pick(&self.families, i).as_ref().expect(REGISTERED);
                 family.record(word(&PEERS, a), word(&PEERS, b), amount);
             }
             Metric::Single(i, a, b) => self.singles[&single(i, a, b)].record(amount),
         }
     }
 
-    /// Records through an open group where the metric can; plainly where it cannot.
+    /// Records through an open group if the metric supports that, and directly otherwise.
     pub fn record_in(&self, group: &Group, metric: Metric, amount: Amount) {
         match metric {
             Metric::Gauge(_) | Metric::EnumGauge(_) | Metric::Family(..) => {
@@ -358,35 +364,37 @@ impl Metrics {
     }
 
     pub fn handle(&self, metric: Metric) -> Handle {
-        const THERE: &str = "registered";
+        const REGISTERED: &str = "registered";
         match metric {
             Metric::Counter(i) => {
-                Handle::Counter(pick(&self.counters, i).as_ref().expect(THERE).clone())
+                Handle::Counter(pick(&self.counters, i).as_ref().expect(REGISTERED).clone())
             }
             Metric::UpDown(i) => {
-                Handle::UpDown(pick(&self.updowns, i).as_ref().expect(THERE).clone())
+                Handle::UpDown(pick(&self.updowns, i).as_ref().expect(REGISTERED).clone())
             }
-            Metric::Gauge(i) => Handle::Gauge(pick(&self.gauges, i).as_ref().expect(THERE).clone()),
+            Metric::Gauge(i) => {
+                Handle::Gauge(pick(&self.gauges, i).as_ref().expect(REGISTERED).clone())
+            }
             Metric::Histogram(i) => {
-                Handle::Histogram(pick(&self.histograms, i).as_ref().expect(THERE).clone())
+                Handle::Histogram(pick(&self.histograms, i).as_ref().expect(REGISTERED).clone())
             }
             Metric::EnumCounter(a, b) => {
-                let family = self.enum_counter.as_ref().expect(THERE);
+                let family = self.enum_counter.as_ref().expect(REGISTERED);
                 Handle::Counter(family.handle((*pick(&OUTCOMES, a), *pick(&STAGES, b))))
             }
             Metric::EnumUpDown(a) => {
-                let family = self.enum_updown.as_ref().expect(THERE);
+                let family = self.enum_updown.as_ref().expect(REGISTERED);
                 Handle::UpDown(family.handle(*pick(&STAGES, a)))
             }
             Metric::EnumGauge(a) => {
-                Handle::Gauge(self.enum_gauge.as_ref().expect(THERE).handle(*pick(&STAGES, a)))
+                Handle::Gauge(self.enum_gauge.as_ref().expect(REGISTERED).handle(*pick(&STAGES, a)))
             }
             Metric::EnumHistogram(a) => {
-                let family = self.enum_histogram.as_ref().expect(THERE);
+                let family = self.enum_histogram.as_ref().expect(REGISTERED);
                 Handle::Histogram(family.handle(*pick(&OUTCOMES, a)))
             }
             Metric::Family(i, a, b) => {
-                let family = pick(&self.families, i).as_ref().expect(THERE);
+                let family = pick(&self.families, i).as_ref().expect(REGISTERED);
                 family.handle(word(&PEERS, a), word(&PEERS, b))
             }
             Metric::Single(i, a, b) => self.singles[&single(i, a, b)].clone(),

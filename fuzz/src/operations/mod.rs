@@ -1,19 +1,20 @@
-//! Any interleaving of what a program can do with the engine, driven step by step, against a single-threaded model.
+//! Runs arbitrary interleavings of engine operations, one step at a time, against a single-threaded
+//! model.
 //!
-//! A step is over before the next begins, so there is one right answer for each snapshot. What the threads are then good
-//! for: each has a shard, groups and tables of its own, some have no shard at all ([`SHARDS`]), arenas run full
-//! ([`ARENA_ROOM`]), and threads end in the middle of what they do. That records which race with a cut are treated right
-//! is the business of the models and of the stress tests.
+//! Each step finishes before the next starts, so every snapshot has exactly one correct result.
+//! Threads still matter: each has its own shard, groups and tables, some have no shard
+//! ([`SHARDS`]), arenas fill up ([`ARENA_BUCKET_BYTES`]), and threads exit with work in progress.
+//! The loom models and stress tests cover updates that race with a cut.
 //!
-//! The process goes on from input to input, as a program's does: slots and shards are reused, and a total that is wrong
-//! afterwards is a finding too. `TACHOMETER_FUZZ_FENCE=1` runs without the kernel's barrier, which is another path for
-//! every record.
+//! Process state persists between inputs, as in a real program, so errors in reusing slots and
+//! shards are found too. `TACHOMETER_FUZZ_FENCE=1` disables the kernel's barrier, which sends every
+//! update down a different path.
 
 mod family;
 mod metrics;
 mod model;
 mod plan;
-mod shape;
+mod resolver;
 mod tenant;
 mod value;
 mod workers;
@@ -23,7 +24,7 @@ pub use plan::{Amount, Plan};
 
 use model::Model;
 use plan::{Step, TENANTS, WORKERS};
-use shape::Shape;
+use resolver::Resolver;
 use std::sync::{Arc, Mutex, Once, PoisonError};
 use tachometer::{Mode, ProcessSettings};
 use workers::Workers;
@@ -31,12 +32,12 @@ use world::{Task, World};
 
 /// Workers beyond this number record through the shared cells.
 const SHARDS: usize = 3;
-/// Bytes of each arena for histograms' buckets: enough for some octaves of some of them.
-const ARENA_ROOM: usize = 256 << 10;
-/// Inputs after which all threads are replaced.
-const RENEW: usize = 256;
-/// Longer inputs are cut short.
-const MOST_STEPS: usize = 512;
+/// Bytes per arena for histogram buckets: only enough for a few ranges of a few histograms.
+const ARENA_BUCKET_BYTES: usize = 256 << 10;
+/// All threads are replaced after this many inputs.
+const INPUTS_PER_THREAD: usize = 256;
+/// Longer inputs are truncated.
+const MAX_STEPS: usize = 512;
 
 static POOL: Mutex<(Workers, usize)> = Mutex::new((Workers::new(), 0));
 
@@ -46,15 +47,15 @@ pub fn run(plan: &Plan) {
     let mut pool = POOL.lock().unwrap_or_else(PoisonError::into_inner);
     let (workers, inputs) = &mut *pool;
     *inputs += 1;
-    if inputs.is_multiple_of(RENEW) {
+    if inputs.is_multiple_of(INPUTS_PER_THREAD) {
         workers.end_all();
     }
     let world = Arc::new(Mutex::new(World::new()));
     let mut model = Model::new();
-    let mut shape = Shape::new();
-    let steps = &plan.steps[..plan.steps.len().min(MOST_STEPS)];
-    let mut tasks: Vec<_> = steps.iter().flat_map(|step| shape.resolve(step)).collect();
-    tasks.extend(shape.close_all());
+    let mut resolver = Resolver::new();
+    let steps = &plan.steps[..plan.steps.len().min(MAX_STEPS)];
+    let mut tasks: Vec<_> = steps.iter().flat_map(|step| resolver.resolve(step)).collect();
+    tasks.extend(resolver.close_all());
     tasks.extend((0..TENANTS).chain(0..TENANTS).map(|tenant| (0, Task::Cut(tenant))));
     let together = |a: &(usize, Task), b: &(usize, Task)| a.0 == b.0 && !a.1.ends_thread();
     for run in tasks.chunk_by(together) {
@@ -76,13 +77,13 @@ fn perform(
     }
 }
 
-/// Settings of the process, made once.
+/// Applies the process-wide settings once.
 fn prepare() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let mut settings = ProcessSettings::new()
             .max_shards(SHARDS)
-            .arena_bytes(ProcessSettings::MIN_ARENA_BYTES + ARENA_ROOM);
+            .arena_bytes(ProcessSettings::MIN_ARENA_BYTES + ARENA_BUCKET_BYTES);
         if std::env::var_os("TACHOMETER_FUZZ_FENCE").is_some_and(|value| value == "1") {
             settings = settings.barrier(Mode::Fence);
         }

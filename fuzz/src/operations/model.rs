@@ -1,9 +1,9 @@
-//! The oracle: one thread, maps, additions.
+//! The oracle: a single-threaded model that adds values in maps.
 //!
-//! A record counts at once. A snapshot is incomplete exactly if a group is open, and then has that group's records too: no worker
-//! runs during a cut, so no group is staged.
+//! An update counts immediately. A snapshot is incomplete if and only if a group is open. It then
+//! includes that group's updates, because no worker runs during a cut and so no group is staged.
 
-use super::plan::{Amount, Farewell, Metric, TENANTS, WORKERS};
+use super::plan::{Amount, ExitUpdates, Metric, TENANTS, WORKERS};
 use super::tenant::{Change, Key, Tenant};
 use super::value::Value;
 use super::world::Task;
@@ -11,22 +11,22 @@ use crate::landmarks::Event;
 use std::sync::Arc;
 use tachometer::Snapshot;
 
-/// What an amount means: for the types of metric that can be recorded in more than one way.
+/// How an amount is recorded, for metric types that support several ways.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum Route {
     Plain,
     /// Through a group: a histogram takes one value at a time.
     Group,
 }
 
-/// What a kept handle stands for.
+/// The model of a retained handle.
 #[derive(Debug)]
 struct Kept {
     incarnation: u64,
     key: Key,
-    /// An empty value of its type.
+    /// The zero value of its type.
     zero: Value,
-    /// The member of a family that it keeps from expiring.
+    /// The family member that the handle keeps from expiring.
     member: Option<(usize, Vec<&'static str>)>,
 }
 
@@ -48,25 +48,25 @@ impl Model {
         }
     }
 
-    /// What `worker` did, and the snapshot that came of it.
+    /// Applies a task that `worker` performed, and checks the resulting snapshot, if any.
     pub fn follow(&mut self, worker: usize, task: &Task, snapshot: Option<&Arc<Snapshot>>) {
         match *task {
             Task::Record(tenant, metric, amount) => {
-                self.record(worker, tenant, metric, amount, Way::Plain);
+                self.record(worker, tenant, metric, amount, Route::Plain);
             }
             Task::InGroup(_, tenant, metric, amount) => {
-                self.record(worker, tenant, metric, amount, Way::Group);
+                self.record(worker, tenant, metric, amount, Route::Group);
             }
             Task::Open => self.open[worker] += 1,
             Task::Close(_) => self.open[worker] -= 1,
             Task::Advance(tenant, by) => self.tenants[tenant].elapsed += by,
             Task::Register(tenant, metric) => self.tenants[tenant].register(metric),
             Task::Take(tenant, metric) => self.take(tenant, metric),
-            Task::Use(at, amount) => self.use_kept(at, amount, Way::Plain),
-            Task::UseInGroup(_, at, amount) => self.use_kept(at, amount, Way::Group),
+            Task::Use(at, amount) => self.use_kept(at, amount, Route::Plain),
+            Task::UseInGroup(_, at, amount) => self.use_kept(at, amount, Route::Group),
             Task::Drop(at) => self.drop_kept(at),
-            Task::Exit(tenant, ref farewell) => self.exit(worker, tenant, farewell),
-            Task::Past(..) => {}
+            Task::Exit(tenant, ref exit_updates) => self.exit(worker, tenant, exit_updates),
+            Task::RecordInOld(..) => {}
             Task::Cut(tenant) => self.check(tenant, snapshot),
             Task::Restart(tenant) => {
                 self.check(tenant, snapshot);
@@ -82,19 +82,27 @@ impl Model {
         }
     }
 
-    fn record(&mut self, worker: usize, tenant: usize, metric: Metric, amount: Amount, way: Way) {
+    fn record(
+        &mut self,
+        worker: usize,
+        tenant: usize,
+        metric: Metric,
+        amount: Amount,
+        route: Route,
+    ) {
         let tenant = &mut self.tenants[tenant];
         tenant.register(metric);
         let (key, member) = tenant.place(metric);
         if let Some((family, labels)) = member {
             tenant.families[family].touch(&labels);
         }
-        // The one counter that takes amounts of any size, when asked by its own number.
-        let whole = matches!((metric, way), (Metric::Counter(2), Way::Plain));
+        // Counter 2 takes full 64-bit amounts, but only when selected by exactly that index.
+        let whole = matches!((metric, route), (Metric::Counter(2), Route::Plain));
         let mut delta = tenant.series[&key].zero();
-        match whole {
-            true => delta.add(&Value::Counter(amount.value)),
-            false => delta.record(amount, way == Way::Group && !is_looked_up(metric)),
+        if whole {
+            delta.add(&Value::Counter(amount.value));
+        } else {
+            delta.record(amount, route == Route::Group && !is_looked_up(metric));
         }
         let incarnation = tenant.incarnation;
         let open = self.open[worker] > 0;
@@ -102,10 +110,10 @@ impl Model {
         self.apply(&Change { incarnation, key, delta });
     }
 
-    fn use_kept(&mut self, at: usize, amount: Amount, way: Way) {
+    fn use_kept(&mut self, at: usize, amount: Amount, route: Route) {
         let Kept { incarnation, key, zero, .. } = &self.kept[at];
         let mut delta = zero.clone();
-        delta.record(amount, way == Way::Group);
+        delta.record(amount, route == Route::Group);
         let change = Change { incarnation: *incarnation, key: key.clone(), delta };
         self.apply(&change);
     }
@@ -113,7 +121,9 @@ impl Model {
     fn apply(&mut self, change: &Change) {
         let tenant = self.tenants.iter_mut().find(|t| t.incarnation == change.incarnation);
         let series = tenant.map(|t| t.series.get_mut(&change.key).expect("it was recorded in"));
-        series.into_iter().for_each(|value| value.add(&change.delta));
+        if let Some(value) = series {
+            value.add(&change.delta);
+        }
     }
 
     fn take(&mut self, index: usize, metric: Metric) {
@@ -132,29 +142,33 @@ impl Model {
         let Kept { incarnation, member, key, .. } = self.kept.remove(at);
         let tenant = self.tenants.iter_mut().find(|t| t.incarnation == incarnation);
         let Some(tenant) = tenant else { return };
-        tenant.note(&key, Event::LetGo);
+        tenant.note(&key, Event::Released);
         if let Some((family, labels)) = member {
-            tenant.families[family].let_go(&labels);
+            tenant.families[family].release(&labels);
         }
     }
 
-    fn exit(&mut self, worker: usize, tenant: usize, farewell: &Farewell<Metric>) {
-        let way = if self.open[worker] > 0 { Way::Group } else { Way::Plain };
-        self.record(worker, tenant, farewell.in_group.0, farewell.in_group.1, way);
+    fn exit(&mut self, worker: usize, tenant: usize, exit_updates: &ExitUpdates<Metric>) {
+        let route = if self.open[worker] > 0 { Route::Group } else { Route::Plain };
+        self.record(worker, tenant, exit_updates.in_group.0, exit_updates.in_group.1, route);
         self.open[worker] = 0;
-        self.tenants.iter_mut().for_each(|tenant| tenant.note_all(Event::ThreadEnded));
-        let (metric, amount) = farewell.after_groups;
-        self.record(worker, tenant, metric, amount, Way::Plain);
+        for tenant in &mut self.tenants {
+            tenant.note_all(Event::ThreadEnded);
+        }
+        let (metric, amount) = exit_updates.after_groups;
+        self.record(worker, tenant, metric, amount, Route::Plain);
     }
 
-    /// Panics unless `snapshot` is what the tenant's registry must show now.
+    /// Panics unless `snapshot` matches the model of the tenant's registry.
     fn check(&mut self, index: usize, snapshot: Option<&Arc<Snapshot>>) {
         let snapshot = snapshot.expect("a cut makes a snapshot");
         let complete = snapshot.is_complete();
         let open = self.open.iter().any(|&open| open > 0);
         assert_eq!(complete, !open, "complete, with open groups: {:?}", self.open);
         if !complete {
-            self.tenants.iter_mut().for_each(|tenant| tenant.fresh_is_known = false);
+            for tenant in &mut self.tenants {
+                tenant.fresh_is_known = false;
+            }
         }
         let tenant = &mut self.tenants[index];
         tenant.note_all(if complete { Event::Cut } else { Event::IncompleteCut });
@@ -164,7 +178,7 @@ impl Model {
     }
 }
 
-/// Whether a record of this metric never goes through a group's own methods.
+/// Returns whether updates to this metric always bypass the group's methods.
 fn is_looked_up(metric: Metric) -> bool {
     matches!(metric, Metric::Family(..))
 }

@@ -1,76 +1,76 @@
-//! The language of the target: what an input can ask for.
+//! The operations that an input can request.
 //!
-//! Everything is an index that is taken modulo what there is, so that nearly every input means something; and what is
-//! chosen stands in single bytes, so that a changed byte is another choice.
+//! Indices wrap around, so nearly every input is meaningful. Each choice takes a single byte, so
+//! mutating one byte changes one choice.
 
 use arbitrary::{Arbitrary, Unstructured};
 
-/// Threads that records come from.
+/// The number of recording threads.
 pub const WORKERS: usize = 5;
-/// Registries, each with an engine of its own.
+/// The number of registries, each with its own engine.
 pub const TENANTS: usize = 2;
 
-/// An input.
+/// The fuzz input.
 #[derive(Arbitrary, Debug)]
 pub struct Plan {
     pub steps: Vec<Step>,
 }
 
-/// One step: it is over before the next begins.
+/// One step, which finishes before the next starts.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Step {
-    /// The thread that does it.
+    /// The thread that performs the step.
     pub worker: u8,
-    /// The registry that it is about, if it is about one.
+    /// Selects the registry, for steps that use one.
     pub tenant: bool,
-    pub what: What,
+    pub operation: Operation,
 }
 
 #[derive(Clone, Debug)]
-pub enum What {
-    /// Records, by whatever way the metric has.
+pub enum Operation {
+    /// Records through the metric's own methods.
     Record(Subject, Amount),
-    /// Records through one of the worker's open groups, in whatever order they were opened.
+    /// Records through any of the worker's open groups.
     InGroup(u8, Subject, Amount),
     Open,
     Close(u8),
     Cut,
-    /// Moves the clock on by so many seconds.
+    /// Advances the clock by this many seconds.
     Advance(u8),
-    /// Closes every group, moves the clock on and cuts, until every series that nobody uses has expired.
+    /// Closes every group, then advances the clock and cuts until all idle series have expired.
     Expire,
-    /// Registers a metric, or finds it registered.
+    /// Registers a metric, or gets the existing one.
     Register(Subject),
-    /// Takes a handle to keep, of a family's series too.
+    /// Takes and retains a handle, possibly to a member of a family.
     Take(Subject),
     Use(u8, Amount),
     UseInGroup(u8, u8, Amount),
     Drop(u8),
-    /// Ends the worker's thread; the next step of the worker begins another.
-    Exit(Farewell<Subject>),
+    /// Ends the worker's thread. The worker's next step starts a new one.
+    Exit(ExitUpdates<Subject>),
     /// Stops the engine and starts another on the same registry.
     Restart,
-    /// Drops the registry, with or without the handles, and makes another.
+    /// Replaces the registry with a new one, optionally keeping the old handles.
     Recreate {
         keep_handles: bool,
     },
-    /// Records through the handles of a registry that is gone.
-    Past(Subject, Amount),
+    /// Records through the handles of a replaced registry.
+    RecordInOld(Subject, Amount),
 }
 
-/// What a thread does when it ends with groups open.
+/// The updates that a thread makes while it exits with open groups.
 #[derive(Arbitrary, Clone, Debug)]
-pub struct Farewell<M> {
-    /// Its last records are made in a thread-local's destructor, before (`false`) or after the engine's own has run.
+pub struct ExitUpdates<M> {
+    /// The updates run in a thread-local's destructor, before (`false`) or after the engine's own.
     pub after_engine: bool,
     pub in_group: (M, Amount),
     pub after_groups: (M, Amount),
 }
 
-/// The metric that a step is about.
+/// The metric that a step operates on.
 ///
-/// None: that of the last step that was about one, in its registry. What is done to one series in a row is more likely to
-/// go wrong than what is done to one here and one there.
+/// `None` repeats the previous metric and registry, because a sequence of operations on one series
+/// is more likely to find a bug than scattered operations.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject(pub Option<Metric>);
 
@@ -88,29 +88,29 @@ pub enum Metric {
     EnumHistogram(u8),
     /// A family with dynamic labels, and the values of two of them.
     Family(u8, u8, u8),
-    /// A series registered by itself, under the name and with the labels that a family's member has.
+    /// An individually registered series with the name and labels of a family's member.
     Single(u8, u8, u8),
 }
 
-impl<'a> Arbitrary<'a> for What {
+impl<'a> Arbitrary<'a> for Operation {
     fn arbitrary(u: &mut Unstructured<'a>) -> arbitrary::Result<Self> {
         Ok(match u.arbitrary::<u8>()? % 32 {
-            0..=5 => What::Record(u.arbitrary()?, u.arbitrary()?),
-            6..=7 => What::InGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
-            8..=9 => What::Open,
-            10..=13 => What::Close(u.arbitrary()?),
-            14..=16 => What::Cut,
-            17 => What::Advance(u.arbitrary()?),
-            18..=19 => What::Expire,
-            20 => What::Register(u.arbitrary()?),
-            21..=22 => What::Take(u.arbitrary()?),
-            23 => What::Use(u.arbitrary()?, u.arbitrary()?),
-            24 => What::UseInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
-            25..=26 => What::Drop(u.arbitrary()?),
-            27..=28 => What::Exit(u.arbitrary()?),
-            29 => What::Restart,
-            30 => What::Recreate { keep_handles: u.arbitrary()? },
-            _ => What::Past(u.arbitrary()?, u.arbitrary()?),
+            0..=5 => Operation::Record(u.arbitrary()?, u.arbitrary()?),
+            6..=7 => Operation::InGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
+            8..=9 => Operation::Open,
+            10..=13 => Operation::Close(u.arbitrary()?),
+            14..=16 => Operation::Cut,
+            17 => Operation::Advance(u.arbitrary()?),
+            18..=19 => Operation::Expire,
+            20 => Operation::Register(u.arbitrary()?),
+            21..=22 => Operation::Take(u.arbitrary()?),
+            23 => Operation::Use(u.arbitrary()?, u.arbitrary()?),
+            24 => Operation::UseInGroup(u.arbitrary()?, u.arbitrary()?, u.arbitrary()?),
+            25..=26 => Operation::Drop(u.arbitrary()?),
+            27..=28 => Operation::Exit(u.arbitrary()?),
+            29 => Operation::Restart,
+            30 => Operation::Recreate { keep_handles: u.arbitrary()? },
+            _ => Operation::RecordInOld(u.arbitrary()?, u.arbitrary()?),
         })
     }
 
@@ -145,7 +145,7 @@ impl<'a> Arbitrary<'a> for Subject {
     }
 }
 
-/// What is recorded: each type of metric reads it in its own way.
+/// An amount to record. Each metric type interprets it differently.
 #[derive(Clone, Copy, Debug)]
 pub struct Amount {
     pub value: u64,
@@ -153,7 +153,8 @@ pub struct Amount {
 }
 
 impl<'a> Arbitrary<'a> for Amount {
-    /// Small ones half of the time, then values of any length alike: a uniform choice would nearly always have 64 bits.
+    /// Generates small values half of the time, and otherwise picks the bit length uniformly. A
+    /// uniformly chosen value would nearly always have 64 bits.
     fn arbitrary(u: &mut Unstructured<'a>) -> arbitrary::Result<Self> {
         let shape: u8 = u.arbitrary()?;
         if shape < 128 {
@@ -172,7 +173,7 @@ impl<'a> Arbitrary<'a> for Amount {
 }
 
 impl Amount {
-    /// For a counter: short enough that no total wraps.
+    /// The amount for a counter, small enough that no total wraps.
     pub fn count(self) -> u64 {
         self.value & ((1 << 48) - 1)
     }

@@ -1,6 +1,6 @@
-//! One registry, by the model: which series it has, and whether a snapshot shows them.
+//! The model of one registry: its series, and the check of a snapshot against them.
 
-use super::family::{FamilyModel, Joined};
+use super::family::{FamilyModel, Lookup};
 use super::metrics::{
     COUNTERS, FAMILIES, GAUGES, HISTOGRAMS, OUTCOMES, PEERS, STAGES, UPDOWNS, pick, single, word,
 };
@@ -26,15 +26,15 @@ pub struct Change {
 #[derive(Debug)]
 pub struct Tenant {
     pub index: usize,
-    /// Which registry this is, of all that the tenant has had.
+    /// Distinguishes this registry from the tenant's earlier ones.
     pub incarnation: u64,
     pub elapsed: Duration,
     pub generation: u64,
     pub series: BTreeMap<Key, Value>,
     pub families: [FamilyModel; FAMILIES.len()],
-    /// What happened to each series, those that are gone included.
+    /// The recent events of each series, including removed series.
     histories: BTreeMap<Key, History>,
-    /// Whether `generation_extremes` of the next snapshot are those of all records since the last.
+    /// Whether the next snapshot's `generation_extremes` cover all updates since the last snapshot.
     pub fresh_is_known: bool,
 }
 
@@ -60,39 +60,39 @@ impl Tenant {
         (name.to_owned(), labels)
     }
 
-    fn show(&mut self, name: &str, labels: &[(&str, &str)], zero: Value) {
+    fn add_series(&mut self, name: &str, labels: &[(&str, &str)], zero: Value) {
         self.series.entry(self.key(name, labels)).or_insert(zero);
     }
 
-    /// Makes the series that exist as soon as the metric is registered.
+    /// Creates the series that exist as soon as the metric is registered.
     pub fn register(&mut self, metric: Metric) {
         match metric {
-            Metric::Counter(i) => self.show(word(&COUNTERS, i), &[], Value::Counter(0)),
-            Metric::UpDown(i) => self.show(word(&UPDOWNS, i), &[], Value::UpDown(0)),
-            Metric::Gauge(i) => self.show(word(&GAUGES, i), &[], Value::Gauge(0.0)),
+            Metric::Counter(i) => self.add_series(word(&COUNTERS, i), &[], Value::Counter(0)),
+            Metric::UpDown(i) => self.add_series(word(&UPDOWNS, i), &[], Value::UpDown(0)),
+            Metric::Gauge(i) => self.add_series(word(&GAUGES, i), &[], Value::Gauge(0.0)),
             Metric::Histogram(i) => {
                 let figures = i % HISTOGRAMS.len() as u8 + 1;
-                self.show(word(&HISTOGRAMS, i), &[], Value::histogram(figures));
+                self.add_series(word(&HISTOGRAMS, i), &[], Value::histogram(figures));
             }
             Metric::EnumCounter(..) => {
                 for (a, b) in OUTCOMES.iter().flat_map(|a| STAGES.iter().map(move |b| (a, b))) {
                     let labels = [("outcome", value_of(*a)), ("stage", value_of(*b))];
-                    self.show("ec_total", &labels, Value::Counter(0));
+                    self.add_series("ec_total", &labels, Value::Counter(0));
                 }
             }
             Metric::EnumUpDown(_) => {
                 for stage in STAGES {
-                    self.show("eu", &[("stage", value_of(stage))], Value::UpDown(0));
+                    self.add_series("eu", &[("stage", value_of(stage))], Value::UpDown(0));
                 }
             }
             Metric::EnumGauge(_) => {
                 for stage in STAGES {
-                    self.show("eg", &[("stage", value_of(stage))], Value::Gauge(0.0));
+                    self.add_series("eg", &[("stage", value_of(stage))], Value::Gauge(0.0));
                 }
             }
             Metric::EnumHistogram(_) => {
                 for outcome in OUTCOMES {
-                    self.show("eh", &[("outcome", value_of(outcome))], Value::histogram(1));
+                    self.add_series("eh", &[("outcome", value_of(outcome))], Value::histogram(1));
                 }
             }
             Metric::Family(..) => {}
@@ -100,13 +100,14 @@ impl Tenant {
                 let (family, values) = single(i, a, b);
                 let rule = &FAMILIES[family];
                 let pairs: Vec<_> = rule.keys.iter().copied().zip(values.clone()).collect();
-                self.show(rule.name, &pairs, Value::of_family(family));
+                self.add_series(rule.name, &pairs, Value::of_family(family));
                 self.families[family].register(values);
             }
         }
     }
 
-    /// The series of `metric`, and the member that it is of a family. It joins now if there is room.
+    /// Returns the series of `metric` and its family member, if any. A new member joins if the
+    /// family has capacity.
     pub fn place(&mut self, metric: Metric) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let key = match metric {
             Metric::Counter(i) => self.key(word(&COUNTERS, i), &[]),
@@ -140,30 +141,32 @@ impl Tenant {
         let all = [word(&PEERS, a), word(&PEERS, b)];
         let values = all[..rule.keys.len()].to_vec();
         let zero = Value::of_family(family);
-        match self.families[family].ask(&values) {
-            Joined::Member => {
+        match self.families[family].look_up(&values) {
+            Lookup::Member => {
                 let pairs: Vec<_> = rule.keys.iter().copied().zip(values.clone()).collect();
-                self.show(rule.name, &pairs, zero);
+                self.add_series(rule.name, &pairs, zero);
                 (self.key(rule.name, &pairs), Some((family, values)))
             }
-            Joined::Overflow => {
-                self.show(rule.name, &[("overflow", "true")], zero);
+            Lookup::Overflow => {
+                self.add_series(rule.name, &[("overflow", "true")], zero);
                 (self.key(rule.name, &[("overflow", "true")]), None)
             }
         }
     }
 
-    /// Notes what happened to a series, for the fuzzer.
+    /// Records an event of a series as coverage feedback.
     pub fn note(&mut self, key: &Key, event: Event) {
-        // By the first letters of the name: the type, and the family's number.
+        // The first two letters of the name identify the type and the family's number.
         let class = key.0.bytes().take(2).fold(0, |class, byte| class * 31 + usize::from(byte));
         self.histories.entry(key.clone()).or_default().add(class, event);
     }
 
-    /// Notes what happened to all series.
+    /// Records an event for every series.
     pub fn note_all(&mut self, event: Event) {
         let keys: Vec<_> = self.histories.keys().cloned().collect();
-        keys.iter().for_each(|key| self.note(key, event));
+        for key in &keys {
+            self.note(key, event);
+        }
     }
 
     /// Panics unless `snapshot` has exactly the series and values of the model.
@@ -182,26 +185,26 @@ impl Tenant {
         }
     }
 
-    /// Lets idle members of families go, by what the snapshot shows of them.
+    /// Expires idle family members, based on their values in the snapshot.
     pub fn expire(&mut self, snapshot: &Snapshot) {
         let constant = (self.index == 1).then_some(NODE);
-        let mut left = Vec::new();
+        let mut removed = Vec::new();
         for (family, rule) in self.families.iter_mut().zip(&FAMILIES) {
-            let gone = family.expire(self.elapsed, |values| {
+            let expired = family.expire(self.elapsed, |values| {
                 let pairs: Vec<_> = rule.keys.iter().copied().zip(values.iter().copied()).collect();
                 let mut found = snapshot.select(rule.name, &pairs);
                 Value::activity(found.next().expect("compared before").value)
             });
-            for values in gone {
+            for values in expired {
                 let own = rule.keys.iter().copied().zip(values).chain(constant);
                 let mut labels: Vec<_> = own.map(|(k, v)| (k.to_string(), v.to_string())).collect();
                 labels.sort();
-                left.push((rule.name.to_owned(), labels));
+                removed.push((rule.name.to_owned(), labels));
             }
         }
-        for key in left {
+        for key in removed {
             self.series.remove(&key).expect("a member has a series");
-            self.note(&key, Event::Gone);
+            self.note(&key, Event::Expired);
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The value of one series, by the model; and the change that a record makes.
+//! The model of a series' value, and of the change that an update makes to it.
 
 use super::plan::Amount;
 use super::tenant::Key;
-use crate::naive::Spread;
+use crate::naive::NaiveHistogram;
 
 #[derive(Clone, Debug)]
 pub enum Value {
@@ -11,14 +11,14 @@ pub enum Value {
     Gauge(f64),
     /// A gauge that was set.
     Set(f64),
-    /// What was added to a gauge.
+    /// An amount added to a gauge.
     Raise(f64),
-    Histogram(Box<Spread>),
+    Histogram(Box<NaiveHistogram>),
 }
 
 impl Value {
     pub fn histogram(figures: u8) -> Value {
-        Value::Histogram(Box::new(Spread::new(figures)))
+        Value::Histogram(Box::new(NaiveHistogram::new(figures)))
     }
 
     /// The empty value of the members of a family.
@@ -31,7 +31,7 @@ impl Value {
         }
     }
 
-    /// The same type of series, with nothing in it.
+    /// Returns the zero value of the same type.
     pub fn zero(&self) -> Value {
         match self {
             Value::Counter(_) => Value::Counter(0),
@@ -41,7 +41,8 @@ impl Value {
         }
     }
 
-    /// Turns an empty value into the change that `amount` is to it. A histogram takes single values from a group.
+    /// Turns a zero value into the change that recording `amount` makes. A group records histogram
+    /// values one at a time.
     pub fn record(&mut self, amount: Amount, in_group: bool) {
         match self {
             Value::Counter(count) => *count = amount.count(),
@@ -70,25 +71,28 @@ impl Value {
         }
     }
 
-    /// Panics unless `seen` is this.
+    /// Panics unless `seen` equals this value.
     pub fn check(&self, key: &Key, seen: tachometer::Value<'_>) {
         match (self, seen) {
-            (Value::Counter(mine), tachometer::Value::Counter(seen)) => {
-                assert_eq!(seen, *mine, "{key:?}");
+            (Value::Counter(expected), tachometer::Value::Counter(seen)) => {
+                assert_eq!(seen, *expected, "{key:?}");
             }
-            (Value::UpDown(mine), tachometer::Value::UpDownCounter(seen)) => {
-                assert_eq!(seen, *mine, "{key:?}");
+            (Value::UpDown(expected), tachometer::Value::UpDownCounter(seen)) => {
+                assert_eq!(seen, *expected, "{key:?}");
             }
-            (Value::Gauge(mine), tachometer::Value::Gauge(seen)) => {
-                let same = seen.to_bits() == mine.to_bits() || (seen.is_nan() && mine.is_nan());
-                assert!(same, "{key:?} is {seen}, not {mine}");
+            (Value::Gauge(expected), tachometer::Value::Gauge(seen)) => {
+                let same =
+                    seen.to_bits() == expected.to_bits() || (seen.is_nan() && expected.is_nan());
+                assert!(same, "{key:?} is {seen}, not {expected}");
             }
-            (Value::Histogram(mine), tachometer::Value::Histogram(seen)) => mine.check(seen),
-            (mine, seen) => panic!("{key:?} is {seen:?}, not {mine:?}"),
+            (Value::Histogram(expected), tachometer::Value::Histogram(seen)) => {
+                expected.check(seen)
+            }
+            (expected, seen) => panic!("{key:?} is {seen:?}, not {expected:?}"),
         }
     }
 
-    /// What a generation that saw `value` can tell of its series' being in use; nothing of a gauge's.
+    /// Returns a number that changes when the series is used, or `None` for a gauge.
     pub fn activity(value: tachometer::Value<'_>) -> Option<u64> {
         match value {
             tachometer::Value::Counter(count) => Some(count),
@@ -98,7 +102,7 @@ impl Value {
         }
     }
 
-    /// The extremes since the last generation.
+    /// The extremes since the last snapshot.
     pub fn fresh(&self) -> Option<(u64, u64)> {
         match self {
             Value::Histogram(spread) => spread.fresh(),

@@ -1,20 +1,20 @@
-//! The threads: each waits for tasks, carries them out one after the other, and says when it is done.
+//! Worker threads. Each waits for tasks, performs them in order and reports the outcome.
 //!
-//! They outlive an input, since to begin a thread takes longer than most inputs do.
+//! They are reused across inputs, because starting a thread takes longer than most inputs.
 
 use super::plan::WORKERS;
-use super::world::{EARLY, LATE, Last, Task, World};
+use super::world::{EARLY, LATE, OnExit, Task, World};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use tachometer::{Group, Snapshot};
 
-type Order = (Arc<Mutex<World>>, Vec<Task>);
+type Batch = (Arc<Mutex<World>>, Vec<Task>);
 /// For each task, the snapshot that it made.
 pub type Outcome = Vec<Option<Arc<Snapshot>>>;
 
 struct Worker {
-    orders: Sender<Order>,
+    batches: Sender<Batch>,
     done: Receiver<Outcome>,
     thread: JoinHandle<()>,
 }
@@ -28,9 +28,9 @@ impl Workers {
         Workers([const { None }; WORKERS])
     }
 
-    /// Has `worker` carry `tasks` out, and returns when they are.
+    /// Runs `tasks` on `worker` and waits for them to finish.
     ///
-    /// A task that ends the thread is the last.
+    /// A task that ends the thread must come last.
     pub fn perform(
         &mut self,
         worker: usize,
@@ -38,8 +38,8 @@ impl Workers {
         tasks: Vec<Task>,
     ) -> Outcome {
         let ends = tasks.last().is_some_and(Task::ends_thread);
-        let alive = self.0[worker].get_or_insert_with(begin);
-        alive.orders.send((world.clone(), tasks)).expect("the worker is there");
+        let alive = self.0[worker].get_or_insert_with(spawn_worker);
+        alive.batches.send((world.clone(), tasks)).expect("the worker is there");
         let outcome = alive.done.recv().expect("the worker did not panic");
         if ends {
             self.end(worker);
@@ -47,34 +47,36 @@ impl Workers {
         outcome
     }
 
-    /// Ends a thread, if it is alive, and waits until its thread-locals are gone.
+    /// Ends a running thread and waits for its thread-local destructors.
     fn end(&mut self, worker: usize) {
-        let Some(Worker { orders, thread, .. }) = self.0[worker].take() else { return };
-        drop(orders);
+        let Some(Worker { batches, thread, .. }) = self.0[worker].take() else { return };
+        drop(batches);
         thread.join().expect("the worker did not panic");
     }
 
-    /// Ends all threads, and with them the tables that each keeps of every family it ever recorded in.
+    /// Ends all threads, which frees their lookup tables for old families.
     pub fn end_all(&mut self) {
-        (0..WORKERS).for_each(|worker| self.end(worker));
+        for worker in 0..WORKERS {
+            self.end(worker);
+        }
     }
 }
 
-fn begin() -> Worker {
-    let (orders, inbox) = channel();
+fn spawn_worker() -> Worker {
+    let (batches, inbox) = channel();
     let (outbox, done) = channel();
     let thread = std::thread::spawn(move || {
         EARLY.with(|_| ());
         work(&inbox, &outbox);
     });
-    Worker { orders, done, thread }
+    Worker { batches, done, thread }
 }
 
-fn work(inbox: &Receiver<Order>, outbox: &Sender<Outcome>) {
+fn work(inbox: &Receiver<Batch>, outbox: &Sender<Outcome>) {
     let mut groups = Vec::new();
     for (world, tasks) in inbox {
         let outcome = tasks.into_iter().map(|task| perform(&world, task, &mut groups)).collect();
-        // Before the others go on: no worker holds the world while it waits.
+        // Drop this before replying, so that no idle worker keeps the world alive.
         drop(world);
         if outbox.send(outcome).is_err() {
             return;
@@ -87,9 +89,10 @@ fn perform(
     task: Task,
     groups: &mut Vec<Group>,
 ) -> Option<Arc<Snapshot>> {
-    if let Task::Exit(tenant, farewell) = task {
-        let place = if farewell.after_engine { &EARLY } else { &LATE };
-        let last = Last { world: world.clone(), tenant, farewell, groups: std::mem::take(groups) };
+    if let Task::Exit(tenant, exit_updates) = task {
+        let place = if exit_updates.after_engine { &EARLY } else { &LATE };
+        let last =
+            OnExit { world: world.clone(), tenant, exit_updates, groups: std::mem::take(groups) };
         place.with(|place| *place.borrow_mut() = Some(last));
         return None;
     }

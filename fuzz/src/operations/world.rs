@@ -1,7 +1,8 @@
-//! The real thing: registries, engines and handles, and how a worker carries a task out.
+//! The system under test: real registries, engines and handles, and the code that performs tasks on
+//! them.
 
 use super::metrics::{Handle, Metrics};
-use super::plan::{Amount, Farewell, Metric, TENANTS};
+use super::plan::{Amount, ExitUpdates, Metric, TENANTS};
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -24,10 +25,10 @@ pub enum Task {
     Use(usize, Amount),
     UseInGroup(usize, usize, Amount),
     Drop(usize),
-    Exit(usize, Farewell<Metric>),
+    Exit(usize, ExitUpdates<Metric>),
     Restart(usize),
     Recreate(usize, bool),
-    Past(usize, Metric, Amount),
+    RecordInOld(usize, Metric, Amount),
 }
 
 impl Task {
@@ -63,7 +64,7 @@ impl Tenant {
         if index == 1 {
             builder = builder.label(NODE.0, NODE.1);
         }
-        // No wait: a worker that is inside is inside an open group, which does not close meanwhile.
+        // Waiting is pointless: only an open group can delay a cut, and none closes during one.
         builder.cut_timeout(Duration::ZERO).start().expect("the registry has no engine")
     }
 }
@@ -73,7 +74,7 @@ impl World {
         World { tenants: std::array::from_fn(Tenant::new), kept: Vec::new(), past: Vec::new() }
     }
 
-    /// Carries a task out on the calling thread, whose open groups are `groups`.
+    /// Performs a task on the calling thread, whose open groups are `groups`.
     pub fn perform(&mut self, task: Task, groups: &mut Vec<Group>) -> Option<Arc<Snapshot>> {
         match task {
             Task::Record(tenant, metric, amount) => {
@@ -98,11 +99,13 @@ impl World {
             Task::Drop(at) => drop(self.kept.remove(at)),
             Task::Restart(tenant) => return Some(self.restart(tenant)),
             Task::Recreate(tenant, keep) => return Some(self.recreate(tenant, keep)),
-            Task::Past(at, metric, amount) => {
+            Task::RecordInOld(at, metric, amount) => {
                 let past = self.past.get(at).filter(|past| past.is_registered(metric));
-                past.into_iter().for_each(|past| past.record(metric, amount));
+                if let Some(past) = past {
+                    past.record(metric, amount);
+                }
             }
-            Task::Exit(..) => unreachable!("the worker's own business"),
+            Task::Exit(..) => unreachable!("handled by the worker"),
         }
         None
     }
@@ -125,34 +128,37 @@ impl World {
     }
 }
 
-/// What a thread still has to do when its thread-locals go.
+/// The updates that a thread makes from a thread-local destructor.
 #[derive(Debug)]
-pub struct Last {
+pub struct OnExit {
     pub world: Arc<Mutex<World>>,
     pub tenant: usize,
-    pub farewell: Farewell<Metric>,
+    pub exit_updates: ExitUpdates<Metric>,
     pub groups: Vec<Group>,
 }
 
-impl Drop for Last {
+impl Drop for OnExit {
     fn drop(&mut self) {
         let mut world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
         let metrics = &mut world.tenants[self.tenant].metrics;
-        let Farewell { in_group, after_groups, .. } = self.farewell;
+        let ExitUpdates { in_group, after_groups, .. } = self.exit_updates;
         metrics.ensure(in_group.0);
         match self.groups.first() {
             Some(group) => metrics.record_in(group, in_group.0, in_group.1),
             None => metrics.record(in_group.0, in_group.1),
         }
-        self.groups.drain(..).for_each(drop);
+        for group in self.groups.drain(..) {
+            drop(group);
+        }
         metrics.ensure(after_groups.0);
         metrics.record(after_groups.0, after_groups.1);
     }
 }
 
 thread_local! {
-    /// Made before the thread's first record, so destroyed after the engine's own thread-local.
-    pub static EARLY: RefCell<Option<Last>> = const { RefCell::new(None) };
-    /// Made when the thread ends, so destroyed before.
-    pub static LATE: RefCell<Option<Last>> = const { RefCell::new(None) };
+    /// Initialized before the thread's first update, so it is destroyed after the engine's
+    /// thread-local.
+    pub static EARLY: RefCell<Option<OnExit>> = const { RefCell::new(None) };
+    /// Initialized just before the thread exits, so it is destroyed before the engine's.
+    pub static LATE: RefCell<Option<OnExit>> = const { RefCell::new(None) };
 }

@@ -1,36 +1,36 @@
-//! What a step means: every index resolved, what cannot be done left out.
+//! Turns steps into tasks by resolving their indices and dropping impossible steps.
 
-use super::plan::{Farewell, Metric, Step, Subject, WORKERS, What};
+use super::plan::{ExitUpdates, Metric, Operation, Step, Subject, WORKERS};
 use super::world::Task;
 use std::time::Duration;
 
-/// After which every family lets idle series go.
+/// The time after which idle series expire in every family.
 const LONGEST_EXPIRY: Duration = Duration::from_secs(20);
-/// Handles of a past registry that are kept.
-const MOST_PAST: usize = 4;
+/// The maximum number of replaced registries whose handles are kept.
+const MAX_OLD_REGISTRIES: usize = 4;
 
-/// What has to be known of the world to resolve the indices of a step.
-pub struct Shape {
-    /// By worker: its open groups.
+/// The state needed to resolve the indices of a step.
+pub struct Resolver {
+    /// The number of open groups of each worker.
     open: [usize; WORKERS],
     kept: usize,
     past: usize,
-    /// The registry and the metric that were meant last.
+    /// The most recently used registry and metric.
     last: (usize, Metric),
 }
 
-impl Shape {
+impl Resolver {
     pub fn new() -> Self {
-        Shape { open: [0; WORKERS], kept: 0, past: 0, last: (0, Metric::Counter(0)) }
+        Resolver { open: [0; WORKERS], kept: 0, past: 0, last: (0, Metric::Counter(0)) }
     }
 
-    /// What a step means now, and which worker does it; nothing if it asks for what there is not.
+    /// Returns the tasks for a step, each with its worker, or nothing if the step is impossible.
     pub fn resolve(&mut self, step: &Step) -> Vec<(usize, Task)> {
         let worker = step.worker();
-        if !matches!(step.what, What::Expire) {
+        if !matches!(step.operation, Operation::Expire) {
             return self.resolve_one(step).map(|task| (worker, task)).into_iter().collect();
         }
-        // Seen active, seen idle, gone after that.
+        // Three cuts: the first sees a series active, the second idle, and the third removes it.
         let mut tasks = self.close_all();
         let tenant = self.last.0;
         let moved = Task::Advance(tenant, LONGEST_EXPIRY);
@@ -56,61 +56,63 @@ impl Shape {
             tenant = self.last.0;
             self.last.1
         };
-        Some(match step.what.clone() {
-            What::Record(metric, amount) => {
+        Some(match step.operation.clone() {
+            Operation::Record(metric, amount) => {
                 let metric = this(metric);
                 Task::Record(tenant, metric, amount)
             }
-            What::InGroup(group, metric, amount) => {
+            Operation::InGroup(group, metric, amount) => {
                 let metric = this(metric);
                 Task::InGroup(of(group, open)?, tenant, metric, amount)
             }
-            What::Register(metric) => {
+            Operation::Register(metric) => {
                 let metric = this(metric);
                 Task::Register(tenant, metric)
             }
-            What::Take(metric) => {
+            Operation::Take(metric) => {
                 let metric = this(metric);
                 self.kept += 1;
                 Task::Take(tenant, metric)
             }
-            What::Past(metric, amount) => {
+            Operation::RecordInOld(metric, amount) => {
                 let metric = this(metric);
-                Task::Past(of(amount.times, self.past)?, metric, amount)
+                Task::RecordInOld(of(amount.times, self.past)?, metric, amount)
             }
-            What::Exit(Farewell { after_engine, in_group, after_groups }) => {
+            Operation::Exit(ExitUpdates { after_engine, in_group, after_groups }) => {
                 let in_group = (this(in_group.0), in_group.1);
                 let after_groups = (this(after_groups.0), after_groups.1);
                 self.open[worker] = 0;
-                Task::Exit(tenant, Farewell { after_engine, in_group, after_groups })
+                Task::Exit(tenant, ExitUpdates { after_engine, in_group, after_groups })
             }
-            What::Open => {
+            Operation::Open => {
                 self.open[worker] += 1;
                 Task::Open
             }
-            What::Close(group) => {
+            Operation::Close(group) => {
                 let group = of(group, open)?;
                 self.open[worker] -= 1;
                 Task::Close(group)
             }
-            What::Cut => Task::Cut(tenant),
-            What::Advance(seconds) => Task::Advance(tenant, Duration::from_secs(seconds.into())),
-            What::Use(at, amount) => Task::Use(of(at, self.kept)?, amount),
-            What::UseInGroup(group, at, amount) => {
+            Operation::Cut => Task::Cut(tenant),
+            Operation::Advance(seconds) => {
+                Task::Advance(tenant, Duration::from_secs(seconds.into()))
+            }
+            Operation::Use(at, amount) => Task::Use(of(at, self.kept)?, amount),
+            Operation::UseInGroup(group, at, amount) => {
                 Task::UseInGroup(of(group, open)?, of(at, self.kept)?, amount)
             }
-            What::Drop(at) => {
+            Operation::Drop(at) => {
                 let at = of(at, self.kept)?;
                 self.kept -= 1;
                 Task::Drop(at)
             }
-            What::Restart => Task::Restart(tenant),
-            What::Recreate { keep_handles } => {
-                let keep = keep_handles && self.past < MOST_PAST;
+            Operation::Restart => Task::Restart(tenant),
+            Operation::Recreate { keep_handles } => {
+                let keep = keep_handles && self.past < MAX_OLD_REGISTRIES;
                 self.past += usize::from(keep);
                 Task::Recreate(tenant, keep)
             }
-            What::Expire => return None,
+            Operation::Expire => return None,
         })
     }
 }
